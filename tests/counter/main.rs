@@ -28,6 +28,7 @@ mod node;
 mod node_traces;
 mod posts;
 mod replica;
+mod runs;
 mod shared;
 mod small;
 mod storage;

@@ -11,7 +11,7 @@ use redb::{Durability, ReadTransaction, ReadableDatabase, StorageBackend, WriteT
 use tempfile::TempPath;
 
 use super::deferred::{DeferredWrites, Failure};
-use super::schema::{Flaw, read_format, write_format};
+use super::schema::{Flaw, is_format, read_format, write_format};
 use crate::error::Error;
 
 /// First bytes of every redb file.
@@ -208,7 +208,7 @@ fn check<K: Kind>(
     let redb = opened.map_err(|error| lift(error.into()))?;
     let expected = kind.format();
     match format_of(&redb).map_err(lift)? {
-        Some(found) if found == expected => {}
+        Some(found) if is_format(&found, &expected) => {}
         None if create => make(&redb, kind).map_err(lift)?,
         other => {
             let found = match other {

@@ -8,6 +8,7 @@
 
 mod deferred;
 pub(crate) mod file;
+pub(crate) mod runs;
 pub(crate) mod schema;
 
 use std::fmt;

@@ -1,12 +1,18 @@
 //! What a database keeps, and how its writes become those of tables.
 
-use redb::{ReadTransaction, TableDefinition, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable, TableDefinition, Value, WriteTransaction};
+
+/// A table whose keys are byte strings.
+pub(crate) type Table<V> = TableDefinition<'static, &'static [u8], V>;
 
 /// One record by name: the format of the file, and whatever single values a schema has.
 pub(crate) const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 
 /// Name of the format in [`META`].
 pub(crate) const FORMAT: &str = "format";
+
+/// Ends the format of a file with [runs](super::runs). Releases that would overlook them refuse it.
+const WITH_RUNS: &str = ", with runs";
 
 /// How an image and its writes are kept in tables. A schema may keep a part of its image by calling
 /// another's functions, as long as the names of their tables differ; the record `format` of table
@@ -65,6 +71,31 @@ impl<E: Into<redb::Error>> From<E> for Flaw {
 
 pub(crate) fn write_format(to: &WriteTransaction, format: &str) -> Result<(), redb::Error> {
     to.open_table(META)?.insert(FORMAT, format.as_bytes())?;
+    Ok(())
+}
+
+/// Lets the format say that the file has runs.
+pub(super) fn note_runs(to: &WriteTransaction) -> Result<(), redb::Error> {
+    let mut meta = to.open_table(META)?;
+    let format = meta.get(FORMAT)?.map(|format| format.value().to_vec());
+    if let Some(format) = format.filter(|format| !format.ends_with(WITH_RUNS.as_bytes())) {
+        meta.insert(FORMAT, &*[&format, WITH_RUNS.as_bytes()].concat())?;
+    }
+    Ok(())
+}
+
+/// Whether a file is of the expected format, with runs or without.
+pub(super) fn is_format(found: &str, expected: &str) -> bool {
+    matches!(found.strip_prefix(expected), Some("" | WITH_RUNS))
+}
+
+/// Makes a table, or empties it.
+pub(crate) fn renew<V: Value + 'static>(
+    to: &WriteTransaction,
+    table: Table<V>,
+) -> Result<(), redb::Error> {
+    to.delete_table(table)?;
+    to.open_table(table)?;
     Ok(())
 }
 

@@ -65,6 +65,9 @@ pub trait Codec: Ids<Key: Bytes, Value: Bytes, Address: Bytes> {
     /// Names the choice of identifiers; part of the format of a file.
     const NAME: &'static str;
 
+    /// Whether only one block fits an address, so that none is ever replaced.
+    const IS_CONTENT_ADDRESSED: bool = false;
+
     /// Whether a block may stand under this address.
     fn fits(address: &Self::Address, block: &Block<Self>) -> bool;
 }
@@ -81,6 +84,7 @@ impl Codec for Text<u32> {
 /// Blocks under the SHA-256 of their bytes.
 impl Codec for Text<[u8; 32]> {
     const NAME: &'static str = "text/sha-256";
+    const IS_CONTENT_ADDRESSED: bool = true;
 
     fn fits(address: &[u8; 32], block: &Block<Self>) -> bool {
         *address == sha256(block)

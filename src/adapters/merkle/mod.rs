@@ -6,19 +6,17 @@ use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::merkle::{Block, Disk, Entry, Ids, Lookups, Records, Write};
+use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write};
 use data_encoding::HEXLOWER;
-use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, Value, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
-use crate::database::schema::{FORMAT, Flaw, META, Schema};
+use crate::database::runs::{Record, Tiered};
+use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, renew};
 use codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry};
 
-/// A table whose keys are byte strings.
-pub(crate) type Table<V> = TableDefinition<'static, &'static [u8], V>;
-
-const BLOCKS: Table<&[u8]> = TableDefinition::new("blocks");
-const ENTRIES: Table<&[u8]> = TableDefinition::new("entries");
-const PROCESSED: Table<()> = TableDefinition::new("processed");
+const BLOCKS: Tiered<&[u8]> = Tiered::new("blocks", "blocks.runs");
+const ENTRIES: Tiered<&[u8]> = Tiered::new("entries", "entries.runs");
+const PROCESSED: Tiered<()> = Tiered::new("processed", "processed.runs").constant();
 const HEADS: Table<u64> = TableDefinition::new("heads");
 
 /// Name of the dirty flag in `meta`; absent is false.
@@ -37,9 +35,9 @@ impl<I: Codec> Schema for MerkleTables<I> {
     }
 
     fn clear(to: &WriteTransaction) -> Result<(), redb::Error> {
-        renew(to, BLOCKS)?;
-        renew(to, ENTRIES)?;
-        renew(to, PROCESSED)?;
+        BLOCKS.renew(to)?;
+        ENTRIES.renew(to)?;
+        PROCESSED.renew(to)?;
         renew(to, HEADS)?;
         // Everything but the format goes.
         to.open_table(META)?.retain(|name, _| name == FORMAT)?;
@@ -81,46 +79,40 @@ impl<I: Codec> Schema for MerkleTables<I> {
     }
 
     fn apply(to: &WriteTransaction, write: &Write<I>) -> Result<(), redb::Error> {
-        Opened::new(to).apply(write)
+        let mut batch = Batch::default();
+        batch.add(to, write)?;
+        let blocks = if I::IS_CONTENT_ADDRESSED {
+            BLOCKS.constant()
+        } else {
+            BLOCKS
+        };
+        blocks.write(to, batch.blocks)?;
+        ENTRIES.write(to, batch.entries)?;
+        PROCESSED.write(to, batch.processed)
     }
 }
 
-/// The tables that a transaction writes to. Opening one takes about as long as writing a record.
-struct Opened<'t> {
-    to: &'t WriteTransaction,
-    blocks: Option<redb::Table<'t, &'static [u8], &'static [u8]>>,
-    entries: Option<redb::Table<'t, &'static [u8], &'static [u8]>>,
-    processed: Option<redb::Table<'t, &'static [u8], ()>>,
-    heads: Option<redb::Table<'t, &'static [u8], u64>>,
+/// What a write has for the large tables, each of which takes its records at once.
+#[derive(Default)]
+struct Batch {
+    blocks: Vec<Record>,
+    entries: Vec<Record>,
+    processed: Vec<Record>,
 }
 
-impl<'t> Opened<'t> {
-    fn new(to: &'t WriteTransaction) -> Self {
-        Self {
-            to,
-            blocks: None,
-            entries: None,
-            processed: None,
-            heads: None,
-        }
-    }
-
-    fn apply<I: Codec>(&mut self, write: &Write<I>) -> Result<(), redb::Error> {
+impl Batch {
+    /// Keeps what belongs here, and carries out the rest.
+    fn add<I: Codec>(
+        &mut self,
+        to: &WriteTransaction,
+        write: &Write<I>,
+    ) -> Result<(), redb::Error> {
         match write {
-            Write::Block(address, block) => {
-                let blocks = open(&mut self.blocks, self.to, BLOCKS)?;
-                blocks.insert(address.to_bytes().as_ref(), encode_block(block).as_slice())?;
-            }
-            Write::Entry(key, entry) => {
-                let entries = open(&mut self.entries, self.to, ENTRIES)?;
-                entries.insert(key.to_bytes().as_ref(), encode_entry(entry).as_slice())?;
-            }
-            Write::Processed(address) => {
-                let processed = open(&mut self.processed, self.to, PROCESSED)?;
-                processed.insert(address.to_bytes().as_ref(), ())?;
-            }
+            Write::Block(address, block) => self.blocks.push(record(address, encode_block(block))),
+            Write::Entry(key, entry) => self.entries.push(record(key, encode_entry(entry))),
+            Write::Processed(address) => self.processed.push(record(address, Vec::new())),
             Write::Heads { remove, add } => {
-                let heads = open(&mut self.heads, self.to, HEADS)?;
+                let mut heads = to.open_table(HEADS)?;
                 for head in remove {
                     heads.remove(head.to_bytes().as_ref())?;
                 }
@@ -128,56 +120,16 @@ impl<'t> Opened<'t> {
             }
             Write::Dirty(dirty) => {
                 let flag: &[u8] = &[u8::from(*dirty)];
-                self.to.open_table(META)?.insert(DIRTY, flag)?;
+                to.open_table(META)?.insert(DIRTY, flag)?;
             }
-            Write::Batch(writes) => {
-                let mut writes: Vec<&Write<I>> = flat(writes).collect();
-                // One record of a table after the other in its order; of two for one key the later one counts.
-                writes.sort_by(|a, b| in_order(a, b));
-                for write in writes {
-                    self.apply(write)?;
-                }
-            }
+            Write::Batch(writes) => writes.iter().try_for_each(|write| self.add(to, write))?,
         }
         Ok(())
     }
 }
 
-/// The writes of a batch and of those in it.
-fn flat<I: Ids>(writes: &[Write<I>]) -> Box<dyn Iterator<Item = &Write<I>> + '_> {
-    Box::new(writes.iter().flat_map(|write| match write {
-        Write::Batch(writes) => flat(writes),
-        write => Box::new(std::iter::once(write)),
-    }))
-}
-
-fn in_order<I: Codec>(a: &Write<I>, b: &Write<I>) -> Ordering {
-    let table = |write: &Write<I>| match write {
-        Write::Block(..) => 0,
-        Write::Entry(..) => 1,
-        Write::Processed(_) => 2,
-        Write::Heads { .. } | Write::Dirty(_) | Write::Batch(_) => 3,
-    };
-    match (a, b) {
-        (Write::Block(a, _), Write::Block(b, _)) | (Write::Processed(a), Write::Processed(b)) => {
-            a.to_bytes().as_ref().cmp(b.to_bytes().as_ref())
-        }
-        (Write::Entry(a, _), Write::Entry(b, _)) => {
-            a.to_bytes().as_ref().cmp(b.to_bytes().as_ref())
-        }
-        _ => table(a).cmp(&table(b)),
-    }
-}
-
-fn open<'a, 't, V: Value + 'static>(
-    opened: &'a mut Option<redb::Table<'t, &'static [u8], V>>,
-    to: &'t WriteTransaction,
-    table: Table<V>,
-) -> Result<&'a mut redb::Table<'t, &'static [u8], V>, redb::Error> {
-    Ok(match opened {
-        Some(table) => table,
-        None => opened.insert(to.open_table(table)?),
-    })
+fn record(key: &impl Bytes, value: Vec<u8>) -> Record {
+    (key.to_bytes().as_ref().to_vec(), value)
 }
 
 impl<I: Codec> MerkleTables<I> {
@@ -186,9 +138,7 @@ impl<I: Codec> MerkleTables<I> {
         from: &ReadTransaction,
         address: &I::Address,
     ) -> Result<Option<Vec<u8>>, redb::Error> {
-        let blocks = from.open_table(BLOCKS)?;
-        let found = blocks.get(address.to_bytes().as_ref())?;
-        Ok(found.map(|block| block.value().to_vec()))
+        BLOCKS.open(from)?.get(address.to_bytes().as_ref())
     }
 
     /// What the disk has of these records.
@@ -198,18 +148,19 @@ impl<I: Codec> MerkleTables<I> {
     ) -> Result<Records<I>, Flaw> {
         let mut records = Records::default();
         if !lookups.keys.is_empty() {
-            let entries = from.open_table(ENTRIES)?;
+            let entries = ENTRIES.open(from)?;
             for key in &lookups.keys {
                 let at = key.to_bytes();
                 if let Some(entry) = entries.get(at.as_ref())? {
-                    let entry = decode_entry(entry.value());
-                    let entry = entry.ok_or_else(|| flaw(ENTRIES, at.as_ref(), "no entry"))?;
+                    let entry = decode_entry(&entry);
+                    let entry =
+                        entry.ok_or_else(|| flaw(ENTRIES.handle(), at.as_ref(), "no entry"))?;
                     records.entries.push((key.clone(), entry));
                 }
             }
         }
         if !lookups.blocks.is_empty() {
-            let processed = from.open_table(PROCESSED)?;
+            let processed = PROCESSED.open(from)?;
             for block in &lookups.blocks {
                 if processed.get(block.to_bytes().as_ref())?.is_some() {
                     records.processed.push(*block);
@@ -226,14 +177,16 @@ impl<I: Codec> MerkleTables<I> {
         first: &[u8],
         mut take: impl FnMut(I::Key, Entry<I>) -> Next,
     ) -> Result<(), Flaw> {
-        for record in from.open_table(ENTRIES)?.range(first..)? {
-            let (key, entry) = record?;
-            let bad = || flaw(ENTRIES, key.value(), "no entry");
-            let at = Bytes::from_bytes(key.value()).ok_or_else(bad)?;
-            let entry = decode_entry(entry.value()).ok_or_else(bad)?;
+        let entries = ENTRIES.open(from)?;
+        let mut entries = entries.scan(first)?;
+        while let Some((key, entry)) = entries.record() {
+            let bad = || flaw(ENTRIES.handle(), key, "no entry");
+            let at = Bytes::from_bytes(key).ok_or_else(bad)?;
+            let entry = decode_entry(entry).ok_or_else(bad)?;
             if take(at, entry) == Next::Stop {
                 break;
             }
+            entries.advance()?;
         }
         Ok(())
     }
@@ -266,32 +219,30 @@ impl<I: Codec> MerkleTables<I> {
         from: &ReadTransaction,
         mut take: impl FnMut(I::Address, Block<I>, bool),
     ) -> Result<(), Flaw> {
-        let unknown = |address: &[u8]| flaw(PROCESSED, address, "not a stored block");
-        let processed = from.open_table(PROCESSED)?;
-        let mut marks = processed.iter()?;
-        let mut next_mark = || marks.next().transpose();
-        let mut mark = next_mark()?;
-        for record in from.open_table(BLOCKS)?.iter()? {
-            let (address, block) = record?;
-            let bad = || flaw(BLOCKS, address.value(), "no block of this address");
-            let at = Bytes::from_bytes(address.value()).ok_or_else(bad)?;
-            let block = decode_block(block.value()).ok_or_else(bad)?;
+        let unknown = |address: &[u8]| flaw(PROCESSED.handle(), address, "not a stored block");
+        let (blocks, marks) = (BLOCKS.open(from)?, PROCESSED.open(from)?);
+        let (mut blocks, mut marks) = (blocks.scan(b"")?, marks.scan(b"")?);
+        while let Some((address, block)) = blocks.record() {
+            let bad = || flaw(BLOCKS.handle(), address, "no block of this address");
+            let at = Bytes::from_bytes(address).ok_or_else(bad)?;
+            let block = decode_block(block).ok_or_else(bad)?;
             if !I::fits(&at, &block) {
                 return Err(bad());
             }
-            let marked = mark.as_ref().map(|(marked, _)| marked.value());
-            let is_processed = match marked.map(|marked| marked.cmp(address.value())) {
+            let marked = marks.record().map(|(marked, _)| marked);
+            let is_processed = match marked.map(|marked| marked.cmp(address)) {
                 Some(Ordering::Less) => return Err(unknown(marked.unwrap_or_default())),
                 Some(Ordering::Equal) => true,
                 Some(Ordering::Greater) | None => false,
             };
             if is_processed {
-                mark = next_mark()?;
+                marks.advance()?;
             }
             take(at, block, is_processed);
+            blocks.advance()?;
         }
-        match mark {
-            Some((marked, _)) => Err(unknown(marked.value())),
+        match marks.record() {
+            Some((marked, _)) => Err(unknown(marked)),
             None => Ok(()),
         }
     }
@@ -315,16 +266,6 @@ const NO_HEAD: &str = "not a stored block of this height";
 pub(crate) enum Next {
     Go,
     Stop,
-}
-
-/// Makes a table, or empties it.
-pub(crate) fn renew<V: Value + 'static>(
-    to: &WriteTransaction,
-    table: Table<V>,
-) -> Result<(), redb::Error> {
-    to.delete_table(table)?;
-    to.open_table(table)?;
-    Ok(())
 }
 
 /// A record that no write makes.

@@ -8,9 +8,9 @@ use redb::{
     ReadTransaction, ReadableTable, TableDefinition, TableHandle as _, Value, WriteTransaction,
 };
 
-use crate::database::schema::{Flaw, Schema};
+use crate::database::schema::{Flaw, Schema, Table, renew};
 use crate::merkle::codec::{Bytes, Codec, pair, unpair};
-use crate::merkle::{MerkleTables, Table, flaw, renew};
+use crate::merkle::{MerkleTables, flaw};
 
 const LIKES: Table<()> = TableDefinition::new("likes");
 const RETWEETS: Table<()> = TableDefinition::new("retweets");

@@ -1,0 +1,118 @@
+//! Which runs there are, and which of them are merged.
+
+use super::{ReadableRuns, RunTable};
+
+/// Its key among the chunks, none of which has so short a one.
+const KEY: &[u8] = b"";
+
+/// A run is merged with all newer ones once these have so many times its size. So a byte is copied once each time
+/// that the table grows fourfold.
+const OUTGROWN: u64 = 3;
+
+/// The runs of a table, oldest first. Stored as three big-endian numbers for each.
+pub(super) struct Manifest(Vec<Run>);
+
+struct Run {
+    number: u64,
+    bytes: u64,
+    /// How many of the runs right before it are being merged into it.
+    inputs: usize,
+}
+
+/// A merge under way, by the numbers of its runs.
+pub(super) struct Merge {
+    /// Newest first.
+    pub(super) inputs: Vec<u64>,
+    pub(super) output: u64,
+}
+
+impl Manifest {
+    pub(super) fn read(table: &impl ReadableRuns) -> Result<Self, redb::Error> {
+        let stored = table.get(KEY)?;
+        let manifest = Self::decode(stored.as_ref().map_or(&[], |stored| stored.value()));
+        manifest.ok_or_else(|| redb::Error::Corrupted("the list of runs is malformed".into()))
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (numbers, []) = bytes.as_chunks() else {
+            return None;
+        };
+        let (runs, []) = numbers.as_chunks() else {
+            return None;
+        };
+        let runs = (0..).zip(runs).map(|(older, run)| {
+            let [number, bytes, inputs] = run.map(u64::from_be_bytes);
+            (inputs <= older).then_some(Run {
+                number,
+                bytes,
+                inputs: inputs as usize,
+            })
+        });
+        runs.collect::<Option<_>>().map(Self)
+    }
+
+    pub(super) fn write(&self, table: &mut RunTable<'_>) -> Result<(), redb::Error> {
+        let runs = self.0.iter();
+        let numbers = runs.flat_map(|run| [run.number, run.bytes, run.inputs as u64]);
+        let bytes: Vec<u8> = numbers.flat_map(u64::to_be_bytes).collect();
+        table.insert(KEY, bytes.as_slice())?;
+        Ok(())
+    }
+
+    /// The numbers of all runs. Each outranks those that follow.
+    pub(super) fn newest_first(&self) -> impl Iterator<Item = u64> {
+        newest_first(&self.0)
+    }
+
+    /// Notes a run of this size and gives its number. Begins the merge that is due with it.
+    pub(super) fn add(&mut self, bytes: usize) -> u64 {
+        let number = self.push(bytes as u64, 0);
+        let idle = self.0.iter().rev().take_while(|run| run.inputs == 0);
+        let (mut newer, mut inputs) = (0, 0);
+        for (count, run) in (1..).zip(idle) {
+            if newer / OUTGROWN >= run.bytes {
+                inputs = count;
+            }
+            newer += run.bytes;
+        }
+        if inputs > 0 {
+            self.push(0, inputs);
+        }
+        number
+    }
+
+    fn push(&mut self, bytes: u64, inputs: usize) -> u64 {
+        let number = self.0.last().map_or(0, |last| last.number + 1);
+        self.0.push(Run {
+            number,
+            bytes,
+            inputs,
+        });
+        number
+    }
+
+    pub(super) fn merges(&self) -> Vec<Merge> {
+        let outputs = self.0.iter().enumerate().filter(|(_, run)| run.inputs > 0);
+        let merges = outputs.map(|(at, run)| Merge {
+            inputs: newest_first(&self.0[at - run.inputs..at]).collect(),
+            output: run.number,
+        });
+        merges.collect()
+    }
+
+    /// Notes that the output of a merge has so many bytes more.
+    pub(super) fn advance(&mut self, merge: &Merge, bytes: usize, is_done: bool) {
+        let Some(output) = self.0.iter_mut().find(|run| run.number == merge.output) else {
+            return;
+        };
+        output.bytes += bytes as u64;
+        if is_done {
+            output.inputs = 0;
+            self.0.retain(|run| !merge.inputs.contains(&run.number));
+        }
+    }
+}
+
+fn newest_first(runs: &[Run]) -> impl Iterator<Item = u64> {
+    runs.iter().rev().map(|run| run.number)
+}

@@ -1,0 +1,206 @@
+//! Tables whose large writes cost what is written, however much is there.
+//!
+//! A B-tree copies a page for each record of a scattered write. So many records at once are appended as a *run*
+//! instead: sorted, in full chunks. Runs are merged as those of a size-tiered LSM tree, each write doing its share, so
+//! they stay few and no write waits for a whole merge. Few records go into the B-tree, which outranks all runs.
+//!
+//! Everything is in redb and changes within the transaction of the write: there is nothing to recover after a crash.
+
+mod chunk;
+mod manifest;
+mod scan;
+#[cfg(test)]
+mod tests;
+
+use redb::{
+    ReadOnlyTable, ReadTransaction, ReadableTable, TableDefinition, TableError, TableHandle, Value,
+    WriteTransaction,
+};
+
+use super::schema::{Table, note_runs, renew};
+use chunk::Chunks;
+use manifest::{Manifest, Merge};
+pub(crate) use scan::Scan;
+
+/// A key and its value.
+pub(crate) type Record = (Vec<u8>, Vec<u8>);
+
+/// Records of one write from which on they make a run.
+const MANY: usize = 32;
+
+/// Bytes by which each merge advances for a byte that is written: it ends before its next inputs pile up.
+const PACE: usize = 4;
+
+/// Bytes of a merge that are in memory at once.
+const SLICE: usize = 1 << 20;
+
+/// Chunks by run and last key, and the [`Manifest`].
+type RunTable<'t> = redb::Table<'t, &'static [u8], &'static [u8]>;
+
+/// A table and its runs. Records are added or replaced, never removed.
+pub(crate) struct Tiered<V: Value + 'static> {
+    tree: Table<V>,
+    /// Made by the first run.
+    runs: Table<&'static [u8]>,
+    /// Whether a key has the same value whenever it is written.
+    is_constant: bool,
+}
+
+impl<V: Value + 'static> Tiered<V> {
+    /// In the tables of these names.
+    pub(crate) const fn new(tree: &'static str, runs: &'static str) -> Self {
+        Self {
+            tree: TableDefinition::new(tree),
+            runs: TableDefinition::new(runs),
+            is_constant: false,
+        }
+    }
+
+    /// For keys whose values never change: a run need not look for them in the tree.
+    pub(crate) const fn constant(self) -> Self {
+        Self {
+            is_constant: true,
+            ..self
+        }
+    }
+
+    /// What errors name.
+    pub(crate) fn handle(&self) -> impl TableHandle + use<V> {
+        self.tree
+    }
+
+    /// Makes it, or empties it.
+    pub(crate) fn renew(&self, to: &WriteTransaction) -> Result<(), redb::Error> {
+        to.delete_table(self.runs)?;
+        renew(to, self.tree)
+    }
+
+    /// Writes records; of two for one key the later one counts.
+    pub(crate) fn write(
+        &self,
+        to: &WriteTransaction,
+        mut records: Vec<Record>,
+    ) -> Result<(), redb::Error> {
+        if records.is_empty() {
+            return Ok(());
+        }
+        let mut tree = to.open_table(self.tree)?;
+        if records.len() < MANY {
+            for (key, value) in &records {
+                tree.insert(key.as_slice(), V::from_bytes(value))?;
+            }
+            return Ok(());
+        }
+        records.reverse();
+        records.sort_by(|(a, _), (b, _)| a.cmp(b));
+        records.dedup_by(|(a, _), (b, _)| a == b);
+        let mut chunks = Chunks::default();
+        for (key, value) in records {
+            if !self.is_constant {
+                tree.remove(key.as_slice())?;
+            }
+            chunks.push(&key, &value);
+        }
+        note_runs(to)?;
+        append(&mut to.open_table(self.runs)?, &chunks)
+    }
+
+    /// What a transaction sees of it.
+    pub(crate) fn open(&self, from: &ReadTransaction) -> Result<Reader<V>, redb::Error> {
+        let runs = match from.open_table(self.runs) {
+            Ok(runs) => Some((Manifest::read(&runs)?, runs)),
+            Err(TableError::TableDoesNotExist(_)) => None,
+            Err(error) => return Err(error.into()),
+        };
+        let tree = from.open_table(self.tree)?;
+        Ok(Reader { tree, runs })
+    }
+}
+
+/// Adds a run, and does its share of the merges.
+fn append(table: &mut RunTable<'_>, chunks: &Chunks) -> Result<(), redb::Error> {
+    let mut manifest = Manifest::read(table)?;
+    chunks.store(table, manifest.add(chunks.bytes()))?;
+    for merge in manifest.merges() {
+        let mut share = PACE * chunks.bytes();
+        while share > 0 {
+            let (bytes, is_done) = advance(table, &merge, share.min(SLICE))?;
+            manifest.advance(&merge, bytes, is_done);
+            if is_done {
+                break;
+            }
+            share = share.saturating_sub(bytes);
+        }
+    }
+    manifest.write(table)
+}
+
+/// Moves about so many bytes from the inputs of a merge to its output. Says how many, and whether they were the last.
+fn advance(
+    table: &mut RunTable<'_>,
+    merge: &Merge,
+    share: usize,
+) -> Result<(usize, bool), redb::Error> {
+    let first = chunk::key_behind(table, merge.output)?;
+    let mut inputs = Scan::default();
+    for run in &merge.inputs {
+        inputs.add(chunk::of_run(table, *run, &first)?, &first)?;
+    }
+    let mut merged = Chunks::default();
+    while let Some((key, value)) = inputs.record()
+        && (merged.bytes() < share || merged.has_room(key, value))
+    {
+        merged.push(key, value);
+        inputs.advance()?;
+    }
+    let left = inputs.record().map(|(key, _)| key.to_vec());
+    drop(inputs);
+    merged.store(table, merge.output)?;
+    // A chunk that was merged in part stays whole: the output outranks it.
+    for run in &merge.inputs {
+        chunk::remove_before(table, *run, left.as_deref())?;
+    }
+    Ok((merged.bytes(), left.is_none()))
+}
+
+/// A [`Tiered`] table as one transaction sees it.
+pub(crate) struct Reader<V: Value + 'static> {
+    tree: ReadOnlyTable<&'static [u8], V>,
+    runs: Option<(Manifest, ReadOnlyTable<&'static [u8], &'static [u8]>)>,
+}
+
+impl<V: Value + 'static> Reader<V> {
+    /// The value of a key. Reads one chunk of each run at most.
+    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, redb::Error> {
+        if let Some(value) = self.tree.get(key)? {
+            return Ok(Some(V::as_bytes(&value.value()).as_ref().to_vec()));
+        }
+        let Some((manifest, table)) = &self.runs else {
+            return Ok(None);
+        };
+        let found = |run| chunk::find(table, run, key).transpose();
+        manifest.newest_first().find_map(found).transpose()
+    }
+
+    /// The records from this key on.
+    pub(crate) fn scan(&self, first: &[u8]) -> Result<Scan<'_>, redb::Error> {
+        let mut scan = Scan::default();
+        let records = self.tree.range(first..)?.map(|record| {
+            let (key, value) = record?;
+            let value = value.value();
+            Ok(chunk::of_record(key.value(), V::as_bytes(&value).as_ref()))
+        });
+        scan.add(records, first)?;
+        if let Some((manifest, table)) = &self.runs {
+            for run in manifest.newest_first() {
+                scan.add(chunk::of_run(table, run, first)?, first)?;
+            }
+        }
+        Ok(scan)
+    }
+}
+
+/// A [`RunTable`] of either kind of transaction.
+trait ReadableRuns: ReadableTable<&'static [u8], &'static [u8]> {}
+
+impl<T: ReadableTable<&'static [u8], &'static [u8]>> ReadableRuns for T {}

@@ -1,0 +1,79 @@
+//! The records of several runs as one sequence.
+
+use super::chunk::Place;
+
+/// Records in the order of their keys. Of those for one key it has that of the source that was added first.
+#[derive(Default)]
+pub(crate) struct Scan<'a> {
+    /// The sources that have not ended, by key and rank, descending.
+    cursors: Vec<Cursor<'a>>,
+}
+
+struct Cursor<'a> {
+    rank: usize,
+    chunk: Vec<u8>,
+    place: Place,
+    rest: Box<dyn Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a>,
+}
+
+impl<'a> Scan<'a> {
+    /// Before it advances: adds what these chunks have from the key `first` on.
+    pub(super) fn add(
+        &mut self,
+        mut chunks: impl Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a,
+        first: &[u8],
+    ) -> Result<(), redb::Error> {
+        if let Some(chunk) = chunks.next().transpose()? {
+            self.insert(Cursor {
+                rank: self.cursors.len(),
+                place: Place::seek(&chunk, first)?,
+                chunk,
+                rest: Box::new(chunks),
+            });
+        }
+        Ok(())
+    }
+
+    /// The key and value at which it stands; none at the end.
+    pub(crate) fn record(&self) -> Option<(&[u8], &[u8])> {
+        let cursor = self.cursors.last()?;
+        Some((cursor.key(), &cursor.chunk[cursor.place.value.clone()]))
+    }
+
+    /// Goes on to the next key.
+    pub(crate) fn advance(&mut self) -> Result<(), redb::Error> {
+        let Some(first) = self.cursors.pop() else {
+            return Ok(());
+        };
+        while let Some(outranked) = self.cursors.pop_if(|other| other.key() == first.key()) {
+            self.insert_advanced(outranked)?;
+        }
+        self.insert_advanced(first)
+    }
+
+    fn insert_advanced(&mut self, mut cursor: Cursor<'a>) -> Result<(), redb::Error> {
+        let mut start = cursor.place.value.end;
+        if start == cursor.chunk.len() {
+            let Some(chunk) = cursor.rest.next() else {
+                return Ok(());
+            };
+            (cursor.chunk, start) = (chunk?, 0);
+        }
+        cursor.place = Place::at(&cursor.chunk, start)?;
+        self.insert(cursor);
+        Ok(())
+    }
+
+    fn insert(&mut self, cursor: Cursor<'a>) {
+        // From the end: the largest run has most records, so it is mostly the next again.
+        let is_later = |other: &Cursor<'_>| (other.key(), other.rank) > (cursor.key(), cursor.rank);
+        let later = self.cursors.iter().rposition(is_later);
+        self.cursors.insert(later.map_or(0, |at| at + 1), cursor);
+    }
+}
+
+impl Cursor<'_> {
+    fn key(&self) -> &[u8] {
+        &self.chunk[self.place.key.clone()]
+    }
+}

@@ -1,0 +1,135 @@
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+use redb::backends::InMemoryBackend;
+use redb::{Database, ReadableDatabase, ReadableTableMetadata};
+
+use super::*;
+
+const TABLE: Tiered<&[u8]> = Tiered::new("table", "table.runs");
+
+fn database() -> Database {
+    let database = Database::builder().create_with_backend(InMemoryBackend::new());
+    let database = database.unwrap();
+    change(&database, |to| TABLE.renew(to));
+    database
+}
+
+fn change(database: &Database, by: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>) {
+    let to = database.begin_write().unwrap();
+    by(&to).unwrap();
+    to.commit().unwrap();
+}
+
+fn open(database: &Database) -> Result<Reader<&'static [u8]>, redb::Error> {
+    TABLE.open(&database.begin_read()?)
+}
+
+fn scanned(table: &Reader<&'static [u8]>, first: &[u8]) -> Result<Vec<Record>, redb::Error> {
+    let (mut scan, mut records) = (table.scan(first)?, Vec::new());
+    while let Some((key, value)) = scan.record() {
+        records.push((key.to_vec(), value.to_vec()));
+        scan.advance()?;
+    }
+    Ok(records)
+}
+
+/// The write of this number: just enough for a run, scattered over so many keys.
+fn scattered(write: usize, keys: usize) -> Vec<Record> {
+    let record = |at: usize| {
+        let key = (at * 7_919 % keys).to_be_bytes();
+        (key.to_vec(), write.to_be_bytes().repeat(25))
+    };
+    (write * MANY..(write + 1) * MANY).map(record).collect()
+}
+
+/// Often equal, empty, or the beginning of another.
+fn keys() -> impl Strategy<Value = Vec<u8>> {
+    prop::collection::vec(0..4_u8, 0..7)
+}
+
+fn writes() -> impl Strategy<Value = Vec<Record>> {
+    let length = prop_oneof![200 => 0..600_usize, 1 => Just(40_000)];
+    let value = (any::<u8>(), length).prop_map(|(byte, length)| vec![byte; length]);
+    prop::collection::vec((keys(), value), 0..4 * MANY)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn it_has_what_a_map_has(writes in prop::collection::vec((writes(), keys()), 1..80)) {
+        let (database, mut map) = (database(), BTreeMap::new());
+        for (records, key) in writes {
+            map.extend(records.clone());
+            change(&database, |to| TABLE.write(to, records));
+            let table = open(&database)?;
+            prop_assert_eq!(table.get(&key)?, map.get(&key).cloned());
+            prop_assert!(scanned(&table, &key)?.into_iter().eq(map.clone().split_off(&key)));
+        }
+    }
+}
+
+#[test]
+fn every_key_is_found_amid_a_merge() {
+    let (database, mut map) = (database(), BTreeMap::new());
+    let mut amid = 0;
+    for write in 0..100 {
+        map.extend(scattered(write, 1_000));
+        change(&database, |to| TABLE.write(to, scattered(write, 1_000)));
+        let table = open(&database).unwrap();
+        if !table.runs.as_ref().unwrap().0.merges().is_empty() {
+            amid += 1;
+            for (key, value) in &map {
+                assert_eq!(table.get(key).unwrap().as_ref(), Some(value));
+            }
+        }
+    }
+    assert!(amid >= 10, "{amid} writes left a merge under way");
+}
+
+#[test]
+fn runs_stay_few_and_what_is_replaced_goes() {
+    for keys in [1_000, 32_000] {
+        let database = database();
+        for write in 0..1_000 {
+            change(&database, |to| TABLE.write(to, scattered(write, keys)));
+            let (manifest, chunks) = open(&database).unwrap().runs.unwrap();
+            let (runs, chunks) = (manifest.newest_first().count(), chunks.len().unwrap());
+            assert!(runs <= 24, "{runs} runs after write {write}");
+            // Seventy records make a chunk, and each key may be there five times.
+            assert!(chunks as usize <= runs + 5 * keys / 70, "{chunks} chunks");
+        }
+    }
+}
+
+#[test]
+fn renewed_it_has_no_runs() {
+    let database = database();
+    change(&database, |to| TABLE.write(to, scattered(0, 100)));
+    change(&database, |to| TABLE.renew(to));
+    assert_eq!(scanned(&open(&database).unwrap(), b"").unwrap(), []);
+}
+
+#[test]
+fn what_no_write_makes_is_an_error() {
+    let manifest_without_inputs = [0, 1, 1].map(u64::to_be_bytes).concat();
+    let cases: [(&[u8], &[u8]); 4] = [
+        (b"", b"short"),
+        (b"", &manifest_without_inputs),
+        (&[0; 8], b""),
+        (&[0; 8], b"\xff\xff\xff\xffkey"),
+    ];
+    for (key, value) in cases {
+        let database = database();
+        change(&database, |to| {
+            TABLE.write(to, scattered(0, 100))?;
+            to.open_table(TABLE.runs)?.insert(key, value)?;
+            Ok(())
+        });
+        let read = open(&database).and_then(|table| scanned(&table, b""));
+        assert!(matches!(read, Err(redb::Error::Corrupted(_))), "{value:?}");
+    }
+}
