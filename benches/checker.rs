@@ -15,6 +15,8 @@ mod common;
 mod groups;
 #[path = "checker/growth.rs"]
 mod growth;
+#[path = "common/memory.rs"]
+mod memory;
 #[path = "checker/search.rs"]
 mod search;
 #[path = "checker/spaces.rs"]

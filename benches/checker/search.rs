@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::common::cpu::CpuTime;
 use super::common::pairs::TOGETHER;
+use super::memory::peak_bytes;
 use super::spaces::Space;
 
 /// Before the search that this program is to make instead of what it is asked for otherwise.
@@ -158,12 +159,4 @@ fn ticks(fields: &str, which: &[usize]) -> Duration {
     let ticks = which.iter().map(|field| fields[*field].parse::<u64>());
     let sum: Result<u64, _> = ticks.sum();
     Duration::from_millis(MILLISECONDS * sum.expect("numbers of ticks"))
-}
-
-/// The most memory that this process ever had.
-fn peak_bytes() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").expect("Linux tells");
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    let kilobytes = peak.and_then(|peak| peak.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-    1024 * kilobytes.expect("a number of kilobytes")
 }

@@ -1,0 +1,132 @@
+//! What the file of a counter costs as it has more keys: to open it, to commit, and to read a key for the first time.
+//!
+//! Times are those on the wall, since a commit waits for the disk, and means, since some commits merge more than
+//! others. Each file is opened by a process of its own, whose peak of memory is then that of opening it.
+
+#[path = "common/mod.rs"]
+#[allow(dead_code, reason = "each bench takes what it needs")]
+mod common;
+#[path = "common/memory.rs"]
+mod memory;
+
+use std::env;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use concord::adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
+use concord::goals::{Bound, Run};
+use rand::SeedableRng as _;
+use rand::seq::index::sample;
+use rand_chacha::ChaCha8Rng;
+use serde::{Deserialize, Serialize};
+
+use common::Goals;
+
+type Counter = SharedCounter<Database<MerkleTables<Ids>>, Offline>;
+
+/// Before the file that this program is to measure, and the number of its keys.
+const FILE: &str = "--file";
+
+const COMMITS: u32 = 100;
+
+/// Keys of a large commit, drawn from all.
+const CHANGED: usize = 1_000;
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Cost {
+    open: Duration,
+    mebibytes: u64,
+    commit_of_one: Duration,
+    commit_of_many: Duration,
+    first_read: Duration,
+}
+
+fn main() {
+    match &common::arguments()[..] {
+        [option, file, keys] if option == FILE => {
+            let cost = cost(file.as_ref(), keys.parse().expect("a number of keys"));
+            println!("{}", serde_json::to_string(&cost).expect("plain data"));
+        }
+        _ => common::measure("commit", goal),
+    }
+}
+
+fn goal(goals: &mut Goals) {
+    let [small, _, large] = [10_000, 100_000, 1_000_000].map(|keys| {
+        let cost = cost_of_new_file(keys);
+        println!("{keys:9} keys: {cost:.1?}");
+        cost.commit_of_many.as_secs_f64()
+    });
+    let bound = Bound::AtMost(1.5);
+    let run = Run {
+        ratio: Some(bound.ratio(large, small)),
+        samples: None,
+    };
+    let what = "commit of 1000 keys of a million, on the wall";
+    goals.push("C15", what, bound, "concord, of ten thousand", run);
+}
+
+fn cost_of_new_file(keys: usize) -> Cost {
+    // The usual folder for temporary files may be in memory.
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+    let file = folder.path().join("counter.redb");
+    let counter = open(&file);
+    for part in 0..10 {
+        commit(&counter, part * keys / 10..(part + 1) * keys / 10);
+    }
+    counter.close().expect("the disk has room");
+    let child = Command::new(env::current_exe().expect("a bench has a program"))
+        .arg(FILE)
+        .arg(file)
+        .arg(keys.to_string())
+        .stderr(Stdio::inherit())
+        .output();
+    serde_json::from_slice(&child.expect("the program starts").stdout).expect("it says the cost")
+}
+
+/// Of a file in which each of so many keys was counted once.
+fn cost(file: &Path, keys: usize) -> Cost {
+    let start = Instant::now();
+    let counter = open(file);
+    let (open, mebibytes) = (start.elapsed(), memory::peak_bytes() >> 20);
+
+    let mut random = ChaCha8Rng::seed_from_u64(1);
+    let mut expected = vec![1; keys];
+    let [commit_of_one, commit_of_many] = [1, CHANGED].map(|changed| {
+        let commits = (0..COMMITS).map(|_| {
+            let changed = sample(&mut random, keys, changed).into_iter();
+            commit(&counter, changed.inspect(|key| expected[*key] += 1))
+        });
+        commits.sum::<Duration>() / COMMITS
+    });
+
+    let start = Instant::now();
+    for key in sample(&mut random, keys, CHANGED) {
+        assert_eq!(counter.read(&name(key)), expected[key]);
+    }
+    Cost {
+        open,
+        mebibytes,
+        commit_of_one,
+        commit_of_many,
+        first_read: start.elapsed() / CHANGED as u32,
+    }
+}
+
+fn open(file: &Path) -> Counter {
+    SharedCounter::open(file, "a", Offline, Durability::OnDemand).expect("the file is ours")
+}
+
+/// Counts these keys, and times their commit.
+fn commit(counter: &Counter, keys: impl Iterator<Item = usize>) -> Duration {
+    let mut writer = counter.writer();
+    keys.for_each(|key| writer.increment(&name(key)).expect("it does not wait"));
+    let start = Instant::now();
+    counter.commit().expect("the disk has room");
+    start.elapsed()
+}
+
+fn name(key: usize) -> String {
+    format!("/LIKES/t{key}")
+}
