@@ -312,11 +312,17 @@ fn wait<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     guard
 }
 
+/// Whether [`let_in`] would give the lock up.
+#[inline]
+pub fn is_awaited<T>(mutex: &Mutex<T>) -> bool {
+    mutex.waiting.load(Ordering::Relaxed) > 0
+}
+
 /// Lets whoever waits for the lock have it for once, and takes it again. Costs one load if nobody
 /// waits: the holder then keeps the lock, as if it had been given up and taken again in between.
 #[inline]
 pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
-    if mutex.waiting.load(Ordering::Relaxed) == 0 {
+    if !is_awaited(mutex) {
         return guard;
     }
     drop(guard);

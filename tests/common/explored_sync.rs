@@ -375,6 +375,11 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("a panic ends the execution")
 }
 
+/// Anyone may be about to ask for it.
+pub fn is_awaited<T>(_: &Mutex<T>) -> bool {
+    true
+}
+
 /// Gives the lock up and takes it again: anyone may have it in between, waiting or not.
 pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
     drop(guard);

@@ -166,6 +166,23 @@ impl<M> Receive<M> {
         self.leave_if_done(channel, progress)
     }
 
+    /// [`Receive::run`] and what follows it where the queue is full, with nobody in between.
+    #[inline(always)]
+    pub fn run_through(
+        &mut self,
+        channel: &mut Channel<M>,
+        choose: impl FnOnce(Choices) -> Option<Choice>,
+        removed: &mut Option<M>,
+    ) -> Progress<M, Receipt> {
+        match self.run(channel, choose) {
+            Progress::Full => match self.run_from_removal(channel, removed) {
+                Progress::More => self.run_from_append(channel),
+                progress => progress,
+            },
+            progress => progress,
+        }
+    }
+
     /// R6, unless it stopped before that.
     #[inline(always)]
     fn leave_if_done(

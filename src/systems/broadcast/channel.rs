@@ -148,7 +148,15 @@ impl<M> Channel<M> {
         self.locked = false;
     }
 
-    pub(super) fn has_room(&self) -> bool {
+    /// Whether a Receive meets nothing but a queue that may be full: no end, no other call and no defect.
+    #[inline(always)]
+    pub fn is_ordinary(&self) -> bool {
+        let is_correct = self.strategies.overflow == Strategies::CORRECT.overflow;
+        is_correct && !self.closed && !self.cancelled && !self.locked
+    }
+
+    /// Whether fewer messages are pending than may be.
+    pub fn has_room(&self) -> bool {
         (self.pending.len() as u64) < self.capacity
     }
 

@@ -20,7 +20,7 @@ use crate::broadcast::{
     Channel, Choice, Choices, Counts, Next, NextStep, Progress, Publication, Receipt, Receive,
     Stop, Strategies, TOPIC, Taken,
 };
-use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, let_in, lock};
+use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
 
 // Tests that compile this file by its path find it there as well.
 #[path = "shell/faulty.rs"]
@@ -196,6 +196,7 @@ impl<M> Inbox<M> {
     ///
     /// # Panics
     /// With the historical strategies of closing, where the original aborts.
+    #[inline]
     pub fn receive(&self, message: M) -> Receipt {
         self.receive_choosing(message, preferred(&INTAKE))
     }
@@ -209,7 +210,7 @@ impl<M> Inbox<M> {
         self.receive_choosing(message, preferred(order))
     }
 
-    /// Nearly every call takes the steps that are written out here.
+    /// Nearly every call takes all its steps at once.
     #[inline(always)]
     fn receive_choosing(&self, message: M, choose: impl Fn(Choices) -> Option<Choice>) -> Receipt {
         // Dropped after the lock, as a discarded message is with its call: what dropping a message
@@ -217,30 +218,24 @@ impl<M> Inbox<M> {
         let mut receive = Receive::new(message);
         let mut removed = None;
         let mut inner = self.lock();
-        let mut progress = receive.run(&mut inner.channel, &choose);
-        if let Progress::Full = progress {
-            inner = self.let_in(inner);
-            progress = receive.run_from_removal(&mut inner.channel, &mut removed);
-            if let Progress::More = progress {
-                inner = self.let_in(inner);
-                progress = receive.run_from_append(&mut inner.channel);
-            }
+        let is_awaited = is_awaited(&self.shared.inner);
+        let channel = &mut inner.channel;
+        // Asked once here, the compiler leaves out what each step would ask.
+        if !channel.is_ordinary() || (!channel.has_room() && is_awaited) {
+            return self.receive_stepwise(receive, inner, choose);
         }
-        let receipt = match progress {
-            Progress::Done(receipt) => {
-                self.finish(inner, receipt.is_pending());
-                receipt
-            }
-            Progress::Aborted(abort) => panic!("{abort}"),
-            _ => self.receive_waiting(receive, inner, choose),
+        let Progress::Done(receipt) = receive.run_through(channel, choose, &mut removed) else {
+            unreachable!("{NEVER}")
         };
+        self.finish(inner, receipt.is_pending());
         drop(removed);
         receipt
     }
 
-    /// Goes on with a Receive that is blocked.
+    /// A Receive that may have to wait, or to let others in.
     #[cold]
-    fn receive_waiting<'a>(
+    #[inline(never)]
+    fn receive_stepwise<'a>(
         &'a self,
         mut receive: Receive<M>,
         mut inner: MutexGuard<'a, Inner<M>>,
