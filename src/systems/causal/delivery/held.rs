@@ -110,6 +110,10 @@ impl<T> Held<T> {
     pub(super) fn take(&mut self, place: usize) -> T {
         self.len -= 1;
         let item = self.slots[place].item.take();
+        // Mostly all that waits is soon delivered, and then no room has to be made.
+        if self.len == 0 {
+            self.slots.clear();
+        }
         item.expect("what is due is held")
     }
 

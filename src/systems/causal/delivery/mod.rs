@@ -88,6 +88,7 @@ type Missing = Option<(Node, u64)>;
 impl<T: AsRef<Message>> Pending<T> {
     /// The next entry that the scan acts on, given the node's clock; none if all wait. O(log n) but for
     /// clock tests: one for each new entry, and one for each that was woken.
+    #[inline]
     pub fn next(&mut self, clock: &Clock) -> Option<Found<T>> {
         loop {
             if let Some(place) = self.ahead.pop() {
@@ -131,13 +132,12 @@ impl<T: AsRef<Message>> Pending<T> {
     /// (or locally), and to what `clock` is now: looks at who waited for it. O(log n) and a clock test
     /// for each of them; O(n) if a message of the same number but with another stamp waits, as only
     /// faulty senders let it.
+    #[inline]
     pub fn delivered(&mut self, sender: Node, seq: u64, clock: &Clock) {
         // If a twin with another stamp is delivered first, what stands in line is a duplicate. Its next message
         // is not in line yet.
         if self.held.is_in_line(sender) && self.rules.duplicates == Duplicates::AtOrBelow {
-            for place in self.held.wake_in_line(sender) {
-                self.look_again(place, clock);
-            }
+            self.wake_in_line(sender, clock);
         }
         let mut chained = self.held.unchain(sender, seq);
         while let Some(place) = chained {
@@ -146,6 +146,13 @@ impl<T: AsRef<Message>> Pending<T> {
             if is_woken {
                 self.look_again(place, clock);
             }
+        }
+    }
+
+    #[cold]
+    fn wake_in_line(&mut self, sender: Node, clock: &Clock) {
+        for place in self.held.wake_in_line(sender) {
+            self.look_again(place, clock);
         }
     }
 
@@ -161,7 +168,7 @@ impl<T: AsRef<Message>> Pending<T> {
         self.behind.insert(place);
     }
 
-    #[inline]
+    #[inline(always)]
     fn look_again(&mut self, place: usize, clock: &Clock) {
         let slot = self.held.slot(place);
         let item = slot.item.as_ref().expect("what waits is held");
@@ -179,14 +186,14 @@ impl<T: AsRef<Message>> Pending<T> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn wait(&mut self, place: usize, missing: Missing) {
         if let Some((node, seq)) = missing {
             self.held.wait(place, node, seq);
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn hold(&mut self, id: u64, item: T, reached: u16) -> usize {
         if self.held.is_full() {
             self.make_room();
