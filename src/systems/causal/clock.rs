@@ -80,16 +80,21 @@ impl Clock {
     /// The pairwise maximum (rule 5). O(n).
     #[inline]
     pub fn merge(&mut self, other: &Self) {
-        if self.0.len() < other.0.len() {
-            self.0.resize(other.0.len(), 0);
-        }
         let (mine, theirs) = (self.0.as_mut_slice(), other.0.as_slice());
-        if theirs.len() <= FEW {
+        if mine.len() < theirs.len() {
+            self.merge_longer(theirs);
+        } else if theirs.len() <= FEW {
             let both = mine.iter_mut().zip(theirs);
             both.for_each(|(mine, theirs)| *mine = (*mine).max(*theirs));
         } else {
             raise(mine, theirs);
         }
+    }
+
+    #[cold]
+    fn merge_longer(&mut self, theirs: &[u64]) {
+        self.0.resize(theirs.len(), 0);
+        raise(&mut self.0, theirs);
     }
 
     /// Rule 4, `self` being the clock of the node. O(n).
