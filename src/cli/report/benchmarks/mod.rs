@@ -179,7 +179,7 @@ impl Benchmarks {
              `≥`: how many times concord's time the peer takes; `≤`: how many times the peer's time\n\
              concord takes, or its memory where the row is about that. The median of the runs decides.\n\
              Where two threads have to run at once, (kept/tries) are the samples in which they did; too\n\
-             few of them are not valid.\n"
+             few of them are not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
         )?;
         let headings: String = (1..=runs).map(|run| format!(" run {run} |")).collect();
         writeln!(out, "| goal | what | peer |{headings} median | bound | |")?;
