@@ -57,7 +57,10 @@ impl Writer {
     #[inline]
     fn bump(&mut self, direction: Direction, key: &str) {
         let hash = hash(key);
-        let known = self.lane.keys.find(hash, |known| known.key.as_str() == key);
+        let known = self
+            .lane
+            .keys
+            .find(hash, |known| is_same(known.key.as_str(), key));
         match known.map(|known| &known.counts[direction as usize]) {
             Some(Some(count)) => count.add_one(),
             _ => self.bump_new(direction, key, hash),
@@ -93,10 +96,41 @@ impl Drop for Writer {
     }
 }
 
+/// As `==`, without a call of `memcmp` for keys of the usual lengths.
+#[inline(always)]
+fn is_same(one: &str, other: &str) -> bool {
+    #[inline(always)]
+    fn ends_agree<const N: usize>(one: &[u8], other: &[u8]) -> bool {
+        one.first_chunk::<N>() == other.first_chunk() && one.last_chunk::<N>() == other.last_chunk()
+    }
+    let (one, other) = (one.as_bytes(), other.as_bytes());
+    match other.len() {
+        length if length != one.len() => false,
+        8..=16 => ends_agree::<8>(one, other),
+        17..=32 => ends_agree::<16>(one, other),
+        _ => {
+            std::hint::cold_path();
+            one == other
+        }
+    }
+}
+
 /// The hash of a data key in normal form, in every table.
 #[inline]
 pub(super) fn hash(key: &str) -> u64 {
     let mut hasher = FixedState::default().build_hasher();
     hasher.write(key.as_bytes());
     hasher.finish()
+}
+
+#[test]
+fn keys_that_differ_in_any_byte_or_in_length_are_not_the_same() {
+    for length in 0..40 {
+        let key = "a".repeat(length);
+        assert!(is_same(&key, &key) && !is_same(&key, &format!("{key}a")));
+        for at in 0..length {
+            let other = format!("{}b{}", &key[..at], &key[at + 1..]);
+            assert!(!is_same(&key, &other), "{other}");
+        }
+    }
 }
