@@ -43,18 +43,18 @@ impl Writer {
     }
 
     /// Counts an increment of `key`.
-    #[inline]
+    #[inline(always)]
     pub fn increment(&mut self, key: &str) {
         self.bump(Direction::Incr, key);
     }
 
     /// Counts a decrement of `key`.
-    #[inline]
+    #[inline(always)]
     pub fn decrement(&mut self, key: &str) {
         self.bump(Direction::Decr, key);
     }
 
-    #[inline]
+    #[inline(always)]
     fn bump(&mut self, direction: Direction, key: &str) {
         let hash = hash(key);
         let known = self
