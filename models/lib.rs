@@ -31,7 +31,7 @@ pub mod registry;
 pub mod stats;
 
 pub use check::{Check, Checked, model};
-pub use checker::Verdict;
+pub use checker::{Disk, Verdict};
 pub use petgraph;
 pub use stateright;
 

@@ -8,8 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use stateright::Model;
 
 use crate::checker::{
-    self, Counterexample, Explanation, FairKinds, Found, Job, Outcome, Plan, PropertyVerdict,
-    Reference, Run, States, Stop, Verdict, expected,
+    self, Counterexample, Disk, DiskError, Explanation, FairKinds, Found, Job, Notice, Outcome,
+    Plan, PropertyVerdict, Reference, Run, States, Stop, Verdict, expected,
 };
 
 use super::Search;
@@ -20,6 +20,7 @@ pub struct Checked<M: Model> {
     /// Without its properties.
     run: Run,
     stop: Option<Stop>,
+    notices: Vec<Notice>,
     claims: Vec<Finding<M>>,
     /// The step that could not be computed.
     trouble: Option<Finding<M>>,
@@ -202,22 +203,23 @@ impl<M: Model> Checked<M> {
 }
 
 /// Searches, and once more where a proof may rest on steps that the boundary cuts off.
-pub(super) fn run<M>(own: &Own<M>, search: &Search<'_>) -> Checked<M>
+pub(super) fn run<M>(own: &Own<M>, search: &Search<'_>) -> Result<Checked<M>, DiskError>
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
     M::Action: Clone + PartialEq + Debug,
 {
-    let mut checked = look(own, search);
+    let below = |name| search.disk.map(|disk| disk.below(name));
+    let mut checked = look(own, search, search.disk)?;
     if own.has_panicked() {
         let mut seeking = own.clone();
         seeking.seeks_panic = true;
-        return look(&seeking, search);
+        return look(&seeking, search, below("panic").as_ref());
     }
     if own.has_cut() && checked.claims.iter().any(Finding::may_rest_on_cut) {
         let mut wider = own.clone();
         wider.shows_beyond = true;
-        let beyond = look(&wider, search).claims;
+        let beyond = look(&wider, search, below("beyond").as_ref())?.claims;
         for (finding, beyond) in checked.claims.iter_mut().zip(beyond) {
             let ends_beyond = beyond.shown.as_ref().is_some_and(|shown| shown.ends_beyond);
             let is_open = beyond.verdict == Verdict::Unknown || ends_beyond;
@@ -233,10 +235,10 @@ where
             }
         }
     }
-    checked
+    Ok(checked)
 }
 
-fn look<M>(own: &Own<M>, search: &Search<'_>) -> Checked<M>
+fn look<M>(own: &Own<M>, search: &Search<'_>, disk: Option<&Disk>) -> Result<Checked<M>, DiskError>
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
@@ -245,7 +247,14 @@ where
     let mut plan = Plan::new(own);
     plan.sought.most_depth = search.most_depth;
     let last = own.claims.len();
-    let found = checker::search(&plan, &[last], search.limits, search.observer);
+    let found = checker::search(
+        &plan,
+        &search.origin,
+        &[last],
+        search.limits,
+        disk,
+        search.observer,
+    )?;
     let mut trouble = finding(&plan, search, &found, last);
     // It was found, even if the way there does not lead there again.
     if trouble.verdict == Verdict::Violated || trouble.why.is_some() {
@@ -265,16 +274,17 @@ where
         claims.push(finding);
     }
     let lives = own.claims.iter().any(|claim| claim.kind.is_liveness());
-    Checked {
+    Ok(Checked {
         run: found.run(&plan, &search.origin, search.limits.threads),
         stop: found.explored.stop,
+        notices: found.explored.notices,
         claims,
         trouble: (trouble.verdict == Verdict::Violated).then_some(trouble),
         rests_on: (lives && !own.owes_fairness()).then_some(match own.may_stop {
             true => "nothing is fair, and a path may end anywhere",
             false => "nothing is fair, but a path goes on while anything is possible",
         }),
-    }
+    })
 }
 
 fn finding<M>(plan: &Plan<'_, Own<M>>, search: &Search<'_>, found: &Found, at: usize) -> Finding<M>
@@ -385,10 +395,16 @@ impl<M: Model> Display for Checked<M> {
             f,
             "{model}: {states} states, {transitions} transitions, depth {depth}"
         )?;
+        for notice in &self.notices {
+            writeln!(f, "{notice}")?;
+        }
         let end = match self.stop {
             _ if self.is_complete() => None,
             Some(Stop::States) => Some("the most states that it may keep"),
             Some(Stop::Time) => Some("its time"),
+            Some(Stop::Memory) if matches!(self.notices.last(), Some(Notice::DiskFailed(_))) => {
+                Some("its disk")
+            }
             Some(Stop::Memory) => Some("the most memory that it may have"),
             Some(Stop::Interrupt) => Some("an interrupt"),
             None if self.trouble.is_some() => Some("what cannot be computed"),

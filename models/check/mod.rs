@@ -49,7 +49,10 @@ use std::time::Duration;
 use petgraph::graph::DiGraph;
 use stateright::{Expectation, Model};
 
-use crate::checker::{self, CORRECT, Counterexample, Limits, Observer, Origin, Progress, Rerun};
+use crate::checker::{
+    self, CORRECT, Counterexample, Disk, DiskError, IN_MEMORY, Limits, Observer, Origin, Progress,
+    Rerun,
+};
 
 pub use checked::{Checked, Path};
 pub use named::{Named, model};
@@ -277,7 +280,33 @@ impl<M: Model + 'static> Check<M> {
 
     /// Searches every reachable state, unless a limit or a panic of the model comes first.
     #[must_use = "a check that nobody looks at proves nothing"]
-    pub fn run(mut self) -> Checked<M>
+    pub fn run(self) -> Checked<M>
+    where
+        M: Send + Sync + 'static,
+        M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+        M::Action: Clone + PartialEq + Debug,
+    {
+        self.run_with(None).expect(IN_MEMORY)
+    }
+
+    /// The same for a space beyond [`Check::memory`], or a run that is to resume.
+    ///
+    /// A checkpoint knows the program and the name of the model. Parameters that the program reads when it runs belong
+    /// into [`Check::named`].
+    ///
+    /// # Errors
+    ///
+    /// As [`checker::check_on_disk`].
+    pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, DiskError>
+    where
+        M: Send + Sync + 'static,
+        M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+        M::Action: Clone + PartialEq + Debug,
+    {
+        self.run_with(Some(disk))
+    }
+
+    fn run_with(mut self, disk: Option<&Disk>) -> Result<Checked<M>, DiskError>
     where
         M: Send + Sync + 'static,
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
@@ -292,6 +321,7 @@ impl<M: Model + 'static> Check<M> {
                 variant: CORRECT,
             },
             limits: &limits,
+            disk,
             most_depth: self.most_depth,
             observer: &*observer,
         };
@@ -362,6 +392,7 @@ impl<M: Model + 'static> From<M> for Check<M> {
 struct Search<'a> {
     origin: Origin<'a>,
     limits: &'a Limits,
+    disk: Option<&'a Disk>,
     most_depth: Option<usize>,
     observer: &'a dyn Observer,
 }

@@ -9,8 +9,9 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{
-    self, Bounds, CORRECT, Counterexample, Drawing, Explanation, FairKinds, Job, Limits, Observer,
-    Origin, Outcome, Peer, Picture, Reproduction, Rerun, RerunVerdict, Trial, Walk,
+    self, Bounds, CORRECT, Counterexample, Disk, DiskError, Drawing, Explanation, FairKinds,
+    IN_MEMORY, Job, Limits, Observer, Origin, Outcome, Peer, Picture, Reproduction, Rerun,
+    RerunVerdict, Trial, Walk,
 };
 use crate::registry::{Budget, Claimed, Property, Subject, Variant, variant_of};
 
@@ -119,6 +120,23 @@ impl Named {
         }
     }
 
+    fn check_with(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        disk: Option<&Disk>,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, DiskError> {
+        let variant = variant.map(|variant| &self.variants[self.position(variant)]);
+        let job = Job {
+            model: self.name,
+            variant: variant.map(|variant| (variant.name, variant.violates)),
+        };
+        let judge = self.judge(variant.map(|variant| variant.name), budget);
+        judge.check(job, limits, disk, observer)
+    }
+
     fn position(&self, variant: &str) -> usize {
         let position = self.variants.iter().position(|known| known.name == variant);
         position.unwrap_or_else(|| panic!("{} has no variant {variant}", self.name))
@@ -130,7 +148,13 @@ trait Judge: Send + Sync {
     fn stopping(&self) -> Arc<dyn Judge>;
     fn told(&self) -> &[Told];
     fn claims(&self) -> Vec<Claimed>;
-    fn check(&self, job: Job<'_>, limits: &Limits, observer: &dyn Observer) -> Outcome;
+    fn check(
+        &self,
+        job: Job<'_>,
+        limits: &Limits,
+        disk: Option<&Disk>,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, DiskError>;
     fn reproduce(
         &self,
         recorded: &Counterexample,
@@ -174,17 +198,24 @@ where
         claimed.collect()
     }
 
-    fn check(&self, job: Job<'_>, limits: &Limits, observer: &dyn Observer) -> Outcome {
+    fn check(
+        &self,
+        job: Job<'_>,
+        limits: &Limits,
+        disk: Option<&Disk>,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, DiskError> {
         let search = Search {
             origin: Origin {
                 model: job.model,
                 variant: job.variant.map_or(CORRECT, |(name, _)| name),
             },
             limits,
+            disk,
             most_depth: None,
             observer,
         };
-        checked::run(&self.clone(), &search).outcome(job)
+        Ok(checked::run(&self.clone(), &search)?.outcome(job))
     }
 
     fn reproduce(
@@ -260,13 +291,19 @@ impl Subject for Named {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        let variant = variant.map(|variant| &self.variants[self.position(variant)]);
-        let job = Job {
-            model: self.name,
-            variant: variant.map(|variant| (variant.name, variant.violates)),
-        };
-        let judge = self.judge(variant.map(|variant| variant.name), budget);
-        judge.check(job, limits, observer)
+        self.check_with(variant, budget, limits, None, observer)
+            .expect(IN_MEMORY)
+    }
+
+    fn check_on_disk(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        disk: &Disk,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, DiskError> {
+        self.check_with(variant, budget, limits, Some(disk), observer)
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

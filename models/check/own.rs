@@ -564,6 +564,19 @@ where
         marks.collect()
     }
 
+    fn notes(&self) -> u64 {
+        u64::from(self.has_cut()) | u64::from(self.has_panicked()) << 1
+    }
+
+    fn recall(&self, notes: u64) {
+        self.noted
+            .has_cut
+            .fetch_or(notes & 1 != 0, Ordering::Relaxed);
+        self.noted
+            .has_panicked
+            .fetch_or(notes & 2 != 0, Ordering::Relaxed);
+    }
+
     fn is_for_good(&self, claim: usize) -> bool {
         let claim = self.claims.get(claim);
         claim.is_some_and(|claim| claim.kind == Kind::EventuallyAlways)

@@ -4,8 +4,8 @@
 //! step, as one of a program's own.
 
 use crate::checker::{
-    Bounds, CORRECT, Counterexample, Erased, Explanation, Job, Judges as _, Limits, Observer,
-    Origin, Outcome, PropertyVerdict, Reproduction, Verdict, expected,
+    Bounds, CORRECT, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits,
+    Observer, Origin, Outcome, PropertyVerdict, Reproduction, Verdict, expected,
 };
 use crate::registry::Claimed;
 
@@ -41,10 +41,13 @@ pub(crate) fn panicked(
             variant: job.variant.map_or(CORRECT, |(name, _)| name),
         },
         limits,
+        disk: None,
         most_depth: None,
         observer,
     };
-    let mut outcome = checked::run(&watched(model), &search).outcome(job);
+    let mut outcome = checked::run(&watched(model), &search)
+        .expect(IN_MEMORY)
+        .outcome(job);
     let properties = &mut outcome.run.properties;
     properties.retain(|property| property.name == STEPS && property.verdict == Verdict::Violated);
     if properties.is_empty() {

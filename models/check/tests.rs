@@ -7,7 +7,7 @@ use stateright::actor::{Actor, ActorModel, ActorModelAction, Id, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
 
 use super::Check;
-use crate::checker::{RerunVerdict, Verdict};
+use crate::checker::{Disk, DiskError, RerunVerdict, Verdict};
 
 /// A model of plain functions on small numbers.
 #[derive(Clone)]
@@ -384,4 +384,53 @@ Numbers: 3 states, 3 transitions, depth 2
          1 → 2
 ";
     assert_eq!(text, expected);
+}
+
+/// The step from 1 to 250 is cut off before the checkpoint, and is not computed again once the search has ended.
+#[test]
+fn a_checkpoint_remembers_that_the_boundary_cut_a_step() {
+    let folder = tempfile::tempdir().unwrap();
+    let steps = |state| match state {
+        0 => vec![1],
+        1 => vec![2, 250],
+        _ => vec![],
+    };
+    for _ in 0..2 {
+        let check = Check::new(Numbers::new(steps)).eventually("two", |_, state| *state == 2);
+        let checked = check.run_on_disk(&Disk::checkpoint(folder.path())).unwrap();
+        assert_eq!(checked.verdict("two"), Verdict::Unknown);
+    }
+}
+
+#[test]
+fn fairness_is_owed_to_the_same_actions_after_a_checkpoint() {
+    let folder = tempfile::tempdir().unwrap();
+    let verdicts = [1, 2, 9].map(|depth| {
+        let check = Check::new(Numbers::new(restless)).eventually("ends", |_, state| *state == 2);
+        let check = check
+            .weakly_fair(|_| true)
+            .strongly_fair(|action| *action == 2);
+        let checked = check
+            .max_depth(depth)
+            .run_on_disk(&Disk::checkpoint(folder.path()));
+        checked.unwrap().verdict("ends")
+    });
+    assert_eq!(
+        verdicts,
+        [Verdict::Unknown, Verdict::Unknown, Verdict::Holds]
+    );
+}
+
+#[test]
+fn a_search_on_disk_notices_steps_that_have_changed() {
+    let folder = tempfile::tempdir().unwrap();
+    let disk = Disk::checkpoint(folder.path());
+    let run = |steps, depth| {
+        Check::new(Numbers::new(steps))
+            .max_depth(depth)
+            .run_on_disk(&disk)
+    };
+    run(|state| vec![state + 1], 3).unwrap();
+    let other = run(|state| vec![2 * state + 1], 5);
+    assert!(matches!(other, Err(DiskError::Unstable)), "{other:?}");
 }

@@ -35,6 +35,18 @@ impl Ancestry {
         self.steps.len()
     }
 
+    /// Families that have ended, that of the initial states included.
+    pub(crate) fn families(&self) -> u32 {
+        (self.bits - self.steps.len()) as u32
+    }
+
+    /// Asks for addresses, so that it need not be copied while it grows to so many states.
+    pub(crate) fn reserve(&mut self, states: usize) {
+        // Without them it grows as ever.
+        let _ = self.steps.try_reserve_exact(states);
+        let _ = self.families.try_reserve_exact(states / 32);
+    }
+
     /// Goes on to the next parent.
     pub(crate) fn end_family(&mut self) {
         self.push(1);
@@ -49,7 +61,8 @@ impl Ancestry {
         self.bits += 1;
     }
 
-    fn step(&self, state: u32) -> u32 {
+    /// The number of the step that led to a state.
+    pub(crate) fn step(&self, state: u32) -> u32 {
         match self.steps[state as usize] {
             LARGE => self.large[&state],
             step => step.into(),
@@ -59,13 +72,8 @@ impl Ancestry {
     /// A shortest path to `state`: its initial state, and every step from there on with the state
     /// that it leads to. Steps are numbered among those of a state, initial states among each other.
     pub(crate) fn path_to(&self, state: u32) -> Vec<(u32, u32)> {
-        // Children before each word.
-        let mut children = 0;
-        let mut before = Vec::with_capacity(self.families.len());
-        for word in &self.families {
-            before.push(children);
-            children += word.count_zeros();
-        }
+        let mut before = Vec::new();
+        self.index(&mut before);
         let mut path = vec![(self.step(state), state)];
         let mut at = state;
         while let Some(parent) = self.parent(&before, at) {
@@ -76,8 +84,16 @@ impl Ancestry {
         path
     }
 
-    /// None for an initial state. `before` counts the children before each word.
-    fn parent(&self, before: &[u32], child: u32) -> Option<u32> {
+    /// Brings up to date how many children there are before each word.
+    pub(crate) fn index(&self, before: &mut Vec<u32>) {
+        for word in before.len()..self.families.len() {
+            let last = word.checked_sub(1);
+            before.push(last.map_or(0, |last| before[last] + self.families[last].count_zeros()));
+        }
+    }
+
+    /// None for an initial state. `before` is the [`Ancestry::index`].
+    pub(crate) fn parent(&self, before: &[u32], child: u32) -> Option<u32> {
         let word = before.partition_point(|children| *children <= child) - 1;
         let mut zeros = !self.families[word];
         for _ in before[word]..child {

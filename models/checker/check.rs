@@ -1,13 +1,14 @@
 //! A whole run: search, verdicts, counterexamples.
 
 use super::counterexample::{Counterexample, Origin};
+use super::disk::{self, Disk, DiskError, Identity, Replayed};
 use super::frontier::Frontier;
 use super::limits::{Clock, Limits, Observer, Stop};
 use super::liveness::{self, Lasso, Liveness};
 use super::path::Path;
 use super::plan::{Expectation, Plan, Sought};
 use super::report::{CORRECT, FairKinds, PropertyVerdict, Reference, Run, Verdict};
-use super::search::{Explored, explore};
+use super::search::{Explored, Setting, explore};
 use super::threads::Team;
 use super::values::Values;
 use super::{Checkable, Goal, Kind, Tabling};
@@ -113,13 +114,43 @@ pub fn check<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Outcome {
+    check_with(model, job, limits, None, observer).expect(IN_MEMORY)
+}
+
+/// Why a search without a [`Disk`] is expected to give a result.
+pub(crate) const IN_MEMORY: &str = "only a search on disk fails";
+
+/// As [`check()`], with the same result, for a space beyond [`Limits::memory`] or a run that is to resume.
+/// [`Limits::max_states`] ends it before the round that would exceed them.
+///
+/// # Errors
+///
+/// If the files cannot be opened, or are the checkpoint of another search. A disk that fills up is a limit, and no error.
+pub fn check_on_disk<M: Checkable>(
+    model: &M,
+    job: Job<'_>,
+    limits: &Limits,
+    disk: &Disk,
+    observer: &dyn Observer,
+) -> Result<Outcome, DiskError> {
+    check_with(model, job, limits, Some(disk), observer)
+}
+
+/// In memory, or on a disk.
+pub(crate) fn check_with<M: Checkable>(
+    model: &M,
+    job: Job<'_>,
+    limits: &Limits,
+    disk: Option<&Disk>,
+    observer: &dyn Observer,
+) -> Result<Outcome, DiskError> {
     let plan = Plan::new(model);
     let enough = enough(&plan, job);
-    let found = search(&plan, &enough, limits, observer);
     let origin = Origin {
         model: job.model,
         variant: job.variant.map_or(CORRECT, |(name, _)| name),
     };
+    let found = search(&plan, &origin, &enough, limits, disk, observer)?;
     let mut properties = Vec::new();
     let mut counterexamples = Vec::new();
     for (index, (claim, finding)) in plan.claims.iter().zip(&found.claims).enumerate() {
@@ -142,45 +173,60 @@ pub fn check<M: Checkable>(
         });
         counterexamples.extend(counterexample);
     }
-    Outcome {
+    Ok(Outcome {
         run: Run {
             properties,
             ..found.run(&plan, &origin, limits.threads)
         },
         counterexamples,
         stop: found.explored.stop,
-    }
+    })
 }
 
 /// Searches until every claim is settled, or the claims in `enough` are violated, or a limit is reached.
 pub(crate) fn search<M: Checkable>(
     plan: &Plan<'_, M>,
+    origin: &Origin<'_>,
     enough: &[usize],
     limits: &Limits,
+    disk: Option<&Disk>,
     observer: &dyn Observer,
-) -> Found {
+) -> Result<Found, DiskError> {
+    let limits = &Limits {
+        memory: limits.memory.or(disk.map(|_| Disk::DEFAULT_MEMORY)),
+        ..limits.clone()
+    };
     let clock = Clock::start(limits);
     Team::run(limits.threads, observer, |team, observer| {
-        let mut frontier = frontier_of(plan, team, plan.has_liveness);
-        let mut explored = explore(
-            &mut *frontier,
-            &plan.sought,
-            limits,
-            &clock,
-            observer,
+        let setting = Setting {
+            sought: &plan.sought,
             enough,
+            limits,
+            clock: &clock,
+            observer,
             team,
-        );
+        };
+        let mut explored = match disk {
+            None => explore(
+                &mut *frontier_of(plan, team, plan.has_liveness),
+                &setting,
+                None,
+            ),
+            Some(disk) => {
+                let identity = Identity::of(plan, origin);
+                disk::explore(&mut Replayed::new(plan, team), &setting, disk, &identity)?
+            }
+        };
         let mut lassos = lassos(plan, &explored, &clock, team).into_iter();
         let claims = (0..plan.claims.len())
             .map(|claim| judge(&plan.sought, &mut explored, claim, &mut lassos))
             .collect();
-        Found {
+        Ok(Found {
             explored,
             claims,
             seconds: clock.elapsed().as_secs_f64(),
             peak_bytes: clock.memory().peak_bytes,
-        }
+        })
     })
 }
 
@@ -243,7 +289,7 @@ fn lassos<M: Checkable>(
 ) -> Vec<Answer> {
     // What a limit cut short may still hold a violation. It is looked for only where the result is the
     // same at every run and nobody waits for the end.
-    if !explored.complete && explored.stop != Some(Stop::States) {
+    if explored.edges.is_none() || (!explored.complete && explored.stop != Some(Stop::States)) {
         return Vec::new();
     }
     let claims = plan.sought.claims.iter().zip(&plan.claims);

@@ -1,10 +1,13 @@
 //! What may end a run early, and who is told how far it has come.
 
+use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::memory::Memory;
+use super::progress::Estimate;
+use super::seen::MOST_STATES;
 
 /// What may end a run before its space is covered.
 #[derive(Clone, Debug)]
@@ -33,6 +36,13 @@ impl Default for Limits {
     }
 }
 
+impl Limits {
+    /// Most states that may be kept and can be numbered.
+    pub(crate) fn most_states(&self) -> usize {
+        self.max_states.unwrap_or(MOST_STATES).min(MOST_STATES)
+    }
+}
+
 /// Which limit ended a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
@@ -40,7 +50,7 @@ pub enum Stop {
     States,
     /// [`Limits::timeout`].
     Time,
-    /// [`Limits::memory`].
+    /// [`Limits::memory`], or on disk what a [`Notice`] told.
     Memory,
     /// [`Limits::interrupt`].
     Interrupt,
@@ -61,10 +71,44 @@ pub struct Progress {
     pub elapsed: Duration,
 }
 
+/// What has happened to a search on disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Notice {
+    /// It goes on from a checkpoint.
+    Resumed { states: usize, depth: usize },
+    /// The graph does not fit into memory. The search goes on for safety alone.
+    LivenessGivenUp,
+    /// It ends, since its files cannot be written or read: why not.
+    DiskFailed(String),
+}
+
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Notice::Resumed { states, depth } => {
+                write!(f, "resumed at depth {depth} with {states} states")
+            }
+            Notice::LivenessGivenUp => {
+                f.write_str("liveness needs more memory and stays open; safety is still checked")
+            }
+            Notice::DiskFailed(why) => write!(f, "cannot go on on disk: {why}"),
+        }
+    }
+}
+
 /// Is told about [`Progress`], on the thread that asked for the run, about ten times a second.
 pub trait Observer {
     /// The run has come this far.
     fn progress(&self, progress: &Progress);
+
+    /// The same, once there are layers enough to guess from.
+    fn estimated(&self, progress: &Progress, _estimate: &Estimate) {
+        self.progress(progress);
+    }
+
+    /// Something has happened that should not wait for the end of the run.
+    fn notice(&self, _notice: &Notice) {}
 }
 
 /// Ignores all progress.

@@ -143,7 +143,7 @@ fn duties(question: &Liveness<'_>, instances: &[Option<Instance>]) -> Vec<Duty> 
 }
 
 /// What one question takes for each state, at most: a [`Region`] and its [`Partition`], and Tarjan's path.
-const BYTES: usize = 48;
+pub(super) const BYTES: usize = 48;
 
 /// Not visited by the walk through a region.
 const UNSEEN: u32 = u32::MAX;

@@ -34,6 +34,13 @@ impl Memory {
         self.most.is_some()
     }
 
+    /// What the process has now.
+    pub(crate) fn look(&mut self) -> usize {
+        let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
+        self.peak_bytes = self.peak_bytes.max(bytes);
+        bytes
+    }
+
     /// Whether the process has more than it may, as far as its system tells.
     pub(crate) fn stop(&mut self) -> Option<Stop> {
         if self
@@ -47,13 +54,12 @@ impl Memory {
 
     /// Whether the process would have more than it may with so many bytes more.
     pub(crate) fn stop_before(&mut self, more: usize) -> Option<Stop> {
-        let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
+        let bytes = self.look();
         if self.looked.replace(Instant::now()).is_some() {
             let added = bytes.saturating_sub(self.bytes);
             self.growth = added.max(self.growth - self.growth / 16);
         }
         self.bytes = bytes;
-        self.peak_bytes = self.peak_bytes.max(bytes);
         // A table that doubles adds twice what it added before.
         let next = bytes.saturating_add(2 * self.growth).saturating_add(more);
         let is_over = self.most.is_some_and(|most| next > most);

@@ -6,7 +6,7 @@ use super::counterexample::first_digits;
 use super::frontier::Steps;
 use super::limits::{Clock, Limits};
 use super::plan::Plan;
-use super::search::Search;
+use super::search::{Setting, explore};
 use super::threads::Team;
 use super::{Checkable, frontier_of};
 
@@ -22,11 +22,16 @@ pub fn shape<M: Checkable>(model: &M) -> String {
     let clock = Clock::start(&limits);
     let mut frontier = frontier_of(&plan, Team::ALONE, true);
     let mut sum = Sum::default();
-    let mut search = Search::new(&plan.sought, &limits, &clock, &());
+    let setting = Setting {
+        sought: &plan.sought,
+        enough: &[],
+        limits: &limits,
+        clock: &clock,
+        observer: &(),
+        team: Team::ALONE,
+    };
     let mut note = |steps: &Steps, row| sum.add(steps, row);
-    search.note = Some(&mut note);
-    search.explore(&mut *frontier, &[]);
-    let explored = search.explored;
+    let explored = explore(&mut *frontier, &setting, Some(&mut note));
     for kind in &plan.kinds {
         sum.0.update(kind);
     }

@@ -9,7 +9,8 @@ use std::time::Duration;
 use rayon::iter::{IntoParallelIterator as _, ParallelIterator as _};
 use rayon::{ThreadPoolBuilder, Yield};
 
-use super::limits::{Observer, Progress};
+use super::limits::{Notice, Observer, Progress};
+use super::progress::Estimate;
 
 /// The threads of a run.
 #[derive(Clone, Copy)]
@@ -137,8 +138,8 @@ fn run(
                 work(Team { threads }, &reporter);
             }
         });
-        for progress in reports {
-            observer.progress(&progress);
+        for report in reports {
+            report(observer);
         }
     });
 }
@@ -173,11 +174,29 @@ impl Drop for Ended<'_> {
 }
 
 /// Tells the thread that asked for the run.
-struct Reporter(Sender<Progress>);
+struct Reporter(Sender<Report>);
+
+type Report = Box<dyn FnOnce(&dyn Observer) + Send>;
+
+impl Reporter {
+    fn send(&self, report: impl FnOnce(&dyn Observer) + Send + 'static) {
+        // It listens until the run has ended.
+        let _ = self.0.send(Box::new(report));
+    }
+}
 
 impl Observer for Reporter {
-    fn progress(&self, progress: &Progress) {
-        // It listens until the run has ended.
-        let _ = self.0.send(*progress);
+    fn progress(&self, &progress: &Progress) {
+        self.send(move |observer| observer.progress(&progress));
+    }
+
+    fn estimated(&self, &progress: &Progress, estimate: &Estimate) {
+        let estimate = estimate.clone();
+        self.send(move |observer| observer.estimated(&progress, &estimate));
+    }
+
+    fn notice(&self, notice: &Notice) {
+        let notice = notice.clone();
+        self.send(move |observer| observer.notice(&notice));
     }
 }

@@ -71,15 +71,27 @@ impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
         }
     }
 
+    /// Makes these states the current layer, and forgets the next one.
+    pub(crate) fn replace(&mut self, states: Vec<M::State>) {
+        self.next.clear();
+        for state in states {
+            push(&mut self.next, state);
+        }
+        self.next_layer();
+    }
+
+    /// The label of an instance; the next one if it has none yet.
+    pub(crate) fn label(&mut self, instance: Instance) -> u32 {
+        *self.labels.entry(instance).or_insert_with(|| {
+            self.instances.push(Some(instance));
+            (self.instances.len() - 1) as u32
+        })
+    }
+
     /// Replaces the labels of a piece, which count its own instances, by those of the search.
     fn relabel(&mut self, steps: &mut Steps, instances: Vec<Instance>) {
         let mut labels = vec![PLAIN];
-        labels.extend(instances.into_iter().map(|instance| {
-            *self.labels.entry(instance).or_insert_with(|| {
-                self.instances.push(Some(instance));
-                (self.instances.len() - 1) as u32
-            })
-        }));
+        labels.extend(instances.into_iter().map(|instance| self.label(instance)));
         for label in &mut steps.labels {
             *label = labels[*label as usize];
         }
@@ -159,7 +171,7 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
     }
 
     fn instances(&mut self) -> Vec<Option<Instance>> {
-        std::mem::take(&mut self.instances)
+        self.instances.clone()
     }
 }
 

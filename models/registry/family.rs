@@ -7,8 +7,9 @@ use serde_json::Value;
 
 use crate::check::panicked;
 use crate::checker::{
-    self, Bounds, Checkable, Counterexample, Drawing, Erased, Explanation, FairKinds, Job, Limits,
-    Observer, Outcome, Peer, Picture, Reproduction, Rerun, Stated, Trial, Walk,
+    self, Bounds, Checkable, Counterexample, Disk, DiskError, Drawing, Erased, Explanation,
+    FairKinds, IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Reproduction, Rerun,
+    Stated, Trial, Walk,
 };
 
 use super::{Budget, Claimed, Property, Status, Subject, Variant, variant_of};
@@ -247,6 +248,31 @@ fn claimed(model: &impl Checkable) -> Vec<Claimed> {
         .collect()
 }
 
+fn check(
+    typed: &impl Typed,
+    variant: Option<&str>,
+    budget: Budget,
+    limits: &Limits,
+    disk: Option<&Disk>,
+    observer: &dyn Observer,
+) -> Result<Outcome, DiskError> {
+    let model = model(typed, variant, budget);
+    let (name, _, variants) = typed.documented();
+    let variant = variant.map(|variant| &variants[position(typed, variant)]);
+    let job = Job {
+        model: name,
+        variant: variant.map(|variant| (variant.name, variant.violates)),
+    };
+    let search = || checker::check_with(&model, job, limits, disk, observer);
+    catch_unwind(AssertUnwindSafe(search)).unwrap_or_else(|panic| {
+        let bounds = model.bounds();
+        let claims = claimed(&model);
+        let model = Erased::new(model);
+        let outcome = panicked::panicked(model, bounds, claims, job, limits, observer);
+        Ok(outcome.unwrap_or_else(|| resume_unwind(panic)))
+    })
+}
+
 impl<T: Typed> Subject for T {
     fn name(&self) -> &'static str {
         self.documented().0
@@ -275,21 +301,18 @@ impl<T: Typed> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        let model = model(self, variant, budget);
-        let (name, _, variants) = self.documented();
-        let variant = variant.map(|variant| &variants[position(self, variant)]);
-        let job = Job {
-            model: name,
-            variant: variant.map(|variant| (variant.name, variant.violates)),
-        };
-        let search = || checker::check(&model, job, limits, observer);
-        catch_unwind(AssertUnwindSafe(search)).unwrap_or_else(|panic| {
-            let bounds = model.bounds();
-            let claims = claimed(&model);
-            let model = Erased::new(model);
-            let outcome = panicked::panicked(model, bounds, claims, job, limits, observer);
-            outcome.unwrap_or_else(|| resume_unwind(panic))
-        })
+        check(self, variant, budget, limits, None, observer).expect(IN_MEMORY)
+    }
+
+    fn check_on_disk(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        disk: &Disk,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, DiskError> {
+        check(self, variant, budget, limits, Some(disk), observer)
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

@@ -83,6 +83,7 @@ struct Arguments {
 enum Command {
     List(list::List),
     Check(check::Check),
+    Resume(check::Resume),
     Replay(replay::Replay),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
@@ -147,6 +148,7 @@ fn perform(
     match command {
         Command::List(list) => list.run(systems, console),
         Command::Check(check) => check.run(systems, console),
+        Command::Resume(resume) => resume.check()?.run(systems, console),
         Command::Replay(replay) => replay.run(systems, console),
         Command::Rerun(rerun) => rerun.run(systems, console),
         Command::Explore(explore) => explore.run(systems, console),

@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Args as Arguments, ValueEnum};
+use serde::{Deserialize, Serialize};
 
 use crate::adapters::peers::{Identity, IdentityError};
 use crate::models::checker::States;
@@ -15,7 +16,8 @@ use crate::models::registry::Budget;
 use super::names::Selected;
 
 /// How results are printed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Format {
     /// For people.
     #[default]
@@ -25,7 +27,8 @@ pub(super) enum Format {
 }
 
 /// How large a space to explore.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum BudgetName {
     /// Seconds: for every commit.
     #[default]
@@ -44,7 +47,8 @@ impl BudgetName {
 }
 
 /// What is shown of the states of a counterexample.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum StatesShown {
     /// What each step changed.
     #[default]
@@ -66,7 +70,7 @@ impl StatesShown {
 }
 
 /// A bound that is given another number: `calls=4`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BoundChange {
     pub(super) name: String,
     pub(super) to: u64,
@@ -88,7 +92,7 @@ impl FromStr for BoundChange {
 }
 
 /// One of several equal parts of what is to be done: `1/4`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Partition {
     /// From 1.
     part: usize,

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::Context as _;
 use clap::{Args, Parser, Subcommand};
@@ -20,7 +20,7 @@ const SYSTEMS: &[System] = &[System {
     name: "models",
     summary: "the models of this program",
     models: || {
-        let models = MODELS.lock().unwrap_or_else(PoisonError::into_inner);
+        let models = locked();
         let subject = |model: &Named| -> Box<dyn Subject> { Box::new(model.clone()) };
         models.iter().map(subject).collect()
     },
@@ -40,6 +40,7 @@ struct Arguments {
 enum Command {
     List(list::List),
     Check(OwnCheck),
+    Resume(check::Resume),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
     Graph(graph::Graph),
@@ -64,7 +65,7 @@ struct OwnCheck {
     may_stop: bool,
 }
 
-/// The subcommands `list`, `check`, `rerun`, `explore`, `graph` and `report` over these models, as the whole of a
+/// The subcommands `list`, `check`, `resume`, `rerun`, `explore`, `graph` and `report` over these models, as the whole of a
 /// program's `main`.
 ///
 /// ```no_run
@@ -94,19 +95,18 @@ pub fn command_with(
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    let mut models: Vec<Named> = models.into_iter().collect();
-    let arguments = Arguments::try_parse_from(arguments);
-    if let Ok(Arguments {
-        command: Command::Check(OwnCheck { may_stop: true, .. }),
-    }) = &arguments
-    {
-        models = models.into_iter().map(Named::may_stop).collect();
-    }
-    *MODELS.lock().unwrap_or_else(PoisonError::into_inner) = models;
-    match arguments {
+    *locked() = models.into_iter().collect();
+    match Arguments::try_parse_from(arguments) {
         Ok(arguments) => conduct(console, |console| match arguments.command {
             Command::List(list) => list.run(SYSTEMS, console),
-            Command::Check(check) => check.check.run(SYSTEMS, console),
+            Command::Check(OwnCheck {
+                mut check,
+                may_stop,
+            }) => {
+                check.may_stop = may_stop;
+                run_check(&check, console)
+            }
+            Command::Resume(resume) => run_check(&resume.check()?, console),
             Command::Rerun(rerun) => rerun.run(SYSTEMS, console),
             Command::Explore(explore) => explore.run(SYSTEMS, console),
             Command::Graph(graph) => graph.run(SYSTEMS, console),
@@ -117,4 +117,16 @@ pub fn command_with(
         }),
         Err(error) => console.usage(&error),
     }
+}
+
+fn run_check(check: &check::Check, console: &mut Console<'_>) -> anyhow::Result<u8> {
+    if check.may_stop {
+        let mut models = locked();
+        *models = models.drain(..).map(Named::may_stop).collect();
+    }
+    check.run(SYSTEMS, console)
+}
+
+fn locked() -> MutexGuard<'static, Vec<Named>> {
+    MODELS.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -16,6 +16,7 @@ mod own;
 mod process;
 mod report;
 mod rerun;
+mod resume;
 mod saved;
 mod schemas;
 mod support;

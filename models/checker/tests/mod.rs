@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
 mod defects;
+mod disk;
 mod drawing;
 mod fairness;
 mod gossip;

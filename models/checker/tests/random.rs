@@ -9,7 +9,8 @@ use proptest::test_runner::RngSeed;
 
 use super::super::components::Partition;
 use super::super::edges::{Edges, PLAIN};
-use super::super::{Fairness, Trial, Verdict, trial};
+use super::super::{Disk, Fairness, Trial, Verdict, trial};
+use super::disk::on_disk;
 use super::graph::{Arrow, Form, Graph, KINDS};
 use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
 
@@ -97,6 +98,8 @@ proptest! {
             }
         }
         prop_assert_eq!(stable(&outcome), stable(&run(&graph, &threads(2))));
+        let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
+        prop_assert_eq!(stable(&outcome), stable(&spilled));
     }
 
     #[test]

@@ -1,8 +1,10 @@
 //! `concord check`: every property of the correct models, and every fault.
 
+mod bar;
 mod failures;
 mod github;
 mod junit;
+mod resume;
 mod runner;
 mod saved;
 mod summary;
@@ -14,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use clap::Args;
+use serde::{Deserialize, Serialize};
 
 use super::names::{Selected, Which, select};
 use super::options::{
@@ -21,9 +24,12 @@ use super::options::{
 };
 use super::text::counted;
 use super::{Console, exit};
-use crate::models::checker::{Explanation, Judgement, Limits, Outcome, Report, Run, Stop, Verdict};
+use crate::models::checker::{
+    Disk, Explanation, Judgement, Limits, Outcome, Report, Run, Stop, Verdict,
+};
 use crate::models::registry::System;
 
+pub(super) use resume::Resume;
 pub(super) use runner::{Next, Runner};
 pub(super) use table::verdict;
 
@@ -34,6 +40,7 @@ Examples:
   concord check 'counter/*@upstream'             a pattern selects what it matches
   concord check counter/replicated@correct --budget full --threads 8
   concord check counter/replicated --bound calls=4 --bound crashes=0
+  concord check counter/replicated@correct --budget full --memory 1G --checkpoint run
   concord check --format json --junit check.xml --out counterexamples
 
 A fault is caught when every property that it must violate is violated. 0 means that all correct
@@ -42,7 +49,7 @@ models hold and all faults are caught, 1 that something is wrong, 3 that a limit
 /// Checks models: every property of the correct ones, and that every fault is caught.
 ///
 /// On a terminal every run has a row. Elsewhere every system has a line, and only what failed is told.
-#[derive(Args)]
+#[derive(Args, Clone, Serialize, Deserialize)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Check {
     /// Systems, models or variants, or patterns such as `counter/*`; everything if none is given.
@@ -86,6 +93,16 @@ pub(super) struct Check {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
+    /// Keeps on disk what does not fit into --memory (by default 2GiB): at most so much for one run, in TMPDIR or
+    /// the checkpoint.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
+    disk: Option<usize>,
+
+    /// Searches on disk in this directory, so that `resume DIR` can go on however the check ends.
+    #[arg(long, value_name = "DIR", conflicts_with = "max_states")]
+    #[serde(skip)]
+    checkpoint: Option<PathBuf>,
+
     /// Ends with the first run that fails.
     #[arg(long)]
     fail_fast: bool,
@@ -113,6 +130,15 @@ pub(super) struct Check {
     /// Also saves every counterexample in this directory, for `concord rerun`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+
+    /// An option of the command over a program's own models.
+    #[arg(skip)]
+    pub(super) may_stop: bool,
+
+    /// Whether these arguments come from the checkpoint.
+    #[arg(skip)]
+    #[serde(skip)]
+    is_resumed: bool,
 }
 
 /// How much is told.
@@ -141,6 +167,9 @@ impl Check {
         self.change_bounds(&mut selected, console)?;
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
+        }
+        if let (Some(directory), false) = (&self.checkpoint, self.is_resumed) {
+            resume::prepare(directory, self)?;
         }
         if let Some(directory) = &self.out {
             saved::create(directory)?;
@@ -188,7 +217,12 @@ impl Check {
     }
 
     fn run_all(&self, selected: &[Selected], console: &mut Console<'_>) -> Result<Vec<Made>> {
-        let runner = Runner::new(self.budget.budget(), self.limits(console), selected);
+        let runner = Runner::new(
+            self.budget.budget(),
+            self.limits(console),
+            self.disk(),
+            selected,
+        );
         let told = match self.format {
             Format::Human => self.told(console),
             Format::Json => Told::Verdict,
@@ -278,8 +312,21 @@ impl Check {
             threads: self.threads.map_or_else(cores, usize::from),
             max_states: states.map(|states| usize::try_from(states).unwrap_or(usize::MAX)),
             timeout: self.timeout,
-            memory: self.memory,
+            memory: self.memory.or(self.disk().map(|_| Disk::DEFAULT_MEMORY)),
             interrupt: Some(console.interrupt.clone()),
+        }
+    }
+
+    /// Where runs are made, unless in memory.
+    fn disk(&self) -> Option<Disk> {
+        let checkpoint = self.checkpoint.as_ref().map(Disk::checkpoint);
+        match self.disk {
+            Some(bytes) => Some(
+                checkpoint
+                    .unwrap_or_else(Disk::temporary)
+                    .limit(bytes as u64),
+            ),
+            None => checkpoint,
         }
     }
 
@@ -305,6 +352,7 @@ impl Check {
         let seconds = self.timeout.map(|timeout| timeout.as_secs_f64());
         add("timeout", seconds.map(|seconds| seconds.to_string()));
         add("memory", self.memory.map(|bytes| bytes.to_string()));
+        add("disk", self.disk.map(|bytes| bytes.to_string()));
         add("threads", Some("1".to_owned()));
         command
     }

@@ -5,16 +5,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::Result;
 
-use indicatif::{ProgressBar, ProgressStyle};
-
+use super::bar::Bar;
 use crate::cli::Console;
 use crate::cli::names::Selected;
-use crate::cli::text::grouped;
-use crate::models::checker::{Judgement, Limits, Observer, Outcome, Progress, Stop};
+use crate::models::checker::{
+    Disk, DiskError, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, Stop,
+};
 use crate::models::registry::Budget;
 
 /// With a time limit, no run has more states at first, so that small models are finished before large ones.
@@ -26,6 +26,7 @@ const GROWTH: usize = 8;
 pub(in crate::cli) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
+    disk: Option<Disk>,
     deadline: Option<Instant>,
     /// Every run in the order of the report.
     runs: Vec<(&'a Selected, Option<&'static str>)>,
@@ -42,12 +43,23 @@ pub(in crate::cli) enum Next {
     Stop,
 }
 
-/// An outcome, or what a run panicked with.
-type Ended = thread::Result<Outcome>;
+/// An outcome, why there is none, or what a run panicked with.
+type Ended = thread::Result<Result<Outcome, DiskError>>;
+
+/// What those who make runs tell the thread that has the console.
+enum News {
+    Note(String),
+    Ended(usize, Box<Ended>),
+}
 
 impl<'a> Runner<'a> {
     /// Time begins to count now.
-    pub(in crate::cli) fn new(budget: Budget, limits: Limits, selected: &'a [Selected]) -> Self {
+    pub(in crate::cli) fn new(
+        budget: Budget,
+        limits: Limits,
+        disk: Option<Disk>,
+        selected: &'a [Selected],
+    ) -> Self {
         let variants = |selected: &'a Selected| {
             let variants = selected.variants.iter();
             variants.map(move |variant| (selected, *variant))
@@ -61,8 +73,8 @@ impl<'a> Runner<'a> {
         };
         let most_states = limits.max_states.unwrap_or(usize::MAX);
         let first = match limits.timeout {
-            Some(_) => FIRST_ROUND.min(most_states),
-            None => most_states,
+            Some(_) if disk.is_none() => FIRST_ROUND.min(most_states),
+            _ => most_states,
         };
         Runner {
             budget,
@@ -71,6 +83,7 @@ impl<'a> Runner<'a> {
                 .timeout
                 .and_then(|timeout| Instant::now().checked_add(timeout)),
             limits,
+            disk,
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
@@ -109,15 +122,16 @@ impl<'a> Runner<'a> {
                     if let Some(outcome) = early.remove(&at) {
                         break outcome;
                     }
-                    let (at, outcome) = outcomes.recv().expect("every run ends, be it in a panic");
-                    early.insert(at, outcome);
+                    match outcomes.recv().expect("every run ends, be it in a panic") {
+                        News::Note(note) => bar.0.suspend(|| console.note(note)),
+                        News::Ended(at, outcome) => _ = early.insert(at, *outcome),
+                    }
                 };
-                let is_last = match &outcome {
-                    Ok(outcome) => outcome.stop == Some(Stop::Interrupt),
-                    Err(_) => true,
-                };
+                let is_last =
+                    matches!(&outcome, Ok(Ok(outcome)) if outcome.stop == Some(Stop::Interrupt));
                 let shown = match outcome {
-                    Ok(outcome) => bar.0.suspend(|| each(console, selected, *variant, outcome)),
+                    Ok(Ok(outcome)) => bar.0.suspend(|| each(console, selected, *variant, outcome)),
+                    Ok(Err(error)) => Err(error.into()),
                     Err(panic) => {
                         interrupt.store(true, Ordering::Relaxed);
                         resume_unwind(panic);
@@ -134,15 +148,17 @@ impl<'a> Runner<'a> {
     }
 
     /// Makes runs that nobody makes, until there are none.
-    fn work(&self, bar: &Bar, ended: &mpsc::Sender<(usize, Ended)>) {
+    fn work(&self, bar: &Bar, news: &mpsc::Sender<News>) {
         loop {
             let next = self.waiting().pop_first();
             let Some(((states, at), earlier)) = next else {
                 return;
             };
-            let outcome = catch_unwind(AssertUnwindSafe(|| self.make(bar, at, states, earlier)));
+            let outcome = catch_unwind(AssertUnwindSafe(|| {
+                self.make(bar, news, at, states, earlier)
+            }));
             let most_states = self.limits.max_states.unwrap_or(usize::MAX);
-            if let Ok(outcome) = &outcome
+            if let Ok(Ok(outcome)) = &outcome
                 && outcome.stop == Some(Stop::States)
                 && outcome.run.judgement() == Judgement::Inconclusive
                 && states < most_states
@@ -152,7 +168,7 @@ impl<'a> Runner<'a> {
                 continue;
             }
             // Once an outcome was not wanted, nobody listens.
-            if ended.send((at, outcome)).is_err() {
+            if news.send(News::Ended(at, Box::new(outcome))).is_err() {
                 return;
             }
         }
@@ -163,14 +179,21 @@ impl<'a> Runner<'a> {
     }
 
     /// Makes a run that may have so many states. Without time, what an earlier round found is all.
-    fn make(&self, bar: &Bar, at: usize, states: usize, earlier: Option<Outcome>) -> Outcome {
+    fn make(
+        &self,
+        bar: &Bar,
+        news: &mpsc::Sender<News>,
+        at: usize,
+        states: usize,
+        earlier: Option<Outcome>,
+    ) -> Result<Outcome, DiskError> {
         let (selected, variant) = self.runs[at];
         let now = Instant::now();
         if let Some(earlier) = earlier
             && self.deadline.is_some_and(|deadline| deadline <= now)
         {
             let stop = Some(Stop::Time);
-            return Outcome { stop, ..earlier };
+            return Ok(Outcome { stop, ..earlier });
         }
         let limits = Limits {
             threads: (self.limits.threads / self.workers).max(1),
@@ -182,46 +205,37 @@ impl<'a> Runner<'a> {
         };
         let subject = &selected.subject;
         let variant_name = variant.map(|variant| format!("@{variant}"));
-        bar.0.set_prefix(format!(
-            "[{}/{}] {}{}",
-            at + 1,
-            self.runs.len(),
-            subject.name(),
-            variant_name.unwrap_or_default()
-        ));
-        subject.check(variant, self.budget, &limits, bar)
+        let name = format!("{}{}", subject.name(), variant_name.unwrap_or_default());
+        bar.0
+            .set_prefix(format!("[{}/{}] {name}", at + 1, self.runs.len()));
+        let watcher = Watcher { name, bar, news };
+        match &self.disk {
+            Some(disk) => subject.check_on_disk(variant, self.budget, &limits, disk, &watcher),
+            None => Ok(subject.check(variant, self.budget, &limits, &watcher)),
+        }
     }
 }
 
-/// Shows the run that was heard of last.
-struct Bar(ProgressBar);
-
-impl Drop for Bar {
-    fn drop(&mut self) {
-        self.0.finish_and_clear();
-    }
+/// Passes on what is heard of one run.
+struct Watcher<'a> {
+    name: String,
+    bar: &'a Bar,
+    news: &'a mpsc::Sender<News>,
 }
 
-impl Bar {
-    fn start(console: &Console<'_>) -> Self {
-        let bar = console.bar();
-        let style = ProgressStyle::with_template("{spinner} {prefix}  {wide_msg}");
-        bar.set_style(style.expect("the template is well-formed"));
-        // The time to the first report may be long where layers are few and large.
-        bar.enable_steady_tick(Duration::from_millis(200));
-        Bar(bar)
-    }
-}
-
-impl Observer for Bar {
+impl Observer for Watcher<'_> {
     fn progress(&self, progress: &Progress) {
-        let rate = progress.states as f64 / progress.elapsed.as_secs_f64().max(1e-3);
-        self.0.set_message(format!(
-            "{} states, {}/s, depth {}, queue {}",
-            grouped(progress.states as u64),
-            grouped(rate as u64),
-            progress.depth,
-            grouped(progress.queue as u64),
-        ));
+        self.bar.show(progress, None);
+    }
+
+    fn estimated(&self, progress: &Progress, estimate: &Estimate) {
+        self.bar.show(progress, Some(estimate));
+    }
+
+    fn notice(&self, notice: &Notice) {
+        // Once an outcome was not wanted, nobody listens.
+        let _ = self
+            .news
+            .send(News::Note(format!("{}: {notice}", self.name)));
     }
 }

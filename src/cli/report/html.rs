@@ -46,7 +46,7 @@ impl Page {
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
-        let runner = Runner::new(Budget::Quick, limits, &selected);
+        let runner = Runner::new(Budget::Quick, limits, None, &selected);
         let mut shown: Vec<Shown<'_>> = Vec::new();
         let (mut worst, mut is_interrupted) = (exit::HOLDS, false);
         runner.run(console, |console, selected, variant, outcome| {

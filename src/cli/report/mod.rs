@@ -169,7 +169,7 @@ fn check_all(
         ..Limits::default()
     };
     let selected = select(systems, &[], Which::All)?;
-    let runner = Runner::new(Budget::Quick, limits, &selected);
+    let runner = Runner::new(Budget::Quick, limits, None, &selected);
     let mut checked: Vec<Checked> = Vec::new();
     let mut is_interrupted = false;
     runner.run(console, |_, selected, variant, outcome| {

@@ -1,0 +1,289 @@
+//! Layers and rounds of the search on disk, within its memory. Nothing here depends on a model.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use super::checkpoint::{Identity, Standing, Sums};
+use super::replayed::{Reloading, Tree};
+use super::round::Round;
+use super::store::Store;
+use super::{Disk, DiskError};
+use crate::checker::frontier::Steps;
+use crate::checker::limits::{Clock, Limits, Notice, Stop};
+use crate::checker::liveness;
+use crate::checker::progress::Reports;
+use crate::checker::search::{Explored, Setting};
+
+/// Least time between two checkpoints, so that thin layers do not wait for the disk.
+const SAVE_EVERY: Duration = Duration::from_millis(50);
+
+/// Bytes of memory for each state that is expanded at once, and for each state of a layer that is kept. The size of
+/// states is not known, so these are generous.
+const FOR_EXPANDED: usize = 1 << 19;
+const FOR_KEPT: usize = 1 << 17;
+
+/// States that a thread expands at once, at most.
+const TURN: usize = 1024;
+
+/// As [`explore`](crate::checker::search::explore) in memory.
+pub(crate) fn explore(
+    model: &mut dyn Reloading,
+    setting: &Setting<'_>,
+    disk: &Disk,
+    identity: &Identity,
+) -> Result<Explored, DiskError> {
+    let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
+    // What the process has beyond a quarter is mostly left over from earlier runs, and is used again.
+    let program = setting.clock.memory().look().min(memory / 4);
+    let mut explored = Explored::new(setting.sought);
+    explored
+        .ancestry
+        .reserve(memory.min(setting.limits.most_states()));
+    let (store, standing) = Store::open(disk, identity, &mut explored)?;
+    let mut search = Search {
+        model,
+        setting,
+        store,
+        round: Round::after(&explored, 0),
+        reports: Reports::after(&explored),
+        explored,
+        index: Vec::new(),
+        sums: Sums::default(),
+        memory,
+        room: memory - memory / 8 - program,
+        most_in_memory: disk.most_in_memory,
+        saved: None,
+    };
+    search.explored.stop = match search.run(standing) {
+        Ok(()) => search.lacks_liveness().then_some(Stop::Memory),
+        Err(End::Limit(stop)) => Some(stop),
+        Err(End::Disk(error)) => {
+            search.tell(Notice::DiskFailed(error.to_string()));
+            Some(Stop::Memory)
+        }
+        Err(End::Unstable) => return Err(DiskError::Unstable),
+    };
+    search.explored.instances = search.model.frontier().instances();
+    Ok(search.explored)
+}
+
+/// Why a search ends early.
+enum End {
+    Limit(Stop),
+    Disk(io::Error),
+    Unstable,
+}
+
+impl From<io::Error> for End {
+    fn from(error: io::Error) -> Self {
+        End::Disk(error)
+    }
+}
+
+struct Search<'a> {
+    model: &'a mut dyn Reloading,
+    setting: &'a Setting<'a>,
+    store: Store<'a>,
+    round: Round,
+    /// Up to the last round.
+    explored: Explored,
+    /// Of its spanning tree.
+    index: Vec<u32>,
+    sums: Sums,
+    /// Bytes that the process may have, and of these the bytes for what is explored and for the round.
+    memory: usize,
+    room: usize,
+    most_in_memory: usize,
+    saved: Option<Instant>,
+    reports: Reports,
+}
+
+impl Search<'_> {
+    fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
+        match standing {
+            Some(standing) => self.resume(standing),
+            None => self.begin()?,
+        }
+        loop {
+            let (first, states) = (self.round.expanded(), self.explored.states() as u32);
+            let last = self.explored.layers.last().copied().unwrap_or(0);
+            self.explored.complete = first == states;
+            if self.explored.complete || (first == last && self.setting.is_enough(&self.explored)) {
+                return Ok(self.save()?);
+            }
+            let end = if first < last { last } else { states };
+            let is_small =
+                (end - first) as usize <= (self.memory / FOR_KEPT).min(self.most_in_memory);
+            self.model.enter(first, first == last && is_small);
+            self.explored.ancestry.index(&mut self.index);
+            self.expand_layer(end)?;
+        }
+    }
+
+    fn begin(&mut self) -> Result<(), End> {
+        self.spill();
+        let initial = self.model.frontier().begin();
+        self.take(vec![initial]);
+        self.end_round(true)
+    }
+
+    fn resume(&mut self, standing: Standing) {
+        self.model
+            .recall(&standing.instances.unwrap_or_default(), standing.notes);
+        self.sums = standing.sums;
+        self.explored.transitions = standing.actions.iter().sum();
+        self.explored.actions = standing.actions;
+        self.explored.found = standing.found;
+        self.spill();
+        self.tell(Notice::Resumed {
+            states: self.explored.states(),
+            depth: self.explored.depth(),
+        });
+        if self.lacks_liveness() {
+            self.tell(Notice::LivenessGivenUp);
+        }
+    }
+
+    /// Expands what is left of the layer that ends before this id.
+    fn expand_layer(&mut self, end: u32) -> Result<(), End> {
+        let at_once = (self.memory / FOR_EXPANDED).min(self.most_in_memory);
+        let at_once = at_once.clamp(1, TURN * self.setting.team.threads()) as u32;
+        loop {
+            if let Some(stop) = self.stop() {
+                self.end_round(false)?;
+                self.save()?;
+                return Err(End::Limit(stop));
+            }
+            self.expand(at_once.min(end - self.round.expanded()))?;
+            let ends_layer = self.round.expanded() == end;
+            let is_full = self.is_full();
+            if ends_layer || is_full {
+                self.end_round(ends_layer)?;
+                self.make_room(is_full);
+            }
+            let queue = self.explored.states() - self.round.expanded() as usize;
+            let Setting {
+                clock, observer, ..
+            } = self.setting;
+            self.reports.tell(&self.explored, queue, clock, *observer);
+            if ends_layer {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Expands the next states.
+    fn expand(&mut self, states: u32) -> Result<(), End> {
+        let tree = Tree {
+            ancestry: &self.explored.ancestry,
+            index: &self.index,
+        };
+        let ids = self.round.expanded()..self.round.expanded() + states;
+        let sum = self.model.load(ids.clone(), &tree).ok_or(End::Unstable)?;
+        self.sums.current = self.sums.current.wrapping_sub(sum);
+        // A checkpoint is made between whole loads.
+        let unlimited = Limits::default();
+        let clock = Clock::start(&unlimited);
+        while self.round.expanded() < ids.end {
+            let block = self.model.frontier().expand(&self.round.table, &clock);
+            self.take(block);
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, block: Vec<Steps>) {
+        let sought = self.setting.sought;
+        let fresh: Vec<_> = block
+            .into_iter()
+            .map(|steps| self.round.take(steps))
+            .collect();
+        let bits = self.model.frontier().keep(&fresh, self.round.open(sought));
+        self.round.judge(sought, &bits.concat());
+    }
+
+    fn end_round(&mut self, ends_layer: bool) -> Result<(), End> {
+        if ends_layer && self.sums.current != 0 {
+            return Err(End::Unstable);
+        }
+        let team = self.setting.team;
+        let new = self.round.look_up(&mut self.store, team)?;
+        if self.explored.states() + new > self.setting.limits.most_states() {
+            return Err(End::Limit(Stop::States));
+        }
+        let sum = self.round.commit(&mut self.store, &mut self.explored, team);
+        self.setting.clock.memory().look();
+        self.store.written()?;
+        self.sums.next = self.sums.next.wrapping_add(sum);
+        if ends_layer {
+            self.sums.current = std::mem::take(&mut self.sums.next);
+        }
+        if self.saved.is_none_or(|saved| saved.elapsed() >= SAVE_EVERY) {
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    /// Between two rounds.
+    fn make_room(&mut self, was_full: bool) {
+        if self.explored.edges.is_some() && self.room_for_round() < self.room / 8 {
+            self.explored.edges = None;
+            self.tell(Notice::LivenessGivenUp);
+            self.spill();
+        } else if was_full {
+            self.spill();
+        }
+    }
+
+    /// Empties the table, between two rounds.
+    fn spill(&mut self) {
+        // The old one goes first, so that the new one takes its place.
+        self.round = Round::after(&self.explored, 0);
+        self.round = Round::after(&self.explored, self.room_for_round());
+    }
+
+    fn save(&mut self) -> io::Result<()> {
+        let has_liveness = self.explored.edges.is_some();
+        self.store.save(Standing {
+            actions: self.explored.actions.clone(),
+            found: self.explored.found.clone(),
+            instances: has_liveness.then(|| self.model.frontier().instances()),
+            sums: self.sums,
+            notes: self.model.notes(),
+        })?;
+        self.saved = Some(Instant::now());
+        Ok(())
+    }
+
+    fn tell(&mut self, notice: Notice) {
+        self.setting.observer.notice(&notice);
+        self.explored.notices.push(notice);
+    }
+
+    fn stop(&self) -> Option<Stop> {
+        let clock = self.setting.clock;
+        // Smaller rounds would do little else than pass over the file.
+        let is_short =
+            self.room_for_round() < self.room / 16 || clock.memory().look() > self.memory;
+        clock.stop().or(is_short.then_some(Stop::Memory))
+    }
+
+    fn is_full(&self) -> bool {
+        self.round.bytes() >= self.room_for_round() || self.round.table.len() >= self.most_in_memory
+    }
+
+    fn room_for_round(&self) -> usize {
+        let tree = self.explored.states() / 2 * 3;
+        // A graph that grows is there twice for a moment, and in the end it is searched for cycles.
+        let cycles = self.explored.states() * liveness::BYTES;
+        let graph = self
+            .explored
+            .edges
+            .as_ref()
+            .map(|edges| edges.bytes() + edges.bytes().max(cycles));
+        self.room.saturating_sub(tree + graph.unwrap_or(0))
+    }
+
+    fn lacks_liveness(&self) -> bool {
+        self.setting.sought.has_liveness() && self.explored.edges.is_none()
+    }
+}

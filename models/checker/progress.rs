@@ -1,0 +1,102 @@
+//! Reports of how far a search has come, and how far it may have to go.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::limits::{Clock, Observer, Progress};
+use super::search::Explored;
+
+/// Least time between two reports.
+const REPORT_EVERY: Duration = Duration::from_millis(100);
+
+/// Layers over which growth is averaged: many models alternate between two rates.
+const SPAN: usize = 2;
+
+/// The ends of an estimate: growth slows so many times as fast as it did lately.
+const SLOWING: [f64; 2] = [3.0, 0.4];
+
+/// More layers than these are not foretold.
+const HORIZON: usize = 1_000;
+
+/// What the last layers suggest of a whole space. It is a guess, and no bound.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Estimate {
+    /// How many times the states of the layer before a layer has lately had.
+    pub growth: f64,
+    /// States in all; none while no end is in sight.
+    pub states: Option<RangeInclusive<usize>>,
+    /// States that this process has expanded in a second.
+    pub rate: f64,
+}
+
+/// Growth and states in all, from the first id of each whole layer and that of the next.
+pub(super) fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
+    let starts: &[u32; 2 * SPAN + 2] = starts.last_chunk()?;
+    let [older, old, last] = [0, SPAN, 2 * SPAN].map(|at| f64::from(starts[at + 1] - starts[at]));
+    let [before, growth] = [old / older, last / old].map(|ratio| ratio.ln() / SPAN as f64);
+    // Sizes of layers mostly make a bell curve, on which the logarithm of growth falls evenly.
+    let slowing = ((before - growth) / SPAN as f64).max(0.0);
+    let [least, most] = SLOWING.map(|factor| {
+        let (mut growth, mut layer, mut all) = (growth, last, f64::from(starts[2 * SPAN + 1]));
+        (0..HORIZON).find_map(|_| {
+            growth -= factor * slowing;
+            layer *= growth.exp();
+            all += layer;
+            (layer < 1.0).then_some(all as usize)
+        })
+    });
+    let states = least
+        .zip(most)
+        .filter(|(least, most)| most / 1_000 < *least);
+    Some((growth.exp(), states.map(|(least, most)| least..=most)))
+}
+
+/// Tells an observer now and then.
+pub(super) struct Reports {
+    last: Duration,
+    /// States that were expanded before this process.
+    inherited: u32,
+}
+
+impl Reports {
+    pub(super) fn after(explored: &Explored) -> Self {
+        Reports {
+            last: Duration::ZERO,
+            inherited: explored.ancestry.families().saturating_sub(1),
+        }
+    }
+
+    /// `queue` are the states that are found and not expanded.
+    pub(super) fn tell(
+        &mut self,
+        explored: &Explored,
+        queue: usize,
+        clock: &Clock<'_>,
+        observer: &dyn Observer,
+    ) {
+        let elapsed = clock.elapsed();
+        if elapsed < self.last + REPORT_EVERY {
+            return;
+        }
+        self.last = elapsed;
+        let progress = Progress {
+            states: explored.states(),
+            transitions: explored.transitions,
+            depth: explored.depth(),
+            queue,
+            elapsed,
+        };
+        let Some((growth, states)) = extrapolate(&explored.layers) else {
+            return observer.progress(&progress);
+        };
+        let found = progress.states;
+        let states = states.filter(|states| *states.end() >= found);
+        let estimate = Estimate {
+            growth,
+            states: states.map(|states| found.max(*states.start())..=*states.end()),
+            rate: (found - queue - self.inherited as usize) as f64 / elapsed.as_secs_f64(),
+        };
+        observer.estimated(&progress, &estimate);
+    }
+}

@@ -1,0 +1,65 @@
+//! The line that shows how far a run has come.
+
+use std::time::Duration;
+
+use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
+
+use crate::cli::Console;
+use crate::cli::text::grouped;
+use crate::models::checker::{Estimate, Progress};
+
+/// Shows the run that was heard of last.
+pub(in crate::cli) struct Bar(pub(in crate::cli) ProgressBar);
+
+impl Drop for Bar {
+    fn drop(&mut self) {
+        self.0.finish_and_clear();
+    }
+}
+
+impl Bar {
+    pub(in crate::cli) fn start(console: &Console<'_>) -> Self {
+        let bar = console.bar();
+        let style = ProgressStyle::with_template("{spinner} {prefix}  {msg}");
+        bar.set_style(style.expect("the template is well-formed"));
+        // The time to the first report may be long where layers are few and large.
+        bar.enable_steady_tick(Duration::from_millis(200));
+        Bar(bar)
+    }
+
+    pub(super) fn show(&self, progress: &Progress, estimate: Option<&Estimate>) {
+        let seconds = progress.elapsed.as_secs_f64().max(1e-3);
+        let rate = estimate.map_or(progress.states as f64 / seconds, |estimate| estimate.rate);
+        let guess = estimate.map(|estimate| format!("\n  {}", guess(progress, estimate)));
+        self.0.set_message(format!(
+            "{} states, {}/s, depth {}, queue {}{}",
+            grouped(progress.states as u64),
+            grouped(rate as u64),
+            progress.depth,
+            grouped(progress.queue as u64),
+            guess.unwrap_or_default(),
+        ));
+    }
+}
+
+fn guess(progress: &Progress, estimate: &Estimate) -> String {
+    let growth = format!("×{:.2} a layer", estimate.growth);
+    let Some(states) = &estimate.states else {
+        return format!("{growth}, no end in sight");
+    };
+    let [(least, soonest), (most, latest)] = [states.start(), states.end()].map(|&all| {
+        let left = (all + progress.queue).saturating_sub(progress.states);
+        let time = Duration::try_from_secs_f64(left as f64 / estimate.rate.max(1.0));
+        (
+            grouped(two_digits(all as u64)),
+            HumanDuration(time.unwrap_or(Duration::MAX)),
+        )
+    });
+    format!("{growth}, perhaps {least} to {most} states, {soonest:#} to {latest:#} more")
+}
+
+/// More would feign a precision that a guess does not have.
+fn two_digits(number: u64) -> u64 {
+    let unit = 10_u64.pow(number.max(10).ilog10() - 1);
+    number.div_ceil(unit).saturating_mul(unit)
+}

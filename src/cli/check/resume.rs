@@ -1,0 +1,121 @@
+//! `concord resume`: the check that a checkpoint belongs to, once more.
+
+use std::fs;
+use std::io::{ErrorKind, Write as _};
+use std::path::{self, Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use tempfile::NamedTempFile;
+
+use super::{Check, saved};
+use crate::cli::options::{Format, parse_seconds, parse_size};
+
+/// The file of a checkpoint that has the arguments of its check.
+const ARGUMENTS: &str = "concord-check.json";
+
+/// Goes on with a `check --checkpoint DIR` that was interrupted, killed or ended by a limit.
+///
+/// It has the arguments of that check, but for --timeout and what is given here, and ends with the same report.
+#[derive(Args)]
+pub(in crate::cli) struct Resume {
+    /// The directory of the checkpoint.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+
+    /// Threads. The result does not depend on it.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+
+    /// Longest time from now, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
+
+    /// Most memory that the process may have.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    memory: Option<usize>,
+
+    /// Most that the files of one run may take.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    disk: Option<usize>,
+
+    /// `json` prints one document `concord.check/1`.
+    #[arg(long, value_enum)]
+    format: Option<Format>,
+}
+
+impl Resume {
+    /// The check to make.
+    pub(in crate::cli) fn check(self) -> Result<Check> {
+        let check = read(&self.directory)?.with_context(|| {
+            let directory = self.directory.display();
+            format!("{directory} has no {ARGUMENTS}, expected a directory of `check --checkpoint`")
+        })?;
+        Ok(Check {
+            checkpoint: Some(self.directory),
+            is_resumed: true,
+            threads: self.threads.or(check.threads),
+            timeout: self.timeout,
+            memory: self.memory.or(check.memory),
+            disk: self.disk.or(check.disk),
+            format: self.format.unwrap_or(check.format),
+            ..check
+        })
+    }
+}
+
+/// Keeps the arguments of a check with its checkpoint, unless that is of other runs.
+pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
+    if let Some(earlier) = read(directory)? {
+        ensure!(
+            runs(&earlier) == runs(check),
+            "{0} is the checkpoint of a check with other names or bounds; nothing was changed. Go on with `resume {0}`, \
+             or name another directory",
+            directory.display()
+        );
+    }
+    saved::create(directory)?;
+    let file = directory.join(ARGUMENTS);
+    write(directory, &file, check).with_context(|| format!("cannot write {}", file.display()))
+}
+
+/// The arguments that say which runs are made.
+fn runs(check: &Check) -> impl PartialEq {
+    (
+        &check.names,
+        check.which(),
+        check.partition,
+        check.budget,
+        &check.bound,
+        check.may_stop,
+    )
+}
+
+fn write(directory: &Path, file: &Path, check: &Check) -> Result<()> {
+    let mut check = check.clone();
+    // It may be resumed from another folder.
+    for path in check.out.iter_mut().chain(&mut check.junit) {
+        *path = path::absolute(&path)?;
+    }
+    let mut draft = NamedTempFile::new_in(directory)?;
+    writeln!(draft, "{}", serde_json::to_string_pretty(&check)?)?;
+    draft.as_file().sync_all()?;
+    draft.persist(file)?;
+    Ok(())
+}
+
+fn read(directory: &Path) -> Result<Option<Check>> {
+    let file = directory.join(ARGUMENTS);
+    let text = match fs::read(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        read => read.with_context(|| format!("cannot read {}", file.display()))?,
+    };
+    let check = serde_json::from_slice(&text).map(Some);
+    check.with_context(|| {
+        format!(
+            "{} is not what this version writes; nothing was changed",
+            file.display()
+        )
+    })
+}

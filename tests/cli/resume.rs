@@ -1,0 +1,103 @@
+//! Checks on disk, and those that resume.
+
+use std::fs;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::support::{Ran, command, concord, run, toys};
+use crate::toy;
+
+/// The runs of a report, without what differs from time to time.
+fn runs(ran: &Ran) -> Value {
+    let mut runs = ran.document()["runs"].take();
+    for run in runs.as_array_mut().unwrap() {
+        for field in ["seconds", "states_per_second", "threads", "peak_bytes"] {
+            run[field].take();
+        }
+    }
+    runs
+}
+
+#[test]
+fn an_interrupted_check_is_resumed_with_its_arguments() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().display();
+    let check = "check tank broken --budget full";
+    let interrupt = Arc::new(AtomicBool::new(true));
+    let cut = run(
+        toy::SYSTEMS,
+        &format!("{check} --checkpoint {directory}"),
+        &interrupt,
+    );
+    assert_eq!(cut.code, 130);
+    assert!(
+        cut.output.contains(&format!("concord resume {directory}")),
+        "{cut:?}"
+    );
+
+    let other = toys(&format!("check tank --checkpoint {directory}"));
+    assert_eq!(other.code, 2);
+    assert!(other.errors.contains("other names or bounds"), "{other:?}");
+
+    let resumed = toys(&format!("resume {directory} --format json"));
+    assert_eq!(resumed.code, 1);
+    assert_eq!(
+        runs(&resumed),
+        runs(&toys(&format!("{check} --format json")))
+    );
+}
+
+#[test]
+fn what_is_no_checkpoint_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let assert_refused = |why| {
+        let ran = toys(&format!("resume {}", folder.path().display()));
+        assert!(ran.code == 2 && ran.errors.contains(why), "{ran:?}");
+    };
+    assert_refused("has no concord-check.json");
+    fs::write(folder.path().join("concord-check.json"), "{").unwrap();
+    assert_refused("is not what this version writes");
+}
+
+#[test]
+fn a_limit_of_the_disk_gives_3_and_is_named() {
+    let ran = toys("check big --disk 10k");
+    assert_eq!(ran.code, 3);
+    assert!(
+        ran.errors.contains("the files have reached their limit"),
+        "{ran:?}"
+    );
+}
+
+#[test]
+fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().to_str().unwrap();
+    let check = ["check", "counter/replicated@correct", "--format", "json"];
+    let checkpoint = folder
+        .path()
+        .join("counter-replicated@correct/checkpoint.json");
+    for _ in 0..3 {
+        let before = fs::read(&checkpoint).ok();
+        let mut check = command(&check);
+        let check = check.args(["--checkpoint", directory]);
+        let mut child = check
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        while fs::read(&checkpoint).ok() == before && child.try_wait().unwrap().is_none() {
+            sleep(Duration::from_millis(20));
+        }
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+    let resumed = concord(&["resume", directory], b"");
+    assert!(resumed.errors.contains("resumed at depth"), "{resumed:?}");
+    assert_eq!(runs(&resumed), runs(&concord(&check, b"")));
+}
