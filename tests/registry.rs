@@ -4,6 +4,9 @@
 //!
 //! All runs at quick bounds are made once and shared by the tests below.
 
+#[allow(dead_code, reason = "nothing here is random")]
+mod common;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
@@ -11,7 +14,7 @@ use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
 use concord::models::checker::{
-    Counterexample, Kind, Limits, Outcome, Reproduction, Run, Trial, Verdict,
+    Counterexample, Disk, Kind, Limits, Outcome, Reproduction, Run, Trial, Verdict,
 };
 use concord::models::registry::{Budget, Listing, Subject};
 
@@ -385,6 +388,31 @@ fn threads_change_nothing() {
         let alone = subject.check(*variant, Budget::Quick, &limits(1), &());
         assert_eq!(fixed(&alone.run), fixed(&outcome.run));
         assert_eq!(alone.counterexamples, outcome.counterexamples);
+    }
+}
+
+#[test]
+fn the_disk_changes_nothing() {
+    let is_small =
+        |checked: &&Checked| checked.outcome.run.states as u64 <= common::soak(6_000, u64::MAX);
+    let small: Vec<_> = checked().iter().filter(is_small).collect();
+    assert!(small.len() > 50, "{} runs", small.len());
+    // The other tests share this process and its memory.
+    let limits = Limits {
+        memory: Some(16 << 30),
+        ..limits(1)
+    };
+    for Checked {
+        subject,
+        variant,
+        outcome,
+    } in small
+    {
+        let disk = Disk::temporary().spill_at(outcome.run.states / 20);
+        let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
+        let spilled = spilled.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
+        assert_eq!(fixed(&spilled.run), fixed(&outcome.run));
+        assert_eq!(spilled.counterexamples, outcome.counterexamples);
     }
 }
 

@@ -47,7 +47,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use petgraph::graph::DiGraph;
-use stateright::{Expectation, Model};
+use stateright::{Expectation, Model, Representative};
 
 use crate::checker::{
     self, CORRECT, Counterexample, Disk, DiskError, IN_MEMORY, Limits, Observer, Origin, Progress,
@@ -57,7 +57,7 @@ use crate::checker::{
 pub use checked::{Checked, Path};
 pub use named::{Named, model};
 
-use own::{Claim, Kind, Label, Own, Selects, Test};
+use own::{Claim, Kind, Label, Own, Selects, Symmetry, Test};
 
 /// A check of a model: what is claimed, what is fair, and how far the search may go.
 ///
@@ -71,6 +71,7 @@ pub struct Check<M: Model> {
     strong: Vec<Selects<M>>,
     may_stop: bool,
     label: Option<Label<M>>,
+    symmetry: Option<Symmetry<M>>,
     limits: Limits,
     most_depth: Option<usize>,
     observer: Box<dyn Observer + Send + Sync>,
@@ -99,6 +100,7 @@ impl<M: Model + 'static> Check<M> {
             strong: Vec::new(),
             may_stop: false,
             label: None,
+            symmetry: None,
             limits: Limits::default(),
             most_depth: None,
             observer: Box::new(()),
@@ -233,6 +235,23 @@ impl<M: Model + 'static> Check<M> {
         label: impl Fn(&M, &M::State) -> String + Send + Sync + 'static,
     ) -> Self {
         self.label = Some(Arc::new(label));
+        self
+    }
+
+    /// Takes states with the same [`Representative`] for one. Steps and claims must treat such states alike. A check
+    /// that also claims liveness panics with the reason before it searches.
+    #[must_use]
+    pub fn symmetry(self) -> Self
+    where
+        M::State: Representative,
+    {
+        self.symmetry_fn(Representative::representative)
+    }
+
+    /// The same with a function that gives the representative.
+    #[must_use]
+    pub fn symmetry_fn(mut self, representative: fn(&M::State) -> M::State) -> Self {
+        self.symmetry = Some(representative);
         self
     }
 
@@ -374,9 +393,19 @@ impl<M: Model + 'static> Check<M> {
 
     /// The model with its claims, without the limits.
     fn own(self) -> Own<M> {
+        let has_liveness = self
+            .claims
+            .iter()
+            .any(|claim| claim.told.kind.is_liveness());
+        assert!(
+            self.symmetry.is_none() || !has_liveness,
+            "{}",
+            checker::SYMMETRY_WITH_LIVENESS
+        );
         let fair = [self.weak, self.strong];
         let mut own = Own::new(self.model, self.claims, fair, self.may_stop);
         own.label = self.label;
+        own.symmetry = self.symmetry;
         own
     }
 }

@@ -9,9 +9,9 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{
-    self, Bounds, CORRECT, Counterexample, Disk, DiskError, Drawing, Explanation, FairKinds,
-    IN_MEMORY, Job, Limits, Observer, Origin, Outcome, Peer, Picture, Reproduction, Rerun,
-    RerunVerdict, Trial, Walk,
+    self, Bounds, Counterexample, Disk, DiskError, Drawing, Explanation, FairKinds, IN_MEMORY, Job,
+    Limits, Observer, Outcome, Peer, Picture, Reproduction, Rerun, RerunVerdict, Simulated, Trial,
+    Walk, Walks,
 };
 use crate::registry::{Budget, Claimed, Property, Subject, Variant, variant_of};
 
@@ -128,13 +128,16 @@ impl Named {
         disk: Option<&Disk>,
         observer: &dyn Observer,
     ) -> Result<Outcome, DiskError> {
+        self.judge(variant, budget)
+            .check(self.job(variant), limits, disk, observer)
+    }
+
+    fn job(&self, variant: Option<&str>) -> Job<'static> {
         let variant = variant.map(|variant| &self.variants[self.position(variant)]);
-        let job = Job {
+        Job {
             model: self.name,
             variant: variant.map(|variant| (variant.name, variant.violates)),
-        };
-        let judge = self.judge(variant.map(|variant| variant.name), budget);
-        judge.check(job, limits, disk, observer)
+        }
     }
 
     fn position(&self, variant: &str) -> usize {
@@ -166,6 +169,13 @@ trait Judge: Send + Sync {
     fn explore(&self, address: &str) -> io::Result<()>;
     fn draw(&self, most_states: usize) -> Drawing;
     fn picture(&self, most_states: usize, components: bool) -> Picture;
+    fn simulate(
+        &self,
+        job: Job<'_>,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Simulated;
     fn shape(&self) -> String;
     fn peer(&self, threads: usize) -> Peer;
     fn peer_depth_first(&self) -> Peer;
@@ -206,10 +216,7 @@ where
         observer: &dyn Observer,
     ) -> Result<Outcome, DiskError> {
         let search = Search {
-            origin: Origin {
-                model: job.model,
-                variant: job.variant.map_or(CORRECT, |(name, _)| name),
-            },
+            origin: job.origin(),
             limits,
             disk,
             most_depth: None,
@@ -248,6 +255,16 @@ where
 
     fn picture(&self, most_states: usize, components: bool) -> Picture {
         checker::picture(self, most_states, components)
+    }
+
+    fn simulate(
+        &self,
+        job: Job<'_>,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Simulated {
+        Own::simulate(self, job, walks, limits, observer)
     }
 
     fn shape(&self) -> String {
@@ -304,6 +321,20 @@ impl Subject for Named {
         observer: &dyn Observer,
     ) -> Result<Outcome, DiskError> {
         self.check_with(variant, budget, limits, Some(disk), observer)
+    }
+
+    fn simulate(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Option<Simulated> {
+        Some(
+            self.judge(variant, budget)
+                .simulate(self.job(variant), walks, limits, observer),
+        )
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

@@ -13,8 +13,8 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{
-    self, Bounds, Checkable, Counterexample, Explanation, Fairness, Judges, Mark, Reproduction,
-    conditions, mark_of,
+    self, Bounds, Checkable, Counterexample, Explanation, Fairness, Job, Judges, Limits, Mark,
+    Observer, Reproduction, Simulated, Verdict, Walks, conditions, fingerprint, mark_of,
 };
 use crate::cluster::letter;
 use crate::readable;
@@ -24,6 +24,9 @@ pub(super) type Test<M> = Box<dyn Fn(&M, &<M as Model>::State) -> bool + Send + 
 
 /// Says what matters of a state.
 pub(super) type Label<M> = Arc<dyn Fn(&M, &<M as Model>::State) -> String + Send + Sync>;
+
+/// Gives the representative of a state.
+pub(super) type Symmetry<M> = fn(&<M as Model>::State) -> <M as Model>::State;
 
 /// Says of an action whether it is meant.
 pub(super) type Selects<M> = Box<dyn Fn(&<M as Model>::Action) -> bool + Send + Sync>;
@@ -97,6 +100,7 @@ pub(super) struct Own<M: Model> {
     pub(super) may_stop: bool,
     /// What drawings say of a state.
     pub(super) label: Option<Label<M>>,
+    pub(super) symmetry: Option<Symmetry<M>>,
     /// Whether what lies beyond the boundary is a state, of which nothing else is known.
     pub(super) shows_beyond: bool,
     /// Whether [`STEPS`] looks for the state in which a predicate panics.
@@ -126,6 +130,7 @@ impl<M: Model> Clone for Own<M> {
             fair: Arc::clone(&self.fair),
             may_stop: self.may_stop,
             label: self.label.clone(),
+            symmetry: self.symmetry,
             shows_beyond: self.shows_beyond,
             seeks_panic: self.seeks_panic,
             noted: Noted::default(),
@@ -243,6 +248,7 @@ impl<M: Model> Own<M> {
             fair: Arc::new(fair),
             may_stop,
             label: None,
+            symmetry: None,
             shows_beyond: false,
             seeks_panic: false,
             noted: Noted::default(),
@@ -367,6 +373,37 @@ where
         explanation: Option<&Explanation>,
     ) -> Reproduction {
         checker::reproduce(&self.for_path(&recorded.actions()), recorded, explanation)
+    }
+
+    /// Makes random walks.
+    pub(super) fn simulate(
+        &self,
+        job: Job<'_>,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Simulated {
+        let own = self.for_path(&[]);
+        let mut simulated = checker::simulate(&own, job, walks, limits, observer);
+        let outcome = &mut simulated.outcome;
+        // Its kinds of action are those of fairness, and say nothing to people.
+        outcome.run.actions.clear();
+        outcome
+            .run
+            .properties
+            .retain(|property| property.name != STEPS || property.verdict == Verdict::Violated);
+        if let Some(found) = outcome
+            .counterexamples
+            .iter_mut()
+            .find(|found| found.property == STEPS)
+        {
+            // Other walks may have had other trouble since.
+            checker::reproduce(&own, found, None);
+            if let (Some(last), Some(why)) = (found.steps.last_mut(), own.trouble()) {
+                last.text = format!("{} ({why})", last.text);
+            }
+        }
+        simulated
     }
 
     /// What people are shown of a counterexample.
@@ -562,6 +599,21 @@ where
             _ => Vec::new(),
         });
         marks.collect()
+    }
+
+    /// The variant, where actions are an enum.
+    fn class_of(&self, step: &Self::Action) -> u64 {
+        match step {
+            Move::Take(_, action) => fingerprint(&std::mem::discriminant(&**action)),
+            _ => 0,
+        }
+    }
+
+    fn representative(&self, place: &Self::State) -> Option<Self::State> {
+        let (Some(symmetry), Place::Within(state)) = (self.symmetry, place) else {
+            return None;
+        };
+        Some(Place::Within(symmetry(state)))
     }
 
     fn notes(&self) -> u64 {

@@ -4,8 +4,8 @@
 //! step, as one of a program's own.
 
 use crate::checker::{
-    Bounds, CORRECT, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits,
-    Observer, Origin, Outcome, PropertyVerdict, Reproduction, Verdict, expected,
+    Bounds, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits, Observer,
+    Outcome, PropertyVerdict, Reproduction, Simulated, Verdict, Walks, expected,
 };
 use crate::registry::Claimed;
 
@@ -36,18 +36,39 @@ pub(crate) fn panicked(
     observer: &dyn Observer,
 ) -> Option<Outcome> {
     let search = Search {
-        origin: Origin {
-            model: job.model,
-            variant: job.variant.map_or(CORRECT, |(name, _)| name),
-        },
+        origin: job.origin(),
         limits,
         disk: None,
         most_depth: None,
         observer,
     };
-    let mut outcome = checked::run(&watched(model), &search)
+    let outcome = checked::run(&watched(model), &search)
         .expect(IN_MEMORY)
         .outcome(job);
+    of_panic(outcome, bounds, claims, job)
+}
+
+/// The same of random walks that ended in a panic.
+pub(crate) fn simulate(
+    model: Erased,
+    bounds: Bounds,
+    claims: Vec<Claimed>,
+    job: Job<'_>,
+    walks: Walks,
+    limits: &Limits,
+) -> Option<Simulated> {
+    let mut simulated = watched(model).simulate(job, walks, limits, &());
+    simulated.outcome = of_panic(simulated.outcome, bounds, claims, job)?;
+    Some(simulated)
+}
+
+/// What the watched model gave, as an outcome of the model itself.
+fn of_panic(
+    mut outcome: Outcome,
+    bounds: Bounds,
+    claims: Vec<Claimed>,
+    job: Job<'_>,
+) -> Option<Outcome> {
     let properties = &mut outcome.run.properties;
     properties.retain(|property| property.name == STEPS && property.verdict == Verdict::Violated);
     if properties.is_empty() {

@@ -33,6 +33,15 @@ pub struct Job<'a> {
     pub variant: Option<(&'a str, &'a [&'a str])>,
 }
 
+impl<'a> Job<'a> {
+    pub(crate) fn origin(self) -> Origin<'a> {
+        Origin {
+            model: self.model,
+            variant: self.variant.map_or(CORRECT, |(name, _)| name),
+        }
+    }
+}
+
 /// What a search found of a model.
 pub(crate) struct Found {
     pub(crate) explored: Explored,
@@ -76,13 +85,33 @@ impl Found {
         origin: &Origin<'_>,
         threads: usize,
     ) -> Run {
-        let Found {
-            explored,
-            seconds,
-            peak_bytes,
-            ..
-        } = self;
-        let states = explored.states();
+        let explored = &self.explored;
+        Run {
+            depth: explored.depth(),
+            complete: explored.complete && explored.stop.is_none(),
+            peak_bytes: self.peak_bytes,
+            ..Run::counted(
+                plan,
+                origin,
+                threads,
+                explored.states(),
+                &explored.actions,
+                self.seconds,
+            )
+        }
+    }
+}
+
+impl Run {
+    /// A run of so many states and actions of each kind, of which nothing else is known.
+    pub(super) fn counted<M: Checkable>(
+        plan: &Plan<'_, M>,
+        origin: &Origin<'_>,
+        threads: usize,
+        states: usize,
+        actions: &[u64],
+        seconds: f64,
+    ) -> Self {
         let kinds = plan.kinds.iter().map(|kind| (*kind).to_owned());
         Run {
             system: origin.system().to_owned(),
@@ -92,13 +121,13 @@ impl Found {
             strategy: "bfs".to_owned(),
             threads,
             states,
-            transitions: explored.transitions,
-            depth: explored.depth(),
-            complete: explored.complete && explored.stop.is_none(),
-            seconds: *seconds,
+            transitions: actions.iter().sum(),
+            depth: 0,
+            complete: false,
+            seconds,
             states_per_second: (states as f64 / seconds.max(1e-6)) as u64,
-            peak_bytes: *peak_bytes,
-            actions: kinds.zip(explored.actions.iter().copied()).collect(),
+            peak_bytes: 0,
+            actions: kinds.zip(actions.iter().copied()).collect(),
             properties: Vec::new(),
         }
     }
@@ -146,10 +175,7 @@ pub(crate) fn check_with<M: Checkable>(
 ) -> Result<Outcome, DiskError> {
     let plan = Plan::new(model);
     let enough = enough(&plan, job);
-    let origin = Origin {
-        model: job.model,
-        variant: job.variant.map_or(CORRECT, |(name, _)| name),
-    };
+    let origin = job.origin();
     let found = search(&plan, &origin, &enough, limits, disk, observer)?;
     let mut properties = Vec::new();
     let mut counterexamples = Vec::new();

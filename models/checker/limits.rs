@@ -65,7 +65,7 @@ pub struct Progress {
     pub transitions: u64,
     /// Steps from an initial state to the layer that is being generated.
     pub depth: usize,
-    /// States found and not yet expanded.
+    /// States found and not yet expanded; of a simulation, walks not yet made.
     pub queue: usize,
     /// Time since the run began.
     pub elapsed: Duration,

@@ -31,7 +31,7 @@ pub struct Estimate {
 }
 
 /// Growth and states in all, from the first id of each whole layer and that of the next.
-pub(super) fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
+fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
     let starts: &[u32; 2 * SPAN + 2] = starts.last_chunk()?;
     let [older, old, last] = [0, SPAN, 2 * SPAN].map(|at| f64::from(starts[at + 1] - starts[at]));
     let [before, growth] = [old / older, last / old].map(|ratio| ratio.ln() / SPAN as f64);
@@ -98,5 +98,44 @@ impl Reports {
             rate: (found - queue - self.inherited as usize) as f64 / elapsed.as_secs_f64(),
         };
         observer.estimated(&progress, &estimate);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::extrapolate;
+
+    fn starts(layers: impl Iterator<Item = u32>) -> Vec<u32> {
+        let mut starts = vec![0];
+        layers.for_each(|layer| starts.push(starts[starts.len() - 1] + layer));
+        starts
+    }
+
+    /// The subsets of 24 things, by size.
+    #[test]
+    fn a_bell_curve_is_within_the_estimate() {
+        let subsets = |size| (0..size).fold(1, |subsets, at| subsets * (24 - at) / (at + 1));
+        for layers in 8..16 {
+            let states =
+                extrapolate(&starts((0..layers).map(subsets))).and_then(|(_, states)| states);
+            assert!(
+                states
+                    .as_ref()
+                    .is_some_and(|states| states.contains(&(1 << 24))),
+                "{layers}: {states:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn steady_growth_has_no_end_in_sight() {
+        for growth in [1_u32, 3] {
+            let estimate = extrapolate(&starts((0..10).map(|depth| growth.pow(depth))));
+            assert!(
+                matches!(estimate, Some((found, None)) if found.round() == f64::from(growth)),
+                "{estimate:?}"
+            );
+        }
+        assert_eq!(extrapolate(&[0, 1, 3]), None);
     }
 }

@@ -9,7 +9,7 @@ use super::edges::{Instance, PLAIN};
 use super::frontier::{Frontier, Steps};
 use super::limits::Clock;
 use super::plan::Plan;
-use super::seen::{Seen, UNKNOWN, fingerprint};
+use super::seen::{Seen, UNKNOWN};
 use super::threads::Team;
 
 /// States that each thread expands before their successors are numbered, if they are small. Large ones
@@ -80,6 +80,11 @@ impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
         self.next_layer();
     }
 
+    /// For a search that no longer knows the successors that were met.
+    pub(crate) fn forget_recent(&mut self) {
+        self.recent.iter_mut().for_each(|recent| recent.fill(0));
+    }
+
     /// The label of an instance; the next one if it has none yet.
     pub(crate) fn label(&mut self, instance: Instance) -> u32 {
         *self.labels.entry(instance).or_insert_with(|| {
@@ -101,7 +106,12 @@ impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
 impl<M: Checkable> Frontier for Values<'_, '_, M> {
     fn begin(&mut self) -> Steps {
         let initial: Vec<_> = self.plan.initial().collect();
-        let steps = Steps::beginning(initial.iter().map(fingerprint).collect());
+        let steps = Steps::beginning(
+            initial
+                .iter()
+                .map(|state| self.plan.fingerprint(state))
+                .collect(),
+        );
         self.unknown = vec![vec![(0..).zip(initial).collect()]];
         steps
     }
@@ -223,7 +233,7 @@ fn expand<M: Checkable>(
                 steps.labels.push(label);
             }
             let place = steps.kinds.len() - 1;
-            let fingerprint = fingerprint(&next);
+            let fingerprint = plan.fingerprint(&next);
             let last = recent.get_mut((fingerprint >> 20) as usize % RECENT);
             let is_recent =
                 last.is_some_and(|last| std::mem::replace(last, fingerprint) == fingerprint);

@@ -9,7 +9,7 @@ use crate::check::panicked;
 use crate::checker::{
     self, Bounds, Checkable, Counterexample, Disk, DiskError, Drawing, Erased, Explanation,
     FairKinds, IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Reproduction, Rerun,
-    Stated, Trial, Walk,
+    Simulated, Stated, Trial, Walk, Walks,
 };
 
 use super::{Budget, Claimed, Property, Status, Subject, Variant, variant_of};
@@ -248,6 +248,15 @@ fn claimed(model: &impl Checkable) -> Vec<Claimed> {
         .collect()
 }
 
+fn job(typed: &impl Typed, variant: Option<&str>) -> Job<'static> {
+    let (name, _, variants) = typed.documented();
+    let variant = variant.map(|variant| &variants[position(typed, variant)]);
+    Job {
+        model: name,
+        variant: variant.map(|variant| (variant.name, variant.violates)),
+    }
+}
+
 fn check(
     typed: &impl Typed,
     variant: Option<&str>,
@@ -257,12 +266,7 @@ fn check(
     observer: &dyn Observer,
 ) -> Result<Outcome, DiskError> {
     let model = model(typed, variant, budget);
-    let (name, _, variants) = typed.documented();
-    let variant = variant.map(|variant| &variants[position(typed, variant)]);
-    let job = Job {
-        model: name,
-        variant: variant.map(|variant| (variant.name, variant.violates)),
-    };
+    let job = job(typed, variant);
     let search = || checker::check_with(&model, job, limits, disk, observer);
     catch_unwind(AssertUnwindSafe(search)).unwrap_or_else(|panic| {
         let bounds = model.bounds();
@@ -313,6 +317,26 @@ impl<T: Typed> Subject for T {
         observer: &dyn Observer,
     ) -> Result<Outcome, DiskError> {
         check(self, variant, budget, limits, Some(disk), observer)
+    }
+
+    fn simulate(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Option<Simulated> {
+        let (model, job) = (model(self, variant, budget), job(self, variant));
+        let walk = || checker::simulate(&model, job, walks, limits, observer);
+        Some(
+            catch_unwind(AssertUnwindSafe(walk)).unwrap_or_else(|panic| {
+                let (bounds, claims) = (model.bounds(), claimed(&model));
+                let again =
+                    panicked::simulate(Erased::new(model), bounds, claims, job, walks, limits);
+                again.unwrap_or_else(|| resume_unwind(panic))
+            }),
+        )
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

@@ -23,6 +23,7 @@ mod report;
 mod rerun;
 mod serving;
 mod signals;
+mod simulate;
 mod text;
 
 use std::ffi::OsString;
@@ -84,6 +85,7 @@ enum Command {
     List(list::List),
     Check(check::Check),
     Resume(check::Resume),
+    Simulate(simulate::Simulate),
     Replay(replay::Replay),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
@@ -149,6 +151,7 @@ fn perform(
         Command::List(list) => list.run(systems, console),
         Command::Check(check) => check.run(systems, console),
         Command::Resume(resume) => resume.check()?.run(systems, console),
+        Command::Simulate(simulate) => simulate.run(systems, console),
         Command::Replay(replay) => replay.run(systems, console),
         Command::Rerun(rerun) => rerun.run(systems, console),
         Command::Explore(explore) => explore.run(systems, console),

@@ -11,7 +11,7 @@ use clap::{Args, Parser, Subcommand};
 use crate::models::check::Named;
 use crate::models::registry::{Subject, System};
 
-use super::{Console, check, conduct, console, explore, graph, list, report, rerun};
+use super::{Console, check, conduct, console, explore, graph, list, report, rerun, simulate};
 
 /// What the command of this process is over.
 static MODELS: Mutex<Vec<Named>> = Mutex::new(Vec::new());
@@ -41,6 +41,7 @@ enum Command {
     List(list::List),
     Check(OwnCheck),
     Resume(check::Resume),
+    Simulate(simulate::Simulate),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
     Graph(graph::Graph),
@@ -65,7 +66,7 @@ struct OwnCheck {
     may_stop: bool,
 }
 
-/// The subcommands `list`, `check`, `resume`, `rerun`, `explore`, `graph` and `report` over these models, as the whole of a
+/// The subcommands `list`, `check`, `resume`, `simulate`, `rerun`, `explore`, `graph` and `report` over these models, as the whole of a
 /// program's `main`.
 ///
 /// ```no_run
@@ -107,6 +108,7 @@ pub fn command_with(
                 run_check(&check, console)
             }
             Command::Resume(resume) => run_check(&resume.check()?, console),
+            Command::Simulate(simulate) => simulate.run(SYSTEMS, console),
             Command::Rerun(rerun) => rerun.run(SYSTEMS, console),
             Command::Explore(explore) => explore.run(SYSTEMS, console),
             Command::Graph(graph) => graph.run(SYSTEMS, console),

@@ -19,8 +19,8 @@ use classics::paxos::Paxos;
 use classics::two_phase::TwoPhase;
 use common::soak;
 use concord::models::checker::{Checkable, Job, Judgement, Limits, Outcome, check, peer};
-use concord::stateright::Model;
-use concord::{Check, Verdict};
+use concord::stateright::{Checker as _, Model};
+use concord::{Check, Disk, Verdict};
 
 /// Checks `model` on two threads, whose results are to be those of one.
 fn checked<M: Checkable>(model: &M) -> Outcome {
@@ -121,4 +121,38 @@ fn gossip_converges_only_under_weak_fairness() {
     assert_holds(gossip().weakly_fair(is_gossip), 25_000);
     let verdict = gossip().run().verdict("agreement");
     assert_eq!(verdict, Verdict::Violated);
+}
+
+#[test]
+fn symmetry_leaves_fewer_states_and_the_same_verdicts_and_lengths() {
+    let model = TwoPhase::new(7);
+    let check = || Check::new(model.clone());
+    let (full, reduced) = (check().run(), check().symmetry().run());
+    let spilled = check()
+        .symmetry()
+        .memory(16 << 30)
+        .run_on_disk(&Disk::temporary().spill_at(50));
+    let peer = model.clone().checker().symmetry().spawn_dfs().join();
+    println!(
+        "{} states, with symmetry {}",
+        full.states(),
+        reduced.states()
+    );
+    for reduced in [reduced, spilled.unwrap()] {
+        assert_eq!(reduced.states(), peer.unique_state_count());
+        assert!(100 * reduced.states() < full.states());
+        for name in ["consistent", "all_commit", "all_abort"] {
+            assert_eq!(reduced.verdict(name), full.verdict(name));
+            assert_eq!(reduced.steps(name), full.steps(name));
+        }
+    }
+}
+
+#[test]
+#[should_panic = "symmetry cannot be used with claims about liveness"]
+fn symmetry_is_refused_with_liveness() {
+    let _ = Check::new(TwoPhase::new(3))
+        .symmetry()
+        .eventually("ends", |_, _| true)
+        .run();
 }

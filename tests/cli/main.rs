@@ -19,5 +19,6 @@ mod rerun;
 mod resume;
 mod saved;
 mod schemas;
+mod simulate;
 mod support;
 mod toy;

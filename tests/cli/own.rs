@@ -109,6 +109,18 @@ fn own_models_are_listed_checked_and_executed_again() {
         "{rerun:?}"
     );
 
+    assert_eq!(
+        command(&format!("check --may-stop --checkpoint {out}/run")).code,
+        1
+    );
+    assert_eq!(command(&format!("resume {out}/run")).code, 1);
+    let walked = command(&format!("simulate lock@blind --out {out}/walked"));
+    assert!(
+        walked.output.contains("exclusion is violated in 2 steps"),
+        "{walked:?}"
+    );
+    assert_eq!(command(&format!("rerun {out}/walked")).code, 0);
+
     assert_eq!(command("replay lock").code, 2, "there is nothing to replay");
     assert_eq!(command("check lock@blind").code, 0);
     let drawn = command("graph lock").output;

@@ -7,21 +7,8 @@ use std::sync::atomic::AtomicBool;
 use std::thread::sleep;
 use std::time::Duration;
 
-use serde_json::Value;
-
-use crate::support::{Ran, command, concord, run, toys};
+use crate::support::{command, concord, run, toys};
 use crate::toy;
-
-/// The runs of a report, without what differs from time to time.
-fn runs(ran: &Ran) -> Value {
-    let mut runs = ran.document()["runs"].take();
-    for run in runs.as_array_mut().unwrap() {
-        for field in ["seconds", "states_per_second", "threads", "peak_bytes"] {
-            run[field].take();
-        }
-    }
-    runs
-}
 
 #[test]
 fn an_interrupted_check_is_resumed_with_its_arguments() {
@@ -47,8 +34,8 @@ fn an_interrupted_check_is_resumed_with_its_arguments() {
     let resumed = toys(&format!("resume {directory} --format json"));
     assert_eq!(resumed.code, 1);
     assert_eq!(
-        runs(&resumed),
-        runs(&toys(&format!("{check} --format json")))
+        resumed.runs(),
+        toys(&format!("{check} --format json")).runs()
     );
 }
 
@@ -99,5 +86,5 @@ fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
     }
     let resumed = concord(&["resume", directory], b"");
     assert!(resumed.errors.contains("resumed at depth"), "{resumed:?}");
-    assert_eq!(runs(&resumed), runs(&concord(&check, b"")));
+    assert_eq!(resumed.runs(), concord(&check, b"").runs());
 }

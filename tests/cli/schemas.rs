@@ -34,6 +34,7 @@ fn every_document_is_as_its_schema_says() {
     ));
     assert_valid(&checked.document());
     assert_valid(&toys("check big --max-states 10 --format json").document());
+    assert_valid(&toys("simulate broken --format json").document());
     assert_valid(&toys("list --format json").document());
     assert_valid(&concord(&["list", "--format", "json"], b"").document());
     let mut files = 0;

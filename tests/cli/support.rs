@@ -27,6 +27,17 @@ impl Ran {
         serde_json::from_str(&self.output).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
+    /// The runs of a report, without what differs from time to time.
+    pub(crate) fn runs(&self) -> Value {
+        let mut runs = self.document()["runs"].take();
+        for run in runs.as_array_mut().unwrap() {
+            for field in ["seconds", "states_per_second", "threads", "peak_bytes"] {
+                run[field].take();
+            }
+        }
+        runs
+    }
+
     /// The documents on standard output, one per line.
     pub(crate) fn documents(&self) -> Vec<Value> {
         let lines = self.output.lines();

@@ -86,6 +86,8 @@ fn every_flag_is_described() {
     for (subcommand, page) in [
         ("list", "command"),
         ("check", "command"),
+        ("resume", "large-spaces"),
+        ("simulate", "large-spaces"),
         ("rerun", "command"),
         ("explore", "command"),
         ("graph", "command"),

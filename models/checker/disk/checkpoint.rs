@@ -14,7 +14,6 @@ use super::log::Extent;
 use crate::checker::counterexample::{Origin, digest, first_digits};
 use crate::checker::edges::Instance;
 use crate::checker::plan::Plan;
-use crate::checker::seen::fingerprint;
 use crate::checker::{Bounds, Checkable};
 
 const NAME: &str = "checkpoint.json";
@@ -61,9 +60,10 @@ impl Identity {
     pub(crate) fn of<M: Checkable>(plan: &Plan<'_, M>, origin: &Origin<'_>) -> Self {
         let mut first = Vec::new();
         for state in plan.initial() {
-            first.push(fingerprint(&state));
+            first.push(plan.model.representative(&state).is_some().into());
+            first.push(plan.fingerprint(&state));
             plan.steps(&state, &mut Vec::new(), |_, next| {
-                first.push(fingerprint(&next))
+                first.push(plan.fingerprint(&next))
             });
         }
         let claims = plan.claims.iter();

@@ -10,7 +10,6 @@ use crate::checker::ancestry::Ancestry;
 use crate::checker::edges::Instance;
 use crate::checker::frontier::Frontier;
 use crate::checker::plan::Plan;
-use crate::checker::seen::fingerprint;
 use crate::checker::threads::Team;
 use crate::checker::values::Values;
 
@@ -24,6 +23,9 @@ pub(crate) trait Reloading {
     /// Makes the next states of the layer those that the frontier expands. Gives the sum of their fingerprints; none if a
     /// step is no longer there.
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64>;
+
+    /// The table was emptied: a successor that was met before may be asked for again.
+    fn spilled(&mut self);
 
     /// See [`Checkable::notes`].
     fn notes(&self) -> u64;
@@ -109,7 +111,7 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
             for id in (first..ids.end).take(share) {
                 let state = way.to(id, plan, tree, base)?;
-                sum = sum.wrapping_add(fingerprint(&state));
+                sum = sum.wrapping_add(plan.fingerprint(&state));
                 states.push(state);
             }
             Some((states, sum))
@@ -125,6 +127,10 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
         }
         self.values.replace(all);
         Some(sum)
+    }
+
+    fn spilled(&mut self) {
+        self.values.forget_recent();
     }
 
     fn notes(&self) -> u64 {

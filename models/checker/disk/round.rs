@@ -48,8 +48,9 @@ impl Round {
     pub(super) fn after(explored: &Explored, bytes: usize) -> Self {
         let (mut ids, mut candidates) = (Vec::new(), Vec::new());
         // What is never written takes no memory, while a vector that grows is there twice. It may still have to.
-        let _ = ids.try_reserve_exact(2 * (bytes / BYTES));
-        let _ = candidates.try_reserve_exact(2 * (bytes / BYTES));
+        let most = bytes / BYTES / 8 * 9;
+        let _ = ids.try_reserve_exact(most);
+        let _ = candidates.try_reserve_exact(most);
         Round {
             table: Seen::default(),
             ids,
@@ -128,6 +129,7 @@ impl Round {
         }
         if let Some((all, _)) = &mut self.graph {
             all.extend(bits);
+            assert_eq!(all.len(), self.candidates.len(), "each candidate is judged");
         }
     }
 

@@ -22,6 +22,9 @@ const SAVE_EVERY: Duration = Duration::from_millis(50);
 const FOR_EXPANDED: usize = 1 << 19;
 const FOR_KEPT: usize = 1 << 17;
 
+/// Bytes that a program may well have before it has searched anything.
+const PROGRAM: usize = 64 << 20;
+
 /// States that a thread expands at once, at most.
 const TURN: usize = 1024;
 
@@ -33,8 +36,8 @@ pub(crate) fn explore(
     identity: &Identity,
 ) -> Result<Explored, DiskError> {
     let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
-    // What the process has beyond a quarter is mostly left over from earlier runs, and is used again.
-    let program = setting.clock.memory().look().min(memory / 4);
+    // What the process has beyond this is mostly left over from earlier runs, and is used again.
+    let program = setting.clock.memory().look().min(PROGRAM.max(memory / 4));
     let mut explored = Explored::new(setting.sought);
     explored
         .ancestry
@@ -50,7 +53,7 @@ pub(crate) fn explore(
         index: Vec::new(),
         sums: Sums::default(),
         memory,
-        room: memory - memory / 8 - program,
+        room: room(memory.saturating_sub(program)),
         most_in_memory: disk.most_in_memory,
         saved: None,
     };
@@ -65,6 +68,11 @@ pub(crate) fn explore(
     };
     search.explored.instances = search.model.frontier().instances();
     Ok(search.explored)
+}
+
+/// How much of the free memory is planned with. Allocators keep for a moment what was freed, which of a small table is all.
+fn room(free: usize) -> usize {
+    free - (free / 2).min(256 << 20).max(free / 8)
 }
 
 /// Why a search ends early.
@@ -236,6 +244,7 @@ impl Search<'_> {
 
     /// Empties the table, between two rounds.
     fn spill(&mut self) {
+        self.model.spilled();
         // The old one goes first, so that the new one takes its place.
         self.round = Round::after(&self.explored, 0);
         self.round = Round::after(&self.explored, self.room_for_round());
@@ -263,7 +272,7 @@ impl Search<'_> {
         let clock = self.setting.clock;
         // Smaller rounds would do little else than pass over the file.
         let is_short =
-            self.room_for_round() < self.room / 16 || clock.memory().look() > self.memory;
+            self.room_for_round() <= self.room / 16 || clock.memory().look() > self.memory;
         clock.stop().or(is_short.then_some(Stop::Memory))
     }
 

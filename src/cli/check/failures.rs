@@ -1,11 +1,15 @@
 //! What went wrong, why, and how to see it again.
 
 use std::fmt::{self, Write as _};
+use std::path::Path;
 
 use super::table::verdict;
 use super::{Check, Made, Told};
+use crate::cli::options::StatesShown;
 use crate::cli::text::{self, BOLD, DIM, RED, WRITABLE, YELLOW, counted, explained};
-use crate::models::checker::{Counterexample, Judgement, PropertyVerdict, Run, Stop, Verdict};
+use crate::models::checker::{
+    Counterexample, Explanation, Judgement, PropertyVerdict, Run, Stop, Verdict,
+};
 
 /// Most names where there may be many.
 const MOST_NAMES: usize = 6;
@@ -110,18 +114,15 @@ impl Telling<'_> {
         made: &Made,
         found: &Counterexample,
     ) -> fmt::Result {
-        let kind = found.kind.name();
-        writeln!(out, "  {BOLD}{}{BOLD:#} ({kind})", violated(found))?;
         let explanation = made.explanations.get(&found.property);
-        let states = self.check.states.states();
-        out.push_str(&explained(found, explanation, states, self.terminal));
-        match &self.check.out {
-            Some(directory) => {
-                let file = directory.join(found.file_name());
-                writeln!(out, "  execute:    concord rerun {}", file.display())
-            }
-            None => Ok(()),
-        }
+        let saved = self.check.out.as_deref();
+        out.write_str(&violation(
+            found,
+            explanation,
+            self.check.states,
+            saved,
+            self.terminal,
+        ))
     }
 
     fn write_doubts(&self, out: &mut String, doubts: &[&Made]) -> fmt::Result {
@@ -149,6 +150,27 @@ impl Telling<'_> {
             "\n{YELLOW}inconclusive{YELLOW:#} {runs} not begun within --timeout: {names}"
         )
     }
+}
+
+/// What is violated and how, and the command that executes it if it was saved in a directory.
+pub(in crate::cli) fn violation(
+    found: &Counterexample,
+    explanation: Option<&Explanation>,
+    states: StatesShown,
+    saved: Option<&Path>,
+    terminal: Option<usize>,
+) -> String {
+    let mut text = format!(
+        "  {BOLD}{}{BOLD:#} ({})\n",
+        violated(found),
+        found.kind.name()
+    );
+    text.push_str(&explained(found, explanation, states.states(), terminal));
+    if let Some(directory) = saved {
+        let file = directory.join(found.file_name());
+        writeln!(text, "  execute:    concord rerun {}", file.display()).expect(WRITABLE);
+    }
+    text
 }
 
 /// The runs of which this is the judgement.

@@ -6,8 +6,8 @@ mod github;
 mod junit;
 mod resume;
 mod runner;
-mod saved;
-mod summary;
+pub(super) mod saved;
+pub(super) mod summary;
 mod table;
 
 use std::collections::BTreeMap;
@@ -29,6 +29,8 @@ use crate::models::checker::{
 };
 use crate::models::registry::System;
 
+pub(super) use bar::Bar;
+pub(super) use failures::violation;
 pub(super) use resume::Resume;
 pub(super) use runner::{Next, Runner};
 pub(super) use table::verdict;

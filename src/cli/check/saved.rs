@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use crate::models::checker::{Explanation, Outcome, Saved};
 
 /// Creates the directory, and a file in it, before anything is searched: a wrong one is known at once.
-pub(super) fn create(directory: &Path) -> Result<()> {
+pub(in crate::cli) fn create(directory: &Path) -> Result<()> {
     fs::create_dir_all(directory)
         .with_context(|| format!("cannot create the directory {}", directory.display()))?;
     tempfile::tempfile_in(directory)
@@ -18,7 +18,7 @@ pub(super) fn create(directory: &Path) -> Result<()> {
 }
 
 /// Saves the counterexamples of a run, and writes the names of their files into it.
-pub(super) fn save(
+pub(in crate::cli) fn save(
     directory: &Path,
     outcome: &mut Outcome,
     explanations: &BTreeMap<String, Explanation>,

@@ -105,7 +105,7 @@ pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle:
 }
 
 /// The verdict, and if everything is told, what it rests on.
-pub(super) fn text(report: &Report, all: usize, is_full: bool) -> String {
+pub(in crate::cli) fn text(report: &Report, all: usize, is_full: bool) -> String {
     let (word, style, details) = verdict_of(report, all);
     let odds = match is_full {
         true => {

@@ -3,9 +3,9 @@
 //!
 //! A state is one word, so that next to nothing is spent on the model and the search shows.
 
-use concord::models::checker::{self, Bounds, Checkable, Claim};
+use concord::models::checker::{self, Bound, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property};
+use stateright::{Model, Property, Representative};
 
 #[derive(Clone, Debug)]
 pub(crate) struct TwoPhase {
@@ -84,6 +84,17 @@ impl State {
     }
 }
 
+/// Managers are interchangeable. Sorted in descending order, those that are not there stay last.
+impl Representative for State {
+    fn representative(&self) -> Self {
+        let mut managers: [u64; MOST_MANAGERS as usize] =
+            std::array::from_fn(|at| self.of(at as u32) & (PHASE | SAID | HEARD));
+        managers.sort_unstable();
+        let sorted = managers.iter().fold(0, |sorted, own| sorted << BITS | own);
+        State(self.0 & (COMMIT | ABORT) | sorted)
+    }
+}
+
 impl Model for TwoPhase {
     type State = State;
     type Action = Action;
@@ -139,6 +150,17 @@ impl Model for TwoPhase {
 impl Checkable for TwoPhase {
     fn bounds(&self) -> Bounds {
         checker::bounds([("managers", self.managers)])
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let set = |managers| match u32::try_from(managers) {
+            Ok(managers @ 1..=MOST_MANAGERS) => {
+                self.managers = managers;
+                Ok(())
+            }
+            _ => Err(format!("1 to {MOST_MANAGERS}")),
+        };
+        vec![("managers", Bound::by(set))]
     }
 
     fn kinds(&self) -> Vec<&'static str> {

@@ -1,0 +1,34 @@
+//! A space of any size, to try disks and checkpoints: each manager of two-phase commit makes it six times as large.
+//!
+//! `cargo run --release --example two_phase -- check --bound managers=10 --memory 1G --checkpoint run`
+
+#[path = "../tests/common/classics/two_phase.rs"]
+mod model;
+
+use std::io;
+use std::process::ExitCode;
+
+use concord::models::registry::{System, family};
+use mimalloc::MiMalloc;
+
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
+
+const SYSTEM: System = System {
+    name: "two_phase",
+    summary: "resource managers that all commit or all abort",
+    models: || {
+        vec![family(
+            "two_phase/commit",
+            |_| model::TwoPhase::new(7),
+            |_| vec![],
+            vec![],
+        )]
+    },
+    replay: |_| Err(io::Error::other("it has no traces")),
+    not_expressible: &[],
+};
+
+fn main() -> ExitCode {
+    concord::cli::main(&[SYSTEM])
+}

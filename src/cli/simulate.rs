@@ -1,0 +1,199 @@
+//! `concord simulate`: random walks through a model whose space is too large to be searched.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use clap::{Args, value_parser};
+
+use super::check::{Bar, saved, summary, violation};
+use super::names::select_one;
+use super::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
+use super::text::{self, BOLD, counted, grouped};
+use super::{Console, exit};
+use crate::models::checker::{
+    Coverage, Kind, Limits, Observer, Progress, Report, Run, Simulated, Stop, Verdict, Walks,
+};
+use crate::models::registry::System;
+
+/// Most names where there may be many.
+const MOST_NAMES: usize = 6;
+
+const EXAMPLES: &str = "\
+Examples:
+  concord simulate counter/replicated --bound calls=20 --bound crashes=5 --seed 7
+  concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
+
+1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.";
+
+/// Walks through a model at random, and shrinks what violates its safety.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub(super) struct Simulate {
+    /// A model or one of its variants.
+    #[arg(value_name = "NAME")]
+    name: String,
+
+    /// The same seed gives the same walks.
+    #[arg(long, value_name = "S", default_value_t = 1)]
+    seed: u64,
+
+    /// Most walks.
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
+    walks: u64,
+
+    /// Most steps of one walk.
+    #[arg(long, value_name = "D", default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
+    depth: u32,
+
+    /// The bounds to begin with.
+    #[arg(long, value_enum, default_value_t)]
+    budget: BudgetName,
+
+    /// Changes a bound, for example `calls=20`.
+    #[arg(long, value_name = "NAME=N")]
+    bound: Vec<BoundChange>,
+
+    /// Threads, by default one for each core. The result does not depend on it.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+
+    /// Longest time, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
+
+    /// What is shown of the states of a counterexample.
+    #[arg(long, value_enum, default_value_t)]
+    states: StatesShown,
+
+    /// `json` prints one document `concord.check/1`, with a field `simulation`.
+    #[arg(long, value_enum, default_value_t)]
+    format: Format,
+
+    /// Also saves every counterexample in this directory, for `concord rerun`.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+impl Simulate {
+    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+        let (mut subject, variant) = select_one(systems, &self.name)?;
+        for BoundChange { name, to } in &self.bound {
+            let changed = subject.set_bound(name, *to);
+            changed.map_err(|why| anyhow!("--bound {name}={to} changes nothing; {why}"))?;
+        }
+        if let Some(directory) = &self.out {
+            saved::create(directory)?;
+        }
+        console.catch_signals()?;
+        let limits = Limits {
+            threads: self.threads.map_or_else(cores, usize::from),
+            timeout: self.timeout,
+            interrupt: Some(console.interrupt.clone()),
+            ..Limits::default()
+        };
+        let walks = Walks::new(self.seed, self.walks, self.depth as usize);
+        let simulated = subject.simulate(
+            variant,
+            self.budget.budget(),
+            walks,
+            &limits,
+            &Watcher(Bar::start(console)),
+        );
+        let Simulated {
+            mut outcome,
+            coverage,
+            ..
+        } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
+
+        let found = outcome.counterexamples.iter();
+        let explained =
+            found.filter_map(|found| Some((found.property.clone(), subject.explain(found)?)));
+        let explanations: BTreeMap<_, _> = explained.collect();
+        if let Some(directory) = &self.out {
+            saved::save(directory, &mut outcome, &explanations)?;
+        }
+        let report = Report::new(vec![outcome.run.clone()], outcome.run.seconds);
+        match self.format {
+            Format::Json => {
+                let mut document = serde_json::to_value(&report)?;
+                document["simulation"] = serde_json::to_value(coverage)?;
+                document["simulation"]["seed"] = self.seed.into();
+                console.print_document(&document)?;
+            }
+            Format::Human => {
+                console.print(self.covered(&outcome.run, coverage))?;
+                for found in &outcome.counterexamples {
+                    let explanation = explanations.get(&found.property);
+                    let told = violation(
+                        found,
+                        explanation,
+                        self.states,
+                        self.out.as_deref(),
+                        console.width,
+                    );
+                    console.print(format_args!("\n{told}"))?;
+                }
+                console.print(format_args!("\n{}", summary::text(&report, 1, false)))?;
+            }
+        }
+        Ok(match outcome.stop {
+            Some(Stop::Interrupt) => exit::INTERRUPTED,
+            _ => report.exit_code(),
+        })
+    }
+
+    /// What the walks did, and what they never did.
+    fn covered(&self, run: &Run, coverage: Coverage) -> String {
+        let mut told = format!(
+            "{BOLD}{}{BOLD:#}, seed {}\n  {}, {}, {}{}, {} of actions\n",
+            run.name(),
+            self.seed,
+            counted(coverage.walks as usize, "walk"),
+            counted(run.transitions as usize, "step"),
+            if coverage.counts_all_states {
+                ""
+            } else {
+                "at least "
+            },
+            counted(run.states, "state"),
+            counted(coverage.pairs, "pair"),
+        );
+        let open = |is_meant: fn(Kind) -> bool| {
+            let open = run
+                .properties
+                .iter()
+                .filter(|property| is_meant(property.kind) && property.verdict == Verdict::Unknown);
+            text::some(open.map(|property| property.name.as_str()), MOST_NAMES)
+        };
+        let silent = run.actions.iter().filter(|(_, times)| **times == 0);
+        for (what, names) in [
+            (
+                "never taken",
+                text::some(silent.map(|(kind, _)| kind.as_str()), MOST_NAMES),
+            ),
+            ("never reached", open(|kind| kind == Kind::Sometimes)),
+            ("liveness is not judged", open(Kind::is_liveness)),
+        ] {
+            if !names.is_empty() {
+                told.push_str(&format!("  {what}: {names}\n"));
+            }
+        }
+        told
+    }
+}
+
+struct Watcher(Bar);
+
+impl Observer for Watcher {
+    fn progress(&self, progress: &Progress) {
+        let Watcher(Bar(bar)) = self;
+        bar.set_message(format!(
+            "{} steps, {} states, {} walks to go",
+            grouped(progress.transitions),
+            grouped(progress.states as u64),
+            grouped(progress.queue as u64),
+        ));
+    }
+}
