@@ -36,6 +36,7 @@ const SLICE: usize = 1 << 20;
 
 /// Chunks by run and last key, and the [`Manifest`].
 type RunTable<'t> = redb::Table<'t, &'static [u8], &'static [u8]>;
+type ReadOnlyRunTable = ReadOnlyTable<&'static [u8], &'static [u8]>;
 
 /// A table and its runs. Records are added or replaced, never removed.
 pub(crate) struct Tiered<V: Value + 'static> {
@@ -166,7 +167,7 @@ fn advance(
 /// A [`Tiered`] table as one transaction sees it.
 pub(crate) struct Reader<V: Value + 'static> {
     tree: ReadOnlyTable<&'static [u8], V>,
-    runs: Option<(Manifest, ReadOnlyTable<&'static [u8], &'static [u8]>)>,
+    runs: Option<(Manifest, ReadOnlyRunTable)>,
 }
 
 impl<V: Value + 'static> Reader<V> {

@@ -98,7 +98,8 @@ fn runs_stay_few_and_what_is_replaced_goes() {
             change(&database, |to| TABLE.write(to, scattered(write, keys)));
             let (manifest, chunks) = open(&database).unwrap().runs.unwrap();
             let (runs, chunks) = (manifest.newest_first().count(), chunks.len().unwrap());
-            assert!(runs <= 24, "{runs} runs after write {write}");
+            // Merges of 256, 64, 16 and 4 writes may be under way at once, each with three runs of every smaller size.
+            assert!(runs <= 14 + 11 + 8 + 5, "{runs} runs after write {write}");
             // Seventy records make a chunk, and each key may be there five times.
             assert!(chunks as usize <= runs + 5 * keys / 70, "{chunks} chunks");
         }
