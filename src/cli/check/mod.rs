@@ -184,7 +184,14 @@ impl Check {
         let made = self.run_all(&selected, console)?;
         let seconds = rounded(started.elapsed().as_secs_f64());
         let runs = made.iter().map(|made| made.outcome.run.clone()).collect();
-        let report = Report::new(runs, seconds);
+        let mut report = Report::new(runs, seconds);
+        let is_interrupted = made
+            .iter()
+            .any(|made| made.outcome.stop == Some(Stop::Interrupt));
+        // The run that was interrupted may have passed all the same, but those behind it were never made.
+        if is_interrupted && report.verdict == Judgement::Pass {
+            report.verdict = Judgement::Inconclusive;
+        }
         if let Some(file) = &self.junit {
             junit::write(file, self, &made, seconds)?;
         }
@@ -202,8 +209,7 @@ impl Check {
         if console.owns_process {
             github::tell(self, &made, &report, console)?;
         }
-        let is_interrupted = |made: &Made| made.outcome.stop == Some(Stop::Interrupt);
-        Ok(match made.iter().any(is_interrupted) {
+        Ok(match is_interrupted {
             true => exit::INTERRUPTED,
             false => report.exit_code(),
         })
