@@ -24,6 +24,7 @@ fn a_violation_is_stepped_through_without_a_network() {
 
     // Text of a model is text, whatever it says.
     page.click("nav a[href*=odd]");
+    page.wait("document.querySelector('.view.shown h2').textContent === 'odd/tank'");
     page.click("nav a[href*=no_guard][href*=odd]");
     page.wait(
         "document.querySelector('.view.shown h2').textContent.startsWith('odd/tank@no_guard')",
