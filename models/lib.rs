@@ -28,6 +28,7 @@ mod merkle;
 pub mod pullsync;
 pub mod readable;
 pub mod registry;
+pub mod scale;
 pub mod stats;
 
 pub use check::{Check, Checked, model};

@@ -1,0 +1,215 @@
+//! One group of `causal` in the framed profile: a writer sends to every member until that confirms (6.3 of its spec).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use concord_systems::causal::{
+    Clock, Disk, FramedRequest, Group, Input, Name, Node, Output, Profile, Request, Set, Settings,
+    State, Strategies, framed,
+};
+use concord_systems::machine::Machine as _;
+use rand_chacha::ChaCha8Rng;
+
+use super::engine::Driver;
+use super::network::Network;
+
+const RETRY_MS: u64 = 5_000;
+const USER: Name = Name::new_inline("user");
+
+pub(super) enum Packet {
+    Bulk { wire: Bytes, upto: u64 },
+    Confirmation { upto: u64 },
+}
+
+/// Time to send again what this peer has not confirmed.
+pub(super) struct Retry(usize);
+
+pub(super) struct Causal {
+    replicas: Vec<State>,
+    /// Senders and peers for which a [`Retry`] is pending.
+    retries: BTreeSet<(usize, usize)>,
+    /// Equal bulks share their memory: thousands are in flight, each with a clock of the whole group.
+    bulks: BTreeSet<Bytes>,
+    operations: u64,
+    /// The oracle: how many operations each member acknowledged, and what they leave.
+    clock: Clock,
+    mailboxes: BTreeSet<Name>,
+}
+
+fn node(at: usize) -> Node {
+    Node(u16::try_from(at).expect("a valid scenario fits into a group"))
+}
+
+fn recover(settings: Settings, disk: Disk) -> State {
+    let recovered = State::recover(Arc::new(settings), disk, &mut Vec::new());
+    recovered.expect("the disk is new or the replica's own").0
+}
+
+impl Causal {
+    /// The answer to an input. Its writes are in the disk image of the core already.
+    fn step(&mut self, at: usize, input: Input) -> Option<Output> {
+        let mut outputs = Vec::new();
+        self.replicas[at].step(input, &mut outputs);
+        outputs
+            .into_iter()
+            .find(|output| !matches!(output, Output::Write(_) | Output::Sync))
+    }
+
+    fn set(&self, at: usize) -> &Set {
+        let sets = self.replicas[at].record().payload.user(&USER);
+        sets.map_or(Set::EMPTY, |sets| &sets.structure)
+    }
+
+    fn flush_all(&mut self, at: usize, net: &mut Network<Self>) {
+        self.bulks.clear();
+        if !self.replicas[at].disk().send_log.is_empty() {
+            for peer in self.replicas[at].settings().group.peers(node(at)) {
+                self.flush(at, peer.index(), net);
+            }
+        }
+    }
+
+    fn flush(&mut self, at: usize, peer: usize, net: &mut Network<Self>) {
+        let Some(Output::Flushed(Ok(flushed))) = self.step(at, Input::Flush { peer: node(peer) })
+        else {
+            return;
+        };
+        if !flushed.wire.is_empty() && self.retries.insert((at, peer)) {
+            net.set_jittered_timer(at, RETRY_MS, Retry(peer));
+        }
+        for wire in flushed.wire {
+            let (wire, upto) = (self.shared(wire), flushed.upto);
+            net.send(at, peer, Packet::Bulk { wire, upto });
+        }
+    }
+
+    fn shared(&mut self, wire: Bytes) -> Bytes {
+        self.bulks.get(&wire).cloned().unwrap_or_else(|| {
+            self.bulks.insert(wire.clone());
+            wire
+        })
+    }
+}
+
+impl Driver for Causal {
+    type Strategies = Strategies;
+    type Packet = Packet;
+    type Timer = Retry;
+
+    /// That takes a new incarnation, which is a protocol around this core.
+    const SURVIVES_DISK_LOSS: bool = false;
+
+    fn new(strategies: Strategies, replicas: usize, _: &mut ChaCha8Rng) -> Self {
+        let group = Group::new((0..replicas).map(|at| format!("{at:04}").into()));
+        let group = group.expect("a valid scenario fits into a group");
+        let open = |me| {
+            let settings = Settings {
+                profile: Profile::Framed,
+                group: group.clone(),
+                me,
+                initial: Clock::zero(replicas),
+                strategies,
+            };
+            let disk = Disk::new(&settings);
+            recover(settings, disk)
+        };
+        Self {
+            replicas: group.nodes().map(open).collect(),
+            retries: BTreeSet::new(),
+            bulks: BTreeSet::new(),
+            operations: 0,
+            clock: Clock::zero(replicas),
+            mailboxes: BTreeSet::new(),
+        }
+    }
+
+    fn start(&mut self, at: usize, net: &mut Network<Self>) {
+        self.step(at, Input::Apply { limit: None });
+        self.flush_all(at, net);
+    }
+
+    fn crash(&mut self, at: usize, _: bool, _: &mut Network<Self>) {
+        let replica = &mut self.replicas[at];
+        *replica = recover(replica.settings().clone(), replica.disk().clone());
+        self.retries.retain(|&(sender, _)| sender != at);
+    }
+
+    /// Every third operation deletes the newest mailbox that its replica sees, which works in causal order only.
+    /// No name is created twice, so the oracle need not know what was concurrent.
+    fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
+        self.operations += 1;
+        let newest = self.set(at).values().last().cloned();
+        let deleted = newest.filter(|_| self.operations.is_multiple_of(3));
+        let fresh = Name::from(format!("{:05}", self.operations));
+        let request = match deleted.clone() {
+            Some(mailbox) => FramedRequest::Delete {
+                user: USER,
+                mailbox,
+            },
+            None => FramedRequest::Create {
+                user: USER,
+                mailbox: fresh.clone(),
+                tag: fresh.clone(),
+            },
+        };
+        let answer = self.step(at, Input::Submit(Request::Framed(request)));
+        if !matches!(answer, Some(Output::Submitted(Ok(_)))) {
+            return false;
+        }
+        self.clock.set(node(at), self.clock.get(node(at)) + 1);
+        match deleted {
+            Some(mailbox) => self.mailboxes.remove(&mailbox),
+            None => self.mailboxes.insert(fresh),
+        };
+        self.flush_all(at, net);
+        true
+    }
+
+    fn receive(&mut self, from: usize, at: usize, packet: Packet, net: &mut Network<Self>) {
+        match packet {
+            Packet::Bulk { wire, upto } => {
+                if let Some(Output::Received(Ok(_))) = self.step(at, Input::Receive { wire }) {
+                    net.send(at, from, Packet::Confirmation { upto });
+                    self.step(at, Input::Apply { limit: None });
+                }
+            }
+            Packet::Confirmation { upto: seq } => {
+                let peer = node(from);
+                self.step(at, Input::Ack { peer, seq });
+            }
+        }
+    }
+
+    fn fire(&mut self, at: usize, Retry(peer): Retry, net: &mut Network<Self>) {
+        // A retry needs a new connection, so no bulk is wasted on a peer that is still away.
+        if net.reaches(at, peer) {
+            self.retries.remove(&(at, peer));
+            self.flush(at, peer, net);
+        } else {
+            net.set_jittered_timer(at, RETRY_MS, Retry(peer));
+        }
+    }
+
+    fn agrees(&self, at: usize) -> bool {
+        self.replicas[at].record().clock == self.clock && self.set(at).values().eq(&self.mailboxes)
+    }
+
+    fn packet_bytes(packet: &Packet) -> usize {
+        match packet {
+            Packet::Bulk { wire, .. } => framed::encode_bulk(wire).len(),
+            Packet::Confirmation { .. } => framed::encode_confirmation(0).len(),
+        }
+    }
+
+    fn storage_bytes(&self, at: usize) -> usize {
+        let disk = self.replicas[at].disk();
+        let pairs = self.set(at).iter();
+        let pairs = pairs.map(|(pair, _)| pair.value.len() + pair.tag.len());
+        pairs.sum::<usize>()
+            + size_of_val(disk.record.clock.entries())
+            + size_of_val(disk.record.cursors.entries())
+            + disk.send_log.bytes().len()
+            + disk.receive_log.bytes().len()
+    }
+}

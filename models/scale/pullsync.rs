@@ -1,0 +1,329 @@
+//! One neighbourhood of `pullsync`, in which every node must come to hold every chunk.
+//!
+//! The core assumes streams without gaps, so a lost packet ends its connection with all streams on it.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use concord_systems::pullsync::limits::{BINS, HASH_SIZE, MAX_PAGE, PENDING_CANCELS, STAMP_SIZE};
+use concord_systems::pullsync::store::interval_key;
+use concord_systems::pullsync::{
+    Address, Batches, Chunk, Disk, Input, Mode, Neighbour, Node, Output, Real, Reason, Settings,
+    Storage as _, Strategies, chunk, wire,
+};
+use rand::RngExt as _;
+use rand_chacha::ChaCha8Rng;
+
+use super::engine::Driver;
+use super::network::Network;
+use super::topology::neighbours;
+
+/// Overlays and chunks begin with so many zero bits. Bin 0 is never synced (9.1), so no neighbourhood is larger.
+const DEPTH: u8 = 1;
+const PAYLOAD_BYTES: usize = 256;
+/// Every byte of the one stamp, and so of its batch.
+const STAMP_BYTE: u8 = 1;
+
+const IDLE_MS: u64 = 500;
+const RETRY_MS: u64 = 5_000;
+
+/// All that one step has for one peer.
+pub(super) struct Packet {
+    connection: u64,
+    inputs: Vec<Input<Real>>,
+}
+
+pub(super) enum Timer {
+    Retry,
+    Idle { stream: u64, id: u64 },
+}
+
+struct Replica {
+    node: Node<Real>,
+    disk: Disk<Real>,
+    /// The id of the open connection, by peer.
+    connections: BTreeMap<usize, u64>,
+    /// The id of the idle timer that counts, by stream.
+    armed: BTreeMap<u64, u64>,
+}
+
+pub(super) struct Pullsync {
+    replicas: Vec<Replica>,
+    neighbours: Vec<Vec<usize>>,
+    by_overlay: BTreeMap<Address, usize>,
+    last_id: u64,
+    /// The oracle.
+    uploaded: BTreeMap<Address, Chunk<Real>>,
+}
+
+impl Replica {
+    fn new(strategies: Strategies, rng: &mut ChaCha8Rng) -> Self {
+        let mut overlay = Address(rng.random());
+        overlay.0[0] >>= DEPTH;
+        let settings = Settings {
+            overlay,
+            bins: BINS,
+            max_page: MAX_PAGE,
+            pending_cancels: PENDING_CANCELS,
+            verifier: Batches(Arc::new([[STAMP_BYTE; HASH_SIZE]].into())),
+            strategies,
+        };
+        Self {
+            node: Node::new(Arc::new(settings)),
+            disk: Disk::new(overlay, strategies),
+            connections: BTreeMap::new(),
+            armed: BTreeMap::new(),
+        }
+    }
+
+    fn chunks(&self) -> impl Iterator<Item = Chunk<Real>> {
+        let held = self.disk.held();
+        held.filter_map(|address| self.disk.chunk(address).ok().flatten())
+    }
+}
+
+fn random_chunk(rng: &mut ChaCha8Rng) -> Chunk<Real> {
+    loop {
+        let payload: [u8; PAYLOAD_BYTES] = rng.random();
+        let (address, data) = chunk::new(&payload).expect("the payload fits into a chunk");
+        if chunk::proximity(&address, &Address::default()) >= DEPTH {
+            let stamp = vec![STAMP_BYTE; STAMP_SIZE].into();
+            return Chunk {
+                address,
+                data,
+                stamp,
+            };
+        }
+    }
+}
+
+/// The lower half is the XOR of both ends, so each finds the other without a table of a million streams.
+fn stream_between(one: usize, other: usize, id: u64) -> u64 {
+    (id << u32::BITS) | (one ^ other) as u64
+}
+
+fn other_end(stream: u64, at: usize) -> usize {
+    at ^ stream as u32 as usize
+}
+
+impl Pullsync {
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    fn overlay(&self, at: usize) -> Address {
+        *self.replicas[at].disk.overlay()
+    }
+
+    /// Whether an upload was acknowledged.
+    fn step(&mut self, at: usize, inputs: Vec<Input<Real>>, net: &mut Network<Self>) -> bool {
+        let mut inputs = VecDeque::from(inputs);
+        let mut outputs = Vec::new();
+        let mut outbox: BTreeMap<usize, Vec<_>> = BTreeMap::new();
+        let mut is_placed = false;
+        while let Some(input) = inputs.pop_front() {
+            let Replica { node, disk, .. } = &mut self.replicas[at];
+            node.step(disk, input, &mut outputs);
+            for output in outputs.drain(..) {
+                is_placed |= matches!(output, Output::Placed(Ok(_)));
+                if let Some((stream, input)) = self.carry_out(at, output, &mut inputs, net) {
+                    outbox.entry(other_end(stream, at)).or_default().push(input);
+                }
+            }
+        }
+        for (peer, inputs) in outbox {
+            if let Some(&connection) = self.replicas[at].connections.get(&peer) {
+                net.send(at, peer, Packet { connection, inputs });
+            }
+        }
+        is_placed
+    }
+
+    /// The stream that an output concerns and what its other end is to see, if anything.
+    fn carry_out(
+        &mut self,
+        at: usize,
+        output: Output<Real>,
+        answers: &mut VecDeque<Input<Real>>,
+        net: &mut Network<Self>,
+    ) -> Option<(u64, Input<Real>)> {
+        let ended = |stream, reason| Some((stream, Input::Ended { stream, reason }));
+        match output {
+            Output::Open { peer, purpose } => {
+                let to = self.by_overlay[&peer];
+                if !self.replicas[at].connections.contains_key(&to) {
+                    answers.push_back(Input::Unopened { peer, purpose });
+                    return None;
+                }
+                let stream = stream_between(at, to, self.next_id());
+                answers.push_back(Input::Opened {
+                    peer,
+                    purpose,
+                    stream,
+                    ruid: net.rng.random(),
+                });
+                let accepted = Input::Accepted {
+                    peer: self.overlay(at),
+                    stream,
+                    protocol: purpose.protocol(),
+                };
+                Some((stream, accepted))
+            }
+            Output::Send { stream, message } => Some((stream, Input::Message { stream, message })),
+            Output::Finish { stream } => ended(stream, Reason::Eof),
+            Output::Reset { stream } => ended(stream, Reason::Reset),
+            Output::Arm { stream } => {
+                let id = self.next_id();
+                self.replicas[at].armed.insert(stream, id);
+                net.set_timer(at, IDLE_MS, Timer::Idle { stream, id });
+                None
+            }
+            _ => None,
+        }
+    }
+
+    /// Tells a node who is connected now.
+    fn change(&mut self, at: usize, net: &mut Network<Self>) {
+        let peers = self.replicas[at].connections.keys().map(|&peer| {
+            let peer = self.overlay(peer);
+            let order = chunk::proximity(&self.overlay(at), &peer);
+            Neighbour { peer, order }
+        });
+        let change = Input::Change {
+            depth: DEPTH,
+            peers: peers.collect(),
+        };
+        self.step(at, vec![change], net);
+    }
+
+    fn retry(&mut self, at: usize, net: &mut Network<Self>) {
+        for peer in self.neighbours[at].clone() {
+            if !self.replicas[at].connections.contains_key(&peer) && net.reaches(at, peer) {
+                let connection = self.next_id();
+                for (one, other) in [(at, peer), (peer, at)] {
+                    self.replicas[one].connections.insert(other, connection);
+                    self.change(one, net);
+                }
+            }
+        }
+        if self.replicas[at].node.has_retries() {
+            self.change(at, net);
+        }
+        net.set_jittered_timer(at, RETRY_MS, Timer::Retry);
+    }
+
+    fn disconnect(&mut self, at: usize, peer: usize, net: &mut Network<Self>) {
+        self.replicas[at].connections.remove(&peer);
+        let peer = self.overlay(peer);
+        self.step(at, vec![Input::Disconnected { peer }], net);
+        self.change(at, net);
+    }
+
+    fn is_open(&self, from: usize, to: usize, connection: u64) -> bool {
+        self.replicas[to].connections.get(&from) == Some(&connection)
+    }
+}
+
+impl Driver for Pullsync {
+    type Strategies = Strategies;
+    type Packet = Packet;
+    type Timer = Timer;
+
+    const SURVIVES_DISK_LOSS: bool = true;
+
+    fn new(strategies: Strategies, count: usize, rng: &mut ChaCha8Rng) -> Self {
+        let replicas: Vec<_> = (0..count).map(|_| Replica::new(strategies, rng)).collect();
+        let overlays = replicas.iter().map(|replica| *replica.disk.overlay());
+        Self {
+            by_overlay: overlays.zip(0..).collect(),
+            replicas,
+            neighbours: neighbours(count, rng),
+            last_id: 0,
+            uploaded: BTreeMap::new(),
+        }
+    }
+
+    fn start(&mut self, at: usize, net: &mut Network<Self>) {
+        let epoch = net.rng.random_range(1..=u64::MAX);
+        self.replicas[at].disk.begin_epoch(epoch);
+        self.retry(at, net);
+    }
+
+    fn crash(&mut self, at: usize, loses_disk: bool, net: &mut Network<Self>) {
+        let replica = &mut self.replicas[at];
+        let settings = Arc::clone(replica.node.settings());
+        if loses_disk {
+            replica.disk = Disk::new(settings.overlay, settings.strategies);
+        }
+        replica.node = Node::new(settings);
+        replica.armed.clear();
+        for peer in std::mem::take(&mut replica.connections).into_keys() {
+            self.disconnect(peer, at, net);
+        }
+    }
+
+    fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
+        let chunk = random_chunk(&mut net.rng);
+        let upload = Input::Put {
+            mode: Mode::Upload,
+            chunks: vec![chunk.clone()],
+        };
+        let is_acknowledged = self.step(at, vec![upload], net);
+        if is_acknowledged {
+            self.uploaded.insert(chunk.address, chunk);
+        }
+        is_acknowledged
+    }
+
+    fn receive(&mut self, from: usize, at: usize, packet: Packet, net: &mut Network<Self>) {
+        if self.is_open(from, at, packet.connection) {
+            self.step(at, packet.inputs, net);
+        }
+    }
+
+    fn lose(&mut self, from: usize, to: usize, packet: Packet, net: &mut Network<Self>) {
+        if self.is_open(from, to, packet.connection) {
+            self.disconnect(from, to, net);
+            self.disconnect(to, from, net);
+        }
+    }
+
+    fn fire(&mut self, at: usize, timer: Timer, net: &mut Network<Self>) {
+        let armed = &mut self.replicas[at].armed;
+        match timer {
+            Timer::Retry => self.retry(at, net),
+            Timer::Idle { stream, id } if armed.get(&stream) == Some(&id) => {
+                armed.remove(&stream);
+                self.step(at, vec![Input::Idle { stream }], net);
+            }
+            Timer::Idle { .. } => {}
+        }
+    }
+
+    fn agrees(&self, at: usize) -> bool {
+        self.replicas[at]
+            .chunks()
+            .eq(self.uploaded.values().cloned())
+    }
+
+    fn packet_bytes(packet: &Packet) -> usize {
+        let bytes = packet.inputs.iter().map(|input| match input {
+            Input::Accepted { protocol, .. } => wire::protocol_id(*protocol).len(),
+            Input::Message { message, .. } => {
+                let frame = wire::frame(&wire::Message::untyped(message.clone()));
+                frame.expect("pages and chunks fit into a frame").len()
+            }
+            _ => 0,
+        });
+        bytes.sum()
+    }
+
+    fn storage_bytes(&self, at: usize) -> usize {
+        let (chunks, sets) = (self.replicas[at].chunks(), self.replicas[at].disk.sets());
+        let chunks = chunks.map(|chunk| HASH_SIZE + chunk.data.len() + chunk.stamp.len());
+        let sets = sets
+            .map(|(&(peer, bin), set)| interval_key(&peer, bin.into()).len() + set.encode().len());
+        chunks.chain(sets).sum()
+    }
+}

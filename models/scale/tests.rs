@@ -1,0 +1,139 @@
+use concord_systems::{causal, counter, merkle, pullsync};
+
+use super::{Core, Faults, Outcome, Scenario, Verdict, simulate};
+
+const ROUGH: Scenario = Scenario {
+    replicas: 20,
+    seed: 1,
+    operations: 60,
+    loss: 5.0,
+    churn: 50.0,
+    partitions: 2,
+};
+const CALM: Scenario = Scenario {
+    loss: 0.0,
+    churn: 0.0,
+    partitions: 0,
+    ..ROUGH
+};
+
+fn run(core: Core, scenario: Scenario) -> Outcome {
+    simulate(core, &scenario, |_| false).unwrap()
+}
+
+fn converges(core: Core, scenario: Scenario) -> bool {
+    matches!(run(core, scenario).verdict, Verdict::Converged { .. })
+}
+
+/// It takes both the defect and the faults to fail.
+fn assert_caught(faulty: Core) {
+    assert!(converges(faulty, CALM));
+    assert!(!converges(faulty, ROUGH));
+}
+
+#[test]
+fn correct_cores_converge() {
+    for core in Core::CORRECT {
+        for (seed, replicas) in (1..).zip([20, 2, 3, 7, 50]) {
+            let scenario = Scenario {
+                replicas,
+                seed,
+                ..ROUGH
+            };
+            assert!(converges(core, scenario), "{} {scenario:?}", core.name());
+        }
+    }
+}
+
+#[test]
+fn the_seed_decides() {
+    for core in Core::CORRECT {
+        let first = run(core, ROUGH);
+        assert_eq!(first, run(core, ROUGH));
+        assert_ne!(first, run(core, Scenario { seed: 2, ..ROUGH }));
+    }
+}
+
+#[test]
+fn faults_strike_when_asked_for() {
+    for core in Core::CORRECT {
+        assert_eq!(run(core, CALM).faults, Faults::default());
+        let Outcome {
+            faults,
+            acknowledged,
+            ..
+        } = run(core, ROUGH);
+        assert_eq!((acknowledged, faults.crashes), (60, 10));
+        assert!(faults.packets_lost > 0 && faults.packets_cut > 0);
+        assert_eq!(faults.disks_lost == 0, matches!(core, Core::Causal(_)));
+    }
+}
+
+#[test]
+fn without_a_network_only_the_writer_agrees() {
+    let scenario = Scenario {
+        replicas: 5,
+        operations: 1,
+        loss: 100.0,
+        ..CALM
+    };
+    for core in Core::CORRECT {
+        assert_eq!(
+            run(core, scenario).verdict,
+            Verdict::NotConverged { differing: 4 }
+        );
+    }
+}
+
+#[test]
+fn a_counter_in_which_the_latest_arrival_wins_is_caught() {
+    let mut how = counter::Strategies::CORRECT;
+    how.store.merge = merkle::Merge::LatestWins;
+    assert_caught(Core::Counter(how));
+}
+
+#[test]
+fn a_sender_that_awaits_no_confirmation_is_caught() {
+    let mut how = causal::Strategies::CORRECT;
+    how.confirmation = causal::strategy::Confirmation::OnWrite;
+    assert_caught(Core::Causal(how));
+}
+
+#[test]
+fn delivery_out_of_causal_order_is_caught() {
+    let mut how = causal::Strategies::CORRECT;
+    how.dependencies = causal::Dependencies::OwnOnly;
+    assert_caught(Core::Causal(how));
+}
+
+#[test]
+fn a_puller_that_seals_partial_pages_is_caught() {
+    let mut how = pullsync::Strategies::CORRECT;
+    how.partial = pullsync::strategy::Partial::Sealed;
+    // With more neighbours, another one makes up for the page.
+    let pair = Scenario {
+        replicas: 2,
+        loss: 10.0,
+        ..CALM
+    };
+    assert!(converges(
+        Core::Pullsync(pullsync::Strategies::CORRECT),
+        pair
+    ));
+    assert!(!converges(Core::Pullsync(how), pair));
+}
+
+#[test]
+fn one_increment_costs_what_can_be_counted() {
+    let pair = Scenario {
+        replicas: 2,
+        operations: 1,
+        ..CALM
+    };
+    let outcome = run(Core::Counter(counter::Strategies::CORRECT), pair);
+    let entry = "/STATS/incr/LIKES/t1/0/".len() as u64 + 32 + 8 + 8;
+    let (address, block, head) = (32, 32 + entry, 32 + 8);
+    // Announced, requested, sent and announced back.
+    assert_eq!(outcome.traffic.bytes, 3 * address + block);
+    assert_eq!(outcome.storage_bytes, 2 * (block + entry + address + head));
+}
