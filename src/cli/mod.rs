@@ -17,6 +17,7 @@ mod names;
 mod options;
 mod own;
 mod page;
+mod plot;
 mod pullsync;
 mod replay;
 mod report;

@@ -9,7 +9,7 @@ use super::{Group, Timing, nanoseconds, ratio};
 const SUFFIX: &str = "/growth";
 
 /// How many times the smallest size the others are.
-pub(super) const TIMES: [u64; 4] = [1, 10, 100, 1_000];
+const TIMES: [u64; 4] = [1, 10, 100, 1_000];
 
 /// Costs of all operations.
 #[derive(Default)]
