@@ -16,7 +16,7 @@ fn schema(name: &str) -> Validator {
     jsonschema::validator_for(&schema).unwrap()
 }
 
-fn assert_valid(document: &Value) {
+pub(crate) fn assert_valid(document: &Value) {
     let schema = schema(document["schema"].as_str().unwrap());
     let errors: Vec<_> = schema
         .iter_errors(document)

@@ -1,6 +1,11 @@
-//! Random walks.
+//! Random walks, and runs of many replicas.
 
-use crate::support::{concord, toys};
+use std::sync::Arc;
+
+use concord::models::SYSTEMS;
+
+use crate::schemas::assert_valid;
+use crate::support::{Ran, concord, run, toys};
 
 #[test]
 fn walks_that_find_nothing_prove_nothing() {
@@ -65,4 +70,68 @@ fn what_is_found_beyond_any_search_is_confirmed() {
         rerun.output.contains("merge_function.json: confirmed"),
         "{rerun:?}"
     );
+}
+
+fn simulate(arguments: &str) -> Ran {
+    run(SYSTEMS, &format!("simulate {arguments}"), &Arc::default())
+}
+
+#[test]
+fn each_verdict_on_replicas_has_its_exit_code_and_document() {
+    for (arguments, code, word, verdict) in [
+        ("counter", 0, "PASS", "converged"),
+        ("causal", 0, "PASS", "converged"),
+        ("pullsync", 0, "PASS", "converged"),
+        ("causal --loss 100", 1, "FAIL", "not_converged"),
+        ("counter --timeout 0.000001", 3, "INCONCLUSIVE", "stopped"),
+    ] {
+        let ran = simulate(&format!("{arguments} --replicas 10"));
+        assert!(ran.code == code && ran.output.contains(word), "{ran:?}");
+        let document = simulate(&format!("{arguments} --replicas 10 --format json")).document();
+        assert_valid(&document);
+        assert_eq!(document["runs"][0]["verdict"], verdict);
+    }
+}
+
+#[test]
+fn an_interrupt_stops_the_replicas() {
+    let interrupt = Arc::new(true.into());
+    let ran = run(SYSTEMS, "simulate counter --replicas 5,10", &interrupt);
+    assert_eq!(ran.code, 130);
+    assert!(ran.output.contains("1 run, 0 converged"), "{ran:?}");
+}
+
+#[test]
+fn the_plot_has_each_size_once_and_follows_the_seed() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("plot.svg");
+    let plot = |options| {
+        simulate(&format!("counter {options} --plot {}", file.display()));
+        std::fs::read_to_string(&file).unwrap()
+    };
+    let svg = plot("--replicas 5,10");
+    assert_eq!(svg.matches("<circle").count(), 3 * 2);
+    assert_eq!(svg, plot("--replicas 10,5,10"));
+    assert_ne!(svg, plot("--replicas 5,10 --seed 2"));
+}
+
+#[test]
+fn what_replicas_cannot_do_is_refused_before_any_run() {
+    for (arguments, why) in [
+        ("counter --replicas 0", "replicas is 0, expected 2 to"),
+        ("causal --replicas 5,10001", "expected 2 to 10000"),
+        ("causal --replicas 10000 --operations 6", "1 to 5"),
+        ("counter --replicas 5 --loss NaN", "loss is NaN"),
+        ("counter --replicas 5 --churn -1", "churn is -1"),
+        ("counter --replicas 5 --partitions 101", "0 to 100"),
+        ("counter --replicas 5 --plot .", "cannot write"),
+        ("counter --replicas 5 --walks 5", "cannot be used with"),
+        ("counter --loss 5 --walks 5", "cannot be used with"),
+        ("counter/replicated --loss 5", "--replicas"),
+        ("catalog --replicas 5", "counter, causal, pullsync"),
+    ] {
+        let ran = simulate(arguments);
+        assert_eq!((ran.code, ran.output.as_str()), (2, ""), "{arguments}");
+        assert!(ran.errors.contains(why), "{ran:?}");
+    }
 }

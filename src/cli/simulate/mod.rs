@@ -1,4 +1,8 @@
-//! `concord simulate`: random walks through a model whose space is too large to be searched.
+//! `concord simulate`: random walks through a model whose space is too large to be searched, or with
+//! `--replicas` a run of many replicas of a system.
+
+mod figures;
+mod replicas;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,6 +20,7 @@ use crate::models::checker::{
     Coverage, Kind, Limits, Observer, Progress, Report, Run, Simulated, Stop, Verdict, Walks,
 };
 use crate::models::registry::System;
+use replicas::Replicas;
 
 /// Most names where there may be many.
 const MOST_NAMES: usize = 6;
@@ -24,18 +29,20 @@ const EXAMPLES: &str = "\
 Examples:
   concord simulate counter/replicated --bound calls=20 --bound crashes=5 --seed 7
   concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
+  concord simulate counter --replicas 10,100,1000,10000 --plot counter.svg
 
-1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.";
+1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.
+With --replicas, 0 means that all converged, 1 that some did not, and 3 that time ran out.";
 
-/// Walks through a model at random, and shrinks what violates its safety.
+/// Walks through a model at random, and shrinks what violates its safety; or runs many replicas of a system.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Simulate {
-    /// A model or one of its variants.
+    /// A model or one of its variants; with --replicas, a system.
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// The same seed gives the same walks.
+    /// The same seed gives the same walks or figures.
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
 
@@ -67,17 +74,27 @@ pub(super) struct Simulate {
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
-    /// `json` prints one document `concord.check/1`, with a field `simulation`.
+    /// `json` prints one document `concord.check/1`, with a field `simulation`; with --replicas, `concord.scale/1`.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
     /// Also saves every counterexample in this directory, for `concord rerun`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+
+    #[command(flatten)]
+    replicas: Replicas,
 }
 
 impl Simulate {
     pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+        match self.replicas.is_asked() {
+            true => self.replicas.run(self, systems, console),
+            false => self.walk(systems, console),
+        }
+    }
+
+    fn walk(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let (mut subject, variant) = select_one(systems, &self.name)?;
         for BoundChange { name, to } in &self.bound {
             let changed = subject.set_bound(name, *to);

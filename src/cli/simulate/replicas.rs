@@ -1,0 +1,168 @@
+//! `concord simulate SYSTEM --replicas N,...`: one run for each number of replicas.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use anyhow::{Context as _, Result};
+use clap::Args;
+
+use super::Simulate;
+use super::figures::{Figures, Run};
+use crate::cli::check::Bar;
+use crate::cli::options::Format;
+use crate::cli::text::counted;
+use crate::cli::{Console, exit};
+use crate::models::registry::System;
+use crate::models::scale::{self, Core, Scenario, Verdict};
+
+const FLAGS_OF_WALKS: [&str; 7] = [
+    "walks", "depth", "budget", "bound", "threads", "states", "out",
+];
+
+#[derive(Args)]
+#[command(next_help_heading = "Many replicas")]
+#[group(requires = "replicas", conflicts_with_all = FLAGS_OF_WALKS)]
+pub(super) struct Replicas {
+    /// Runs so many replicas of `counter`, `causal` or `pullsync` until they converge, once for each number.
+    #[arg(long, value_name = "N,...", value_delimiter = ',')]
+    replicas: Vec<usize>,
+
+    /// Writes of clients. The default depends on the system.
+    #[arg(long, value_name = "N")]
+    operations: Option<u64>,
+
+    /// Share of the packets that are lost.
+    #[arg(
+        long,
+        value_name = "PERCENT",
+        default_value_t = 1.0,
+        allow_negative_numbers = true
+    )]
+    loss: f64,
+
+    /// Share of the replicas that crash and restart.
+    #[arg(
+        long,
+        value_name = "PERCENT",
+        default_value_t = 10.0,
+        allow_negative_numbers = true
+    )]
+    churn: f64,
+
+    /// How often the network splits into halves.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    partitions: u64,
+
+    /// Also draws the figures into this SVG file.
+    #[arg(long, value_name = "FILE")]
+    plot: Option<PathBuf>,
+}
+
+impl Replicas {
+    pub(super) fn is_asked(&self) -> bool {
+        !self.replicas.is_empty()
+    }
+
+    pub(super) fn run(
+        &self,
+        common: &Simulate,
+        systems: &[System],
+        console: &mut Console<'_>,
+    ) -> Result<u8> {
+        let core = core(systems, &common.name)?;
+        let scenarios = self.scenarios(core, common.seed)?;
+        let mut figures = Figures::new(core.name());
+        // A file that cannot be written is refused before minutes are spent.
+        self.draw(&figures)?;
+        console.catch_signals()?;
+        let deadline = common
+            .timeout
+            .and_then(|timeout| Instant::now().checked_add(timeout));
+        for scenario in scenarios {
+            let run = measure(core, scenario, deadline, console)?;
+            figures.runs.push(run);
+            if run.outcome.verdict == Verdict::Stopped {
+                break;
+            }
+        }
+        match common.format {
+            Format::Json => console.print_document(&figures)?,
+            Format::Human => console.print(&figures)?,
+        }
+        self.draw(&figures)?;
+        Ok(match console.interrupt.load(Ordering::Relaxed) {
+            true => exit::INTERRUPTED,
+            false => figures.exit_code(),
+        })
+    }
+
+    /// Smallest first, so that a timeout leaves as many figures as it can.
+    fn scenarios(&self, core: Core, seed: u64) -> Result<Vec<Scenario>> {
+        let scenario = |&replicas| {
+            let scenario = Scenario {
+                replicas,
+                seed,
+                operations: self.operations.unwrap_or(core.default_operations()),
+                loss: self.loss,
+                churn: self.churn,
+                partitions: self.partitions,
+            };
+            let context = || {
+                format!(
+                    "cannot simulate {} of {}",
+                    counted(replicas, "replica"),
+                    core.name()
+                )
+            };
+            scenario.validate(core).with_context(context)?;
+            Ok(scenario)
+        };
+        let sizes = BTreeSet::from_iter(&self.replicas);
+        sizes.into_iter().map(scenario).collect()
+    }
+
+    fn draw(&self, figures: &Figures) -> Result<()> {
+        let Some(file) = &self.plot else {
+            return Ok(());
+        };
+        fs::write(file, figures.svg()).with_context(|| format!("cannot write {}", file.display()))
+    }
+}
+
+/// A command over somebody's own models has none of the cores.
+fn core(systems: &[System], name: &str) -> Result<Core> {
+    let is_known = systems.iter().any(|system| system.name == name);
+    let found = Core::CORRECT.into_iter().find(|core| core.name() == name);
+    found.filter(|_| is_known).with_context(|| {
+        let names = Core::CORRECT.map(Core::name).join(", ");
+        format!("--replicas cannot run `{name}`; it is for these systems of `concord`: {names}")
+    })
+}
+
+fn measure(
+    core: Core,
+    scenario: Scenario,
+    deadline: Option<Instant>,
+    console: &Console<'_>,
+) -> Result<Run> {
+    let Bar(bar) = &Bar::start(console);
+    bar.set_prefix(counted(scenario.replicas, "replica"));
+    let started = Instant::now();
+    let mut shown = None;
+    let outcome = scale::simulate(core, &scenario, |now| {
+        let second = now / 1_000;
+        if shown.replace(second) != Some(second) {
+            bar.set_message(format!("{second} s simulated"));
+        }
+        console.interrupt.load(Ordering::Relaxed)
+            || deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    })?;
+    Ok(Run {
+        scenario,
+        outcome,
+        seconds: started.elapsed().as_secs_f64(),
+    })
+}
