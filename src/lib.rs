@@ -10,7 +10,7 @@ pub use cli::command;
 pub use concord_adapters as adapters;
 pub use concord_models as models;
 pub use concord_models::check::{Check, Checked, model};
-pub use concord_models::checker::{Disk, Verdict};
+pub use concord_models::checker::{Disk, Process, Verdict};
 pub use concord_models::{petgraph, stateright};
 pub use concord_systems as systems;
 

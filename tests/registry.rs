@@ -14,7 +14,7 @@ use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
 use concord::models::checker::{
-    Counterexample, Disk, Kind, Limits, Outcome, Reproduction, Run, Trial, Verdict,
+    Counterexample, Disk, Kind, Limits, Outcome, Process, Reproduction, Run, Trial, Verdict,
 };
 use concord::models::registry::{Budget, Listing, Subject};
 
@@ -391,12 +391,17 @@ fn threads_change_nothing() {
     }
 }
 
-#[test]
-fn the_disk_changes_nothing() {
+/// The runs that slower searches repeat.
+fn small() -> Vec<&'static Checked> {
     let is_small =
         |checked: &&Checked| checked.outcome.run.states as u64 <= common::soak(6_000, u64::MAX);
     let small: Vec<_> = checked().iter().filter(is_small).collect();
     assert!(small.len() > 50, "{} runs", small.len());
+    small
+}
+
+#[test]
+fn the_disk_changes_nothing() {
     // The other tests share this process and its memory.
     let limits = Limits {
         memory: Some(16 << 30),
@@ -406,7 +411,7 @@ fn the_disk_changes_nothing() {
         subject,
         variant,
         outcome,
-    } in small
+    } in small()
     {
         let disk = Disk::temporary().spill_at(outcome.run.states / 20);
         let spilled = subject.check_on_disk(*variant, Budget::Quick, &limits, &disk, &());
@@ -414,6 +419,35 @@ fn the_disk_changes_nothing() {
         assert_eq!(fixed(&spilled.run), fixed(&outcome.run));
         assert_eq!(spilled.counterexamples, outcome.counterexamples);
     }
+}
+
+#[test]
+fn several_processes_change_nothing() {
+    let processes = Process::workers(2);
+    std::thread::scope(|scope| {
+        for process in processes {
+            scope.spawn(move || {
+                for Checked {
+                    subject,
+                    variant,
+                    outcome,
+                } in small()
+                {
+                    let shared = subject.check_distributed(
+                        *variant,
+                        Budget::Quick,
+                        &limits(1),
+                        &process,
+                        &(),
+                    );
+                    let shared =
+                        shared.unwrap_or_else(|error| panic!("{}: {error}", outcome.run.name()));
+                    assert_eq!(fixed(&shared.run), fixed(&outcome.run));
+                    assert_eq!(shared.counterexamples, outcome.counterexamples);
+                }
+            });
+        }
+    });
 }
 
 #[test]

@@ -8,8 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use stateright::Model;
 
 use crate::checker::{
-    self, Counterexample, Disk, DiskError, Explanation, FairKinds, Found, Job, Notice, Outcome,
-    Plan, PropertyVerdict, Reference, Run, States, Stop, Verdict, expected,
+    self, Counterexample, Explanation, FairKinds, Found, Job, Notice, Outcome, Plan,
+    PropertyVerdict, Reference, Run, SearchError, Site, States, Stop, Verdict, expected,
 };
 
 use super::Search;
@@ -203,23 +203,22 @@ impl<M: Model> Checked<M> {
 }
 
 /// Searches, and once more where a proof may rest on steps that the boundary cuts off.
-pub(super) fn run<M>(own: &Own<M>, search: &Search<'_>) -> Result<Checked<M>, DiskError>
+pub(super) fn run<M>(own: &Own<M>, search: &Search<'_>) -> Result<Checked<M>, SearchError>
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
     M::Action: Clone + PartialEq + Debug,
 {
-    let below = |name| search.disk.map(|disk| disk.below(name));
-    let mut checked = look(own, search, search.disk)?;
+    let mut checked = look(own, search, search.site)?;
     if own.has_panicked() {
         let mut seeking = own.clone();
         seeking.seeks_panic = true;
-        return look(&seeking, search, below("panic").as_ref());
+        return look(&seeking, search, &search.site.below("panic"));
     }
     if own.has_cut() && checked.claims.iter().any(Finding::may_rest_on_cut) {
         let mut wider = own.clone();
         wider.shows_beyond = true;
-        let beyond = look(&wider, search, below("beyond").as_ref())?.claims;
+        let beyond = look(&wider, search, &search.site.below("beyond"))?.claims;
         for (finding, beyond) in checked.claims.iter_mut().zip(beyond) {
             let ends_beyond = beyond.shown.as_ref().is_some_and(|shown| shown.ends_beyond);
             let is_open = beyond.verdict == Verdict::Unknown || ends_beyond;
@@ -238,7 +237,7 @@ where
     Ok(checked)
 }
 
-fn look<M>(own: &Own<M>, search: &Search<'_>, disk: Option<&Disk>) -> Result<Checked<M>, DiskError>
+fn look<M>(own: &Own<M>, search: &Search<'_>, site: &Site) -> Result<Checked<M>, SearchError>
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
@@ -252,7 +251,7 @@ where
         &search.origin,
         &[last],
         search.limits,
-        disk,
+        site,
         search.observer,
     )?;
     let mut trouble = finding(&plan, search, &found, last);

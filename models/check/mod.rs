@@ -50,8 +50,8 @@ use petgraph::graph::DiGraph;
 use stateright::{Expectation, Model, Representative};
 
 use crate::checker::{
-    self, CORRECT, Counterexample, Disk, DiskError, IN_MEMORY, Limits, Observer, Origin, Progress,
-    Rerun,
+    self, CORRECT, Counterexample, Disk, IN_MEMORY, Limits, Observer, Origin, Process, Progress,
+    Rerun, SearchError, Site,
 };
 
 pub use checked::{Checked, Path};
@@ -305,7 +305,7 @@ impl<M: Model + 'static> Check<M> {
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
         M::Action: Clone + PartialEq + Debug,
     {
-        self.run_with(None).expect(IN_MEMORY)
+        self.run_with(&Site::Memory).expect(IN_MEMORY)
     }
 
     /// The same for a space beyond [`Check::memory`], or a run that is to resume.
@@ -316,16 +316,30 @@ impl<M: Model + 'static> Check<M> {
     /// # Errors
     ///
     /// As [`checker::check_on_disk`].
-    pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, DiskError>
+    pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, SearchError>
     where
         M: Send + Sync + 'static,
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
         M::Action: Clone + PartialEq + Debug,
     {
-        self.run_with(Some(disk))
+        self.run_with(&Site::Disk(disk.clone()))
     }
 
-    fn run_with(mut self, disk: Option<&Disk>) -> Result<Checked<M>, DiskError>
+    /// The same together with other processes that make the same call.
+    ///
+    /// # Errors
+    ///
+    /// As [`checker::check_distributed`].
+    pub fn run_distributed(self, process: &Process) -> Result<Checked<M>, SearchError>
+    where
+        M: Send + Sync + 'static,
+        M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+        M::Action: Clone + PartialEq + Debug,
+    {
+        self.run_with(&Site::Distributed(process.clone()))
+    }
+
+    fn run_with(mut self, site: &Site) -> Result<Checked<M>, SearchError>
     where
         M: Send + Sync + 'static,
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
@@ -340,7 +354,7 @@ impl<M: Model + 'static> Check<M> {
                 variant: CORRECT,
             },
             limits: &limits,
-            disk,
+            site,
             most_depth: self.most_depth,
             observer: &*observer,
         };
@@ -421,7 +435,7 @@ impl<M: Model + 'static> From<M> for Check<M> {
 struct Search<'a> {
     origin: Origin<'a>,
     limits: &'a Limits,
-    disk: Option<&'a Disk>,
+    site: &'a Site,
     most_depth: Option<usize>,
     observer: &'a dyn Observer,
 }

@@ -9,9 +9,9 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{
-    self, Bounds, Counterexample, Disk, DiskError, Drawing, Explanation, FairKinds, IN_MEMORY, Job,
-    Limits, Observer, Outcome, Peer, Picture, Reproduction, Rerun, RerunVerdict, Simulated, Trial,
-    Walk, Walks,
+    self, Bounds, Counterexample, Disk, Drawing, Explanation, FairKinds, IN_MEMORY, Job, Limits,
+    Observer, Outcome, Peer, Picture, Process, Reproduction, Rerun, RerunVerdict, SearchError,
+    Simulated, Site, Trial, Walk, Walks,
 };
 use crate::registry::{Budget, Claimed, Property, Subject, Variant, variant_of};
 
@@ -125,11 +125,11 @@ impl Named {
         variant: Option<&str>,
         budget: Budget,
         limits: &Limits,
-        disk: Option<&Disk>,
+        site: &Site,
         observer: &dyn Observer,
-    ) -> Result<Outcome, DiskError> {
+    ) -> Result<Outcome, SearchError> {
         self.judge(variant, budget)
-            .check(self.job(variant), limits, disk, observer)
+            .check(self.job(variant), limits, site, observer)
     }
 
     fn job(&self, variant: Option<&str>) -> Job<'static> {
@@ -155,9 +155,9 @@ trait Judge: Send + Sync {
         &self,
         job: Job<'_>,
         limits: &Limits,
-        disk: Option<&Disk>,
+        site: &Site,
         observer: &dyn Observer,
-    ) -> Result<Outcome, DiskError>;
+    ) -> Result<Outcome, SearchError>;
     fn reproduce(
         &self,
         recorded: &Counterexample,
@@ -212,13 +212,13 @@ where
         &self,
         job: Job<'_>,
         limits: &Limits,
-        disk: Option<&Disk>,
+        site: &Site,
         observer: &dyn Observer,
-    ) -> Result<Outcome, DiskError> {
+    ) -> Result<Outcome, SearchError> {
         let search = Search {
             origin: job.origin(),
             limits,
-            disk,
+            site,
             most_depth: None,
             observer,
         };
@@ -308,8 +308,25 @@ impl Subject for Named {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        self.check_with(variant, budget, limits, None, observer)
+        self.check_with(variant, budget, limits, &Site::Memory, observer)
             .expect(IN_MEMORY)
+    }
+
+    fn check_distributed(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        process: &Process,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
+        self.check_with(
+            variant,
+            budget,
+            limits,
+            &Site::Distributed(process.clone()),
+            observer,
+        )
     }
 
     fn check_on_disk(
@@ -319,8 +336,8 @@ impl Subject for Named {
         limits: &Limits,
         disk: &Disk,
         observer: &dyn Observer,
-    ) -> Result<Outcome, DiskError> {
-        self.check_with(variant, budget, limits, Some(disk), observer)
+    ) -> Result<Outcome, SearchError> {
+        self.check_with(variant, budget, limits, &Site::Disk(disk.clone()), observer)
     }
 
     fn simulate(

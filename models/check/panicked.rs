@@ -5,7 +5,7 @@
 
 use crate::checker::{
     Bounds, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits, Observer,
-    Outcome, PropertyVerdict, Reproduction, Simulated, Verdict, Walks, expected,
+    Outcome, PropertyVerdict, Reproduction, Simulated, Site, Verdict, Walks, expected,
 };
 use crate::registry::Claimed;
 
@@ -38,7 +38,7 @@ pub(crate) fn panicked(
     let search = Search {
         origin: job.origin(),
         limits,
-        disk: None,
+        site: &Site::Memory,
         most_depth: None,
         observer,
     };

@@ -7,7 +7,7 @@ use stateright::actor::{Actor, ActorModel, ActorModelAction, Id, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
 
 use super::Check;
-use crate::checker::{Disk, DiskError, RerunVerdict, Verdict};
+use crate::checker::{Disk, RerunVerdict, SearchError, Verdict};
 
 /// A model of plain functions on small numbers.
 #[derive(Clone)]
@@ -432,5 +432,5 @@ fn a_search_on_disk_notices_steps_that_have_changed() {
     };
     run(|state| vec![state + 1], 3).unwrap();
     let other = run(|state| vec![2 * state + 1], 5);
-    assert!(matches!(other, Err(DiskError::Unstable)), "{other:?}");
+    assert!(matches!(other, Err(SearchError::Unstable)), "{other:?}");
 }

@@ -1,14 +1,16 @@
 //! A whole run: search, verdicts, counterexamples.
 
 use super::counterexample::{Counterexample, Origin};
-use super::disk::{self, Disk, DiskError, Identity, Replayed};
+use super::disk::{self, Disk, Identity, Replayed};
+use super::distributed::{self, Process};
 use super::frontier::Frontier;
 use super::limits::{Clock, Limits, Observer, Stop};
-use super::liveness::{self, Lasso, Liveness};
+use super::liveness::{self, Answer, Lasso, Liveness};
 use super::path::Path;
 use super::plan::{Expectation, Plan, Sought};
 use super::report::{CORRECT, FairKinds, PropertyVerdict, Reference, Run, Verdict};
 use super::search::{Explored, Setting, explore};
+use super::site::{SearchError, Site};
 use super::threads::Team;
 use super::values::Values;
 use super::{Checkable, Goal, Kind, Tabling};
@@ -143,11 +145,11 @@ pub fn check<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Outcome {
-    check_with(model, job, limits, None, observer).expect(IN_MEMORY)
+    check_with(&Plan::new(model), job, limits, &Site::Memory, observer).expect(IN_MEMORY)
 }
 
-/// Why a search without a [`Disk`] is expected to give a result.
-pub(crate) const IN_MEMORY: &str = "only a search on disk fails";
+/// Why a search in memory is expected to give a result.
+pub(crate) const IN_MEMORY: &str = "a search in the memory of one process does not fail";
 
 /// As [`check()`], with the same result, for a space beyond [`Limits::memory`] or a run that is to resume.
 /// [`Limits::max_states`] ends it before the round that would exceed them.
@@ -161,30 +163,57 @@ pub fn check_on_disk<M: Checkable>(
     limits: &Limits,
     disk: &Disk,
     observer: &dyn Observer,
-) -> Result<Outcome, DiskError> {
-    check_with(model, job, limits, Some(disk), observer)
+) -> Result<Outcome, SearchError> {
+    check_with(
+        &Plan::new(model),
+        job,
+        limits,
+        &Site::Disk(disk.clone()),
+        observer,
+    )
 }
 
-/// In memory, or on a disk.
-pub(crate) fn check_with<M: Checkable>(
+/// As [`check()`], with the same result, together with other processes that make the same call. A limit that one of them
+/// reaches ends all.
+///
+/// # Errors
+///
+/// If a process is lost or makes another search, or a checkpoint cannot be used. Later searches of all then fail, too.
+pub fn check_distributed<M: Checkable>(
     model: &M,
     job: Job<'_>,
     limits: &Limits,
-    disk: Option<&Disk>,
+    process: &Process,
     observer: &dyn Observer,
-) -> Result<Outcome, DiskError> {
-    let plan = Plan::new(model);
-    let enough = enough(&plan, job);
+) -> Result<Outcome, SearchError> {
+    check_with(
+        &Plan::new(model),
+        job,
+        limits,
+        &Site::Distributed(process.clone()),
+        observer,
+    )
+}
+
+/// Any of them.
+pub(crate) fn check_with<M: Checkable>(
+    plan: &Plan<'_, M>,
+    job: Job<'_>,
+    limits: &Limits,
+    site: &Site,
+    observer: &dyn Observer,
+) -> Result<Outcome, SearchError> {
+    let enough = enough(plan, job);
     let origin = job.origin();
-    let found = search(&plan, &origin, &enough, limits, disk, observer)?;
+    let found = search(plan, &origin, &enough, limits, site, observer)?;
     let mut properties = Vec::new();
     let mut counterexamples = Vec::new();
     for (index, (claim, finding)) in plan.claims.iter().zip(&found.claims).enumerate() {
         let is_violated = finding.verdict == Verdict::Violated;
         let trail = is_violated.then(|| found.trail(index)).flatten();
         let counterexample = trail.map(|trail| {
-            let path = Path::along(&plan, trail.numbers);
-            Counterexample::new(&plan, &origin, index, &path, trail.cycle_start)
+            let path = Path::along(plan, trail.numbers);
+            Counterexample::new(plan, &origin, index, &path, trail.cycle_start)
         });
         properties.push(PropertyVerdict {
             name: claim.name.to_owned(),
@@ -202,7 +231,7 @@ pub(crate) fn check_with<M: Checkable>(
     Ok(Outcome {
         run: Run {
             properties,
-            ..found.run(&plan, &origin, limits.threads)
+            ..found.run(plan, &origin, limits.threads)
         },
         counterexamples,
         stop: found.explored.stop,
@@ -215,11 +244,13 @@ pub(crate) fn search<M: Checkable>(
     origin: &Origin<'_>,
     enough: &[usize],
     limits: &Limits,
-    disk: Option<&Disk>,
+    site: &Site,
     observer: &dyn Observer,
-) -> Result<Found, DiskError> {
+) -> Result<Found, SearchError> {
     let limits = &Limits {
-        memory: limits.memory.or(disk.map(|_| Disk::DEFAULT_MEMORY)),
+        memory: limits
+            .memory
+            .or(matches!(site, Site::Disk(_)).then_some(Disk::DEFAULT_MEMORY)),
         ..limits.clone()
     };
     let clock = Clock::start(limits);
@@ -232,18 +263,35 @@ pub(crate) fn search<M: Checkable>(
             observer,
             team,
         };
-        let mut explored = match disk {
-            None => explore(
+        let questions = questions(plan);
+        let answered = |explored: Explored| (lassos(&explored, &questions, &clock, team), explored);
+        let (lassos, mut explored) = match site {
+            Site::Memory => answered(explore(
                 &mut *frontier_of(plan, team, plan.has_liveness),
                 &setting,
                 None,
-            ),
-            Some(disk) => {
+            )),
+            Site::Disk(disk) => {
                 let identity = Identity::of(plan, origin);
-                disk::explore(&mut Replayed::new(plan, team), &setting, disk, &identity)?
+                answered(disk::explore(
+                    &mut Replayed::new(plan, team),
+                    &setting,
+                    disk,
+                    &identity,
+                )?)
+            }
+            Site::Distributed(process) => {
+                let identity = Identity::of(plan, origin);
+                distributed::search(
+                    &mut Replayed::new(plan, team),
+                    &setting,
+                    &questions,
+                    process,
+                    identity,
+                )?
             }
         };
-        let mut lassos = lassos(plan, &explored, &clock, team).into_iter();
+        let mut lassos = lassos.into_iter();
         let claims = (0..plan.claims.len())
             .map(|claim| judge(&plan.sought, &mut explored, claim, &mut lassos))
             .collect();
@@ -304,12 +352,10 @@ pub(crate) fn frontier_of<'a, M: Checkable>(
     }
 }
 
-type Answer = Result<Option<Lasso>, Stop>;
-
 /// What is found for each liveness claim, in their order.
-fn lassos<M: Checkable>(
-    plan: &Plan<'_, M>,
+fn lassos(
     explored: &Explored,
+    questions: &[Liveness<'_>],
     clock: &Clock<'_>,
     team: Team,
 ) -> Vec<Answer> {
@@ -318,6 +364,10 @@ fn lassos<M: Checkable>(
     if explored.edges.is_none() || (!explored.complete && explored.stop != Some(Stop::States)) {
         return Vec::new();
     }
+    liveness::violations(explored, questions, clock, team)
+}
+
+fn questions<'a, M: Checkable>(plan: &'a Plan<'_, M>) -> Vec<Liveness<'a>> {
     let claims = plan.sought.claims.iter().zip(&plan.claims);
     let questions = claims.filter_map(|(sought, claim)| match sought {
         Expectation::LeadsTo(..) | Expectation::Stays(_) => Some(Liveness {
@@ -327,8 +377,7 @@ fn lassos<M: Checkable>(
         }),
         Expectation::Always(_) | Expectation::Sometimes(_) => None,
     });
-    let questions: Vec<_> = questions.collect();
-    liveness::violations(explored, &questions, clock, team)
+    questions.collect()
 }
 
 fn judge(

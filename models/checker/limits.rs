@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use serde::{Deserialize, Serialize};
+
 use super::memory::Memory;
 use super::progress::Estimate;
 use super::seen::MOST_STATES;
@@ -44,7 +46,7 @@ impl Limits {
 }
 
 /// Which limit ended a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stop {
     /// [`Limits::max_states`]: the one limit whose result is the same at every run.
     States,

@@ -49,13 +49,16 @@ pub(crate) struct Lasso {
     pub(crate) cycle: Vec<u32>,
 }
 
+/// A violation if there is one, or the limit that came first.
+pub(crate) type Answer = Result<Option<Lasso>, Stop>;
+
 /// Answers every question: as [`violation`] does, or with the limit that came first.
 pub(crate) fn violations(
     explored: &Explored,
     questions: &[Liveness<'_>],
     clock: &Clock<'_>,
     team: Team,
-) -> Vec<Result<Option<Lasso>, Stop>> {
+) -> Vec<Answer> {
     let needs = explored.states() * BYTES;
     // Each takes memory of its own: where that is limited, one comes after the other.
     let together = match clock.memory().is_limited() {
@@ -123,7 +126,7 @@ fn violation(
 }
 
 /// The duty to each label.
-fn duties(question: &Liveness<'_>, instances: &[Option<Instance>]) -> Vec<Duty> {
+pub(super) fn duties(question: &Liveness<'_>, instances: &[Option<Instance>]) -> Vec<Duty> {
     let duty = |instance: &Instance| {
         let kind = question.kinds[instance.kind as usize];
         if has(Defect::IgnoredFairness) {

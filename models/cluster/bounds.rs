@@ -114,7 +114,11 @@ pub struct Faults {
 
 impl<P: Protocol> ClusterBounds<P> {
     /// The numbers that can be changed by name. More calls repeat those of each client in turn.
-    pub(super) fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+    pub(super) fn changeable(&mut self, takes_listeners: bool) -> Vec<(&'static str, Bound<'_>)> {
+        let least = self
+            .clients
+            .iter()
+            .fold(1, |least, client| least.max(client.node as u64 + 1));
         let clients = &mut self.clients;
         let mut changeable = vec![("calls", Bound::by(|calls| set_calls(clients, calls)))];
         let faults = &mut self.faults;
@@ -136,6 +140,15 @@ impl<P: Protocol> ClusterBounds<P> {
                 Bound::number(&mut faults.failed_publications),
             ),
         ]);
+        let replicas = &mut self.replicas;
+        let set_replicas = move |count| {
+            if !(least..=8).contains(&count) {
+                return Err(format!("{least} to 8"));
+            }
+            *replicas = count as usize;
+            Ok(())
+        };
+        changeable.extend(takes_listeners.then(|| ("replicas", Bound::by(set_replicas))));
         changeable
     }
 }

@@ -77,6 +77,15 @@ impl<M> Network<M> {
         packets.fold(0, |senders, packet| senders | 1 << packet.from)
     }
 
+    /// Gives each node the number at its place.
+    pub(super) fn rename(&mut self, numbers: [u8; 8]) {
+        for packet in &mut self.packets {
+            [packet.to, packet.from] =
+                [packet.to, packet.from].map(|node| numbers[usize::from(node)]);
+        }
+        self.packets.sort_by_key(|packet| (packet.to, packet.from));
+    }
+
     /// What is in flight to a node.
     pub(super) fn to(&self, node: u8) -> &[Packet<M>] {
         if self.watched > 0 {

@@ -12,7 +12,7 @@ use concord_systems::merkle::{self, Block, Disk, Fetched, Patience, SortedMap, S
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Protocol, Seen, call_of, changing};
+use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
 use crate::readable;
 
 use super::grouped::{self, Promises, flush_token};
@@ -322,6 +322,15 @@ impl Protocol for Counter {
 
     fn claims_note_reads(&self) -> bool {
         true
+    }
+
+    /// The record of a generation names its node, and history the node that lost its data.
+    fn has_anonymous_listeners(&self, faults: &Faults) -> bool {
+        self.generations != Generations::OfStore && faults.data_losses == 0
+    }
+
+    fn rename(&self, machine: &mut State<Small>, node: usize) {
+        machine.rename(node as u8);
     }
 
     fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {

@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use crate::check::panicked;
 use crate::checker::{
-    self, Bounds, Checkable, Counterexample, Disk, DiskError, Drawing, Erased, Explanation,
-    FairKinds, IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Reproduction, Rerun,
-    Simulated, Stated, Trial, Walk, Walks,
+    self, Bounds, Checkable, Counterexample, Disk, Drawing, Erased, Explanation, FairKinds,
+    IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Plan, Process, Reproduction, Rerun,
+    SearchError, Simulated, Site, Stated, Trial, Walk, Walks,
 };
 
-use super::{Budget, Claimed, Property, Status, Subject, Variant, variant_of};
+use super::{Budget, Claimed, FIXED, Property, Reduction, Status, Subject, Variant, variant_of};
 
 /// A typed model with its variants, joined by their names.
 ///
@@ -91,6 +91,7 @@ struct Varied<M: Checkable> {
     makes: Vec<Make<M>>,
     /// Bounds that differ from those of the budgets.
     changed: Vec<(String, u64)>,
+    reductions: Vec<Reduction>,
 }
 
 /// A model with its variants. Each property, and each variant, is said in one place.
@@ -116,6 +117,7 @@ pub fn family<M: Checkable>(
         variants,
         makes,
         changed: Vec::new(),
+        reductions: Vec::new(),
     })
 }
 
@@ -148,6 +150,15 @@ pub trait Typed: Send + Sync {
     /// Remembers that a bound is another one. None of a model that cannot.
     fn change(&mut self, _bound: &str, _to: u64) -> Option<()> {
         None
+    }
+
+    /// Remembers a reduction, likewise.
+    fn add_reduction(&mut self, _reduction: Reduction) -> Option<()> {
+        None
+    }
+
+    fn reductions(&self) -> &[Reduction] {
+        &[]
     }
 }
 
@@ -197,6 +208,15 @@ impl<M: Checkable> Typed for Varied<M> {
     fn change(&mut self, bound: &str, to: u64) -> Option<()> {
         self.changed.push((bound.to_owned(), to));
         Some(())
+    }
+
+    fn add_reduction(&mut self, reduction: Reduction) -> Option<()> {
+        self.reductions.push(reduction);
+        Some(())
+    }
+
+    fn reductions(&self) -> &[Reduction] {
+        &self.reductions
     }
 }
 
@@ -262,12 +282,28 @@ fn check(
     variant: Option<&str>,
     budget: Budget,
     limits: &Limits,
-    disk: Option<&Disk>,
+    site: &Site,
     observer: &dyn Observer,
-) -> Result<Outcome, DiskError> {
-    let model = model(typed, variant, budget);
+) -> Result<Outcome, SearchError> {
+    let mut model = model(typed, variant, budget);
+    if typed.reductions().contains(&Reduction::Symmetry) {
+        // A variant may have none.
+        let _ = model.use_symmetry();
+    }
     let job = job(typed, variant);
-    let search = || checker::check_with(&model, job, limits, disk, observer);
+    let search = || {
+        let (mut plan, mut violates) = (
+            Plan::new(&model),
+            job.variant
+                .map_or(Vec::new(), |(_, violates)| violates.to_vec()),
+        );
+        if typed.reductions().contains(&Reduction::SafetyOnly) {
+            plan = Plan::of_safety(&model);
+            violates.retain(|name| plan.claims.iter().any(|claim| claim.name == *name));
+        }
+        let variant = job.variant.map(|(name, _)| (name, &*violates));
+        checker::check_with(&plan, Job { variant, ..job }, limits, site, observer)
+    };
     catch_unwind(AssertUnwindSafe(search)).unwrap_or_else(|panic| {
         let bounds = model.bounds();
         let claims = claimed(&model);
@@ -305,7 +341,25 @@ impl<T: Typed> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        check(self, variant, budget, limits, None, observer).expect(IN_MEMORY)
+        check(self, variant, budget, limits, &Site::Memory, observer).expect(IN_MEMORY)
+    }
+
+    fn check_distributed(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        process: &Process,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
+        check(
+            self,
+            variant,
+            budget,
+            limits,
+            &Site::Distributed(process.clone()),
+            observer,
+        )
     }
 
     fn check_on_disk(
@@ -315,8 +369,15 @@ impl<T: Typed> Subject for T {
         limits: &Limits,
         disk: &Disk,
         observer: &dyn Observer,
-    ) -> Result<Outcome, DiskError> {
-        check(self, variant, budget, limits, Some(disk), observer)
+    ) -> Result<Outcome, SearchError> {
+        check(
+            self,
+            variant,
+            budget,
+            limits,
+            &Site::Disk(disk.clone()),
+            observer,
+        )
     }
 
     fn simulate(
@@ -382,6 +443,22 @@ impl<T: Typed> Subject for T {
         let name = self.documented().0;
         let cannot = || format!("the bounds of {name} cannot be changed");
         self.change(bound, to).ok_or_else(cannot)
+    }
+
+    fn reduce(&mut self, reduction: Reduction, budget: Budget) -> Result<(), String> {
+        if reduction == Reduction::Symmetry {
+            let mut model = model(self, None, budget);
+            model.use_symmetry()?;
+            if Plan::new(&model).has_liveness && !self.reductions().contains(&Reduction::SafetyOnly)
+            {
+                return Err(format!(
+                    "{}, and the others with --safety-only",
+                    checker::SYMMETRY_WITH_LIVENESS
+                ));
+            }
+        }
+        self.add_reduction(reduction)
+            .ok_or_else(|| FIXED.to_owned())
     }
 
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial {

@@ -12,7 +12,7 @@ use concord_systems::stats::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Protocol, Seen, call_of, changing};
+use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
 use crate::readable;
 
 use super::oracle::{self, Done};
@@ -269,6 +269,14 @@ impl Protocol for Stats {
 
     fn claims_note_reads(&self) -> bool {
         true
+    }
+
+    fn has_anonymous_listeners(&self, _: &Faults) -> bool {
+        true
+    }
+
+    fn rename(&self, machine: &mut State<Small>, node: usize) {
+        machine.rename(node as u8);
     }
 
     fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {

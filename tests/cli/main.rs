@@ -5,6 +5,7 @@
 mod browser;
 mod check;
 mod chromium;
+mod distributed;
 mod explore;
 mod files;
 mod following;
@@ -21,4 +22,5 @@ mod saved;
 mod schemas;
 mod simulate;
 mod support;
+mod symmetry;
 mod toy;

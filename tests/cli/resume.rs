@@ -1,7 +1,8 @@
 //! Checks on disk, and those that resume.
 
+use std::env;
 use std::fs;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::thread::sleep;
@@ -87,4 +88,29 @@ fn a_check_that_is_killed_again_and_again_ends_with_the_same_report() {
     let resumed = concord(&["resume", directory], b"");
     assert!(resumed.errors.contains("resumed at depth"), "{resumed:?}");
     assert_eq!(resumed.runs(), concord(&check, b"").runs());
+}
+
+#[test]
+fn liveness_that_does_not_fit_is_given_up_and_safety_goes_on() {
+    // The limit counts what the other tests of a process have, too.
+    const ALONE: &str = "CONCORD_TEST_ALONE";
+    if env::var_os(ALONE).is_none() {
+        let mut again = Command::new(env::current_exe().unwrap());
+        let output = again
+            .arg("liveness_that_does_not_fit")
+            .env(ALONE, "1")
+            .output()
+            .unwrap();
+        let output = String::from_utf8_lossy(&output.stdout);
+        return assert!(output.contains("ok. 1 passed"), "{output}");
+    }
+    let ran = toys("check big --memory 200M --disk 15M --threads 1");
+    let (_, later) = ran
+        .errors
+        .split_once("liveness needs more memory")
+        .unwrap_or_default();
+    assert!(
+        ran.code == 3 && later.contains("the files have reached their limit"),
+        "{ran:?}"
+    );
 }

@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::DiskError;
+use super::SearchError;
 use super::log::Extent;
 use crate::checker::counterexample::{Origin, digest, first_digits};
 use crate::checker::edges::Instance;
 use crate::checker::plan::Plan;
+use crate::checker::search::Explored;
 use crate::checker::{Bounds, Checkable};
 
 const NAME: &str = "checkpoint.json";
@@ -26,27 +27,29 @@ pub(crate) struct Identity {
     bounds: Bounds,
     /// Of the claims, the initial states and the steps out of these.
     digest: String,
+    /// Which of how many, if several search.
+    pub(super) process: Option<String>,
 }
 
 /// How far a search has come, beside what its logs say.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Standing {
-    pub(super) actions: Vec<u64>,
-    pub(super) found: Vec<Option<u32>>,
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    pub(crate) actions: Vec<u64>,
+    pub(crate) found: Vec<Option<u32>>,
     /// None without liveness.
-    pub(super) instances: Option<Vec<Option<Instance>>>,
-    pub(super) sums: Sums,
+    pub(crate) instances: Option<Vec<Option<Instance>>>,
+    pub(crate) sums: Sums,
     /// See [`Checkable::notes`].
-    pub(super) notes: u64,
+    pub(crate) notes: u64,
 }
 
 /// Sums of fingerprints, which show whether the states that are computed again are those that were found.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Sums {
+pub(crate) struct Sums {
     /// Of the states of the current layer that are not expanded.
-    pub(super) current: u64,
+    pub(crate) current: u64,
     /// Of the next layer.
-    pub(super) next: u64,
+    pub(crate) next: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -54,6 +57,33 @@ pub(super) struct Checkpoint {
     pub(super) known: Extent,
     pub(super) journal: Extent,
     pub(super) standing: Standing,
+    /// How many there were, with this one.
+    pub(super) saves: u64,
+    /// The last before it, where another process may not have come as far as this one.
+    pub(super) before: Option<Box<Checkpoint>>,
+}
+
+impl Standing {
+    pub(crate) fn of(
+        explored: &Explored,
+        instances: Vec<Option<Instance>>,
+        sums: Sums,
+        notes: u64,
+    ) -> Self {
+        Standing {
+            actions: explored.actions.clone(),
+            found: explored.found.clone(),
+            instances: explored.edges.is_some().then_some(instances),
+            sums,
+            notes,
+        }
+    }
+
+    pub(crate) fn restore(self, explored: &mut Explored) {
+        explored.transitions = self.actions.iter().sum();
+        explored.actions = self.actions;
+        explored.found = self.found;
+    }
 }
 
 impl Identity {
@@ -79,6 +109,14 @@ impl Identity {
             model: format!("{}@{}", origin.model, origin.variant),
             bounds: plan.model.bounds(),
             digest: digest(&(claims.collect::<Vec<_>>(), &plan.kinds, first)),
+            process: None,
+        }
+    }
+
+    pub(crate) fn of_process(self, index: usize, count: usize) -> Self {
+        Identity {
+            process: Some(format!("{index} of {count}")),
+            ..self
         }
     }
 
@@ -89,14 +127,16 @@ impl Identity {
     }
 
     /// What a checkpoint must agree in, the most telling first.
-    fn fields(&self) -> io::Result<[(&'static str, Value); 6]> {
+    pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 7], SearchError> {
+        let program = program().map_err(SearchError::io("the file of this program"))?;
         Ok([
             ("schema", SCHEMA.into()),
             ("version", env!("CARGO_PKG_VERSION").into()),
             ("model", self.model.as_str().into()),
             ("bounds", self.bounds.clone().into()),
-            ("program", program()?.into()),
+            ("program", program.into()),
             ("digest", self.digest.as_str().into()),
+            ("process", self.process.clone().into()),
         ])
     }
 }
@@ -117,20 +157,18 @@ fn program() -> io::Result<&'static str> {
 
 impl Checkpoint {
     /// The one in this directory, if there is one.
-    pub(super) fn read(directory: &Path, identity: &Identity) -> Result<Option<Self>, DiskError> {
-        let fields = identity
-            .fields()
-            .map_err(DiskError::io("the file of this program"))?;
+    pub(super) fn read(directory: &Path, identity: &Identity) -> Result<Option<Self>, SearchError> {
+        let fields = identity.fields()?;
         let path = directory.join(NAME);
         let text = match fs::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            read => read.map_err(DiskError::io(&path))?,
+            read => read.map_err(SearchError::io(&path))?,
         };
-        let damaged = |error| DiskError::damaged(&path, error);
+        let damaged = |error| SearchError::damaged(&path, error);
         let document: Value = serde_json::from_slice(&text).map_err(damaged)?;
         if let Some((what, expected)) = fields.iter().find(|(name, value)| document[name] != *value)
         {
-            return Err(DiskError::Foreign {
+            return Err(SearchError::Foreign {
                 path: directory.to_owned(),
                 what: (*what).to_owned(),
                 found: document[what].to_string(),
@@ -139,16 +177,29 @@ impl Checkpoint {
         }
         let checkpoint = Self::deserialize(&document).map_err(damaged)?;
         if document["checksum"] != digest(&checkpoint) {
-            return Err(DiskError::damaged(path, "its checksum is wrong"));
+            return Err(SearchError::damaged(path, "its checksum is wrong"));
         }
         Ok(Some(checkpoint))
+    }
+
+    /// Makes the one before it that of this directory, since the logs are about to be written over.
+    pub(super) fn take_back(
+        self,
+        directory: &Path,
+        identity: &Identity,
+    ) -> io::Result<Option<Self>> {
+        match &self.before {
+            Some(before) => before.write(directory, identity)?,
+            None => fs::remove_file(directory.join(NAME))?,
+        }
+        Ok(self.before.map(|before| *before))
     }
 
     /// Replaces the one in this directory. A crash leaves one of both, and the logs have what either needs.
     pub(super) fn write(&self, directory: &Path, identity: &Identity) -> io::Result<()> {
         let mut document = serde_json::to_value(self)?;
         document["checksum"] = digest(self).into();
-        for (name, value) in identity.fields()? {
+        for (name, value) in identity.fields().map_err(io::Error::other)? {
             document[name] = value;
         }
         let draft = directory.join(NAME).with_extension("new");

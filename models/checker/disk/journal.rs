@@ -6,7 +6,7 @@ use crate::checker::search::Explored;
 
 /// One addition.
 #[derive(Clone, Copy)]
-pub(super) enum Entry<'a> {
+pub(crate) enum Entry<'a> {
     /// A new state, which this step of the current parent leads to.
     Child(u32),
     /// The current parent has no more children.
@@ -28,7 +28,7 @@ const CHILD: u64 = 3;
 
 impl Entry<'_> {
     #[inline]
-    pub(super) fn apply(self, explored: &mut Explored) {
+    pub(crate) fn apply(self, explored: &mut Explored) {
         match (self, &mut explored.edges) {
             (Entry::Child(step), _) => {
                 let families = explored.ancestry.families();

@@ -21,6 +21,26 @@ pub(super) fn record(fingerprint: u64, id: u32) -> [u8; RECORD] {
     record
 }
 
+#[inline]
+fn parts([fingerprint @ .., a, b, c, d]: [u8; RECORD]) -> (u64, u32) {
+    (
+        u64::from_le_bytes(fingerprint),
+        u32::from_le_bytes([a, b, c, d]),
+    )
+}
+
+/// Shows all records in their order.
+pub(super) fn each(log: &mut Log, mut each: impl FnMut(u64, u32)) -> io::Result<()> {
+    let bytes = log.len();
+    let (mut reader, mut record) = (log.read(bytes)?, [0; RECORD]);
+    for _ in 0..bytes / RECORD as u64 {
+        reader.read_exact(&mut record)?;
+        let (fingerprint, id) = parts(record);
+        each(fingerprint, id);
+    }
+    Ok(())
+}
+
 /// Passes over the first `states` records. Shows `meet` the fingerprints and ids of all that are `wanted`, and of few
 /// others.
 pub(super) fn pass(
@@ -49,10 +69,9 @@ pub(super) fn pass(
             reader.read_exact(records.as_flattened_mut())?;
             drop(file);
             let mut met = 0;
-            for [fingerprint @ .., a, b, c, d] in &records {
+            for record in &records {
                 // No branch could foresee which are wanted.
-                fingerprints[met] = u64::from_le_bytes(*fingerprint);
-                ids[met] = u32::from_le_bytes([*a, *b, *c, *d]);
+                (fingerprints[met], ids[met]) = parts(*record);
                 met += usize::from(filter.may_have(fingerprints[met]));
             }
             meet(&fingerprints[..met], &ids[..met]);

@@ -5,6 +5,7 @@
 //! file, against which successors are held in bulk: delayed duplicate detection.
 
 mod checkpoint;
+mod expansion;
 mod journal;
 mod known;
 mod log;
@@ -13,12 +14,16 @@ mod round;
 mod search;
 mod store;
 
-use std::io;
 use std::path::PathBuf;
 
-pub(super) use checkpoint::Identity;
-pub(super) use replayed::Replayed;
+use super::SearchError;
+
+pub(super) use checkpoint::{Identity, Standing, Sums};
+pub(super) use expansion::Expansion;
+pub(super) use journal::Entry;
+pub(super) use replayed::{Reloading, Replayed, Tree};
 pub(super) use search::explore;
+pub(super) use store::{SAVE_EVERY, Store};
 
 /// Where a search keeps what does not fit into memory.
 #[derive(Clone, Debug)]
@@ -73,56 +78,6 @@ impl Disk {
                 .as_ref()
                 .map(|directory| directory.join(name)),
             ..*self
-        }
-    }
-}
-
-/// Why a search on disk gave no result.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum DiskError {
-    /// A file or directory cannot be made or read.
-    #[error("cannot use {}", path.display())]
-    Io { path: PathBuf, source: io::Error },
-    /// Another search has the checkpoint.
-    #[error("the checkpoint {} is in use by another run; nothing was changed", path.display())]
-    InUse { path: PathBuf },
-    /// The checkpoint is that of another search.
-    #[error(
-        "the checkpoint {} has the {what} {found}, expected {expected}; nothing was changed. Resume it with what \
-         wrote it, or begin anew in another directory",
-        path.display()
-    )]
-    Foreign {
-        path: PathBuf,
-        what: String,
-        found: String,
-        expected: String,
-    },
-    /// A file of the checkpoint is not as it was written.
-    #[error("{} is damaged: {why}; nothing was changed. Begin anew in another directory", path.display())]
-    Damaged { path: PathBuf, why: String },
-    /// The model is no function of its state, or not the one that wrote the checkpoint.
-    #[error(
-        "the same steps lead to other states when they are taken again: a search on disk needs `actions`, \
-         `next_state` and `Hash` to give the same at every call and in every process"
-    )]
-    Unstable,
-    /// The model has a search of its own.
-    #[error("{model} cannot be searched on disk")]
-    Unsupported { model: String },
-}
-
-impl DiskError {
-    fn io(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
-        let path = path.into();
-        |source| DiskError::Io { path, source }
-    }
-
-    fn damaged(path: impl Into<PathBuf>, why: impl ToString) -> Self {
-        DiskError::Damaged {
-            path: path.into(),
-            why: why.to_string(),
         }
     }
 }

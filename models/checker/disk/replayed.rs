@@ -36,8 +36,8 @@ pub(crate) trait Reloading {
 
 /// The spanning tree, with its [`Ancestry::index`].
 pub(crate) struct Tree<'a> {
-    pub(super) ancestry: &'a Ancestry,
-    pub(super) index: &'a [u32],
+    pub(crate) ancestry: &'a Ancestry,
+    pub(crate) index: &'a [u32],
 }
 
 pub(crate) struct Replayed<'a, 'm, M: Checkable> {
@@ -105,7 +105,7 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
 
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
         let (plan, base) = (self.plan, self.base.as_ref());
-        let share = ids.len().div_ceil(self.ways.len());
+        let share = ids.len().div_ceil(self.ways.len()).max(1);
         let shares = ids.clone().step_by(share).zip(&mut self.ways);
         let loaded = self.team.each(shares.collect(), |(first, way)| {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);

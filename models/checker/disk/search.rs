@@ -1,21 +1,17 @@
 //! Layers and rounds of the search on disk, within its memory. Nothing here depends on a model.
 
 use std::io;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::checkpoint::{Identity, Standing, Sums};
 use super::replayed::{Reloading, Tree};
 use super::round::Round;
-use super::store::Store;
-use super::{Disk, DiskError};
-use crate::checker::frontier::Steps;
-use crate::checker::limits::{Clock, Limits, Notice, Stop};
+use super::store::{SAVE_EVERY, Store};
+use super::{Disk, SearchError};
+use crate::checker::limits::{Notice, Stop};
 use crate::checker::liveness;
 use crate::checker::progress::Reports;
 use crate::checker::search::{Explored, Setting};
-
-/// Least time between two checkpoints, so that thin layers do not wait for the disk.
-const SAVE_EVERY: Duration = Duration::from_millis(50);
 
 /// Bytes of memory for each state that is expanded at once, and for each state of a layer that is kept. The size of
 /// states is not known, so these are generous.
@@ -34,7 +30,7 @@ pub(crate) fn explore(
     setting: &Setting<'_>,
     disk: &Disk,
     identity: &Identity,
-) -> Result<Explored, DiskError> {
+) -> Result<Explored, SearchError> {
     let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
     // What the process has beyond this is mostly left over from earlier runs, and is used again.
     let program = setting.clock.memory().look().min(PROGRAM.max(memory / 4));
@@ -42,7 +38,7 @@ pub(crate) fn explore(
     explored
         .ancestry
         .reserve(memory.min(setting.limits.most_states()));
-    let (store, standing) = Store::open(disk, identity, &mut explored)?;
+    let (store, standing) = Store::open(disk, identity, &mut explored, Ok)?;
     let mut search = Search {
         model,
         setting,
@@ -64,7 +60,7 @@ pub(crate) fn explore(
             search.tell(Notice::DiskFailed(error.to_string()));
             Some(Stop::Memory)
         }
-        Err(End::Unstable) => return Err(DiskError::Unstable),
+        Err(End::Unstable) => return Err(SearchError::Unstable),
     };
     search.explored.instances = search.model.frontier().instances();
     Ok(search.explored)
@@ -112,36 +108,30 @@ impl Search<'_> {
             Some(standing) => self.resume(standing),
             None => self.begin()?,
         }
-        loop {
-            let (first, states) = (self.round.expanded(), self.explored.states() as u32);
-            let last = self.explored.layers.last().copied().unwrap_or(0);
-            self.explored.complete = first == states;
-            if self.explored.complete || (first == last && self.setting.is_enough(&self.explored)) {
-                return Ok(self.save()?);
-            }
-            let end = if first < last { last } else { states };
-            let is_small =
-                (end - first) as usize <= (self.memory / FOR_KEPT).min(self.most_in_memory);
-            self.model.enter(first, first == last && is_small);
+        while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
+            let is_small = layer.len() <= (self.memory / FOR_KEPT).min(self.most_in_memory);
+            self.model.enter(layer.start, is_whole && is_small);
             self.explored.ancestry.index(&mut self.index);
-            self.expand_layer(end)?;
+            self.expand_layer(layer.end)?;
         }
+        Ok(self.save()?)
     }
 
     fn begin(&mut self) -> Result<(), End> {
         self.spill();
-        let initial = self.model.frontier().begin();
-        self.take(vec![initial]);
+        self.round
+            .expansion
+            .begin(self.model.frontier(), self.setting.sought);
         self.end_round(true)
     }
 
     fn resume(&mut self, standing: Standing) {
-        self.model
-            .recall(&standing.instances.unwrap_or_default(), standing.notes);
+        self.model.recall(
+            standing.instances.as_deref().unwrap_or_default(),
+            standing.notes,
+        );
         self.sums = standing.sums;
-        self.explored.transitions = standing.actions.iter().sum();
-        self.explored.actions = standing.actions;
-        self.explored.found = standing.found;
+        standing.restore(&mut self.explored);
         self.spill();
         self.tell(Notice::Resumed {
             states: self.explored.states(),
@@ -162,14 +152,14 @@ impl Search<'_> {
                 self.save()?;
                 return Err(End::Limit(stop));
             }
-            self.expand(at_once.min(end - self.round.expanded()))?;
-            let ends_layer = self.round.expanded() == end;
+            self.expand(at_once.min(end - self.round.expansion.expanded()))?;
+            let ends_layer = self.round.expansion.expanded() == end;
             let is_full = self.is_full();
             if ends_layer || is_full {
                 self.end_round(ends_layer)?;
                 self.make_room(is_full);
             }
-            let queue = self.explored.states() - self.round.expanded() as usize;
+            let queue = self.explored.states() - self.round.expansion.expanded() as usize;
             let Setting {
                 clock, observer, ..
             } = self.setting;
@@ -186,27 +176,12 @@ impl Search<'_> {
             ancestry: &self.explored.ancestry,
             index: &self.index,
         };
-        let ids = self.round.expanded()..self.round.expanded() + states;
-        let sum = self.model.load(ids.clone(), &tree).ok_or(End::Unstable)?;
-        self.sums.current = self.sums.current.wrapping_sub(sum);
-        // A checkpoint is made between whole loads.
-        let unlimited = Limits::default();
-        let clock = Clock::start(&unlimited);
-        while self.round.expanded() < ids.end {
-            let block = self.model.frontier().expand(&self.round.table, &clock);
-            self.take(block);
-        }
+        let sum = self
+            .round
+            .expansion
+            .expand(self.model, &tree, states, self.setting.sought);
+        self.sums.current = self.sums.current.wrapping_sub(sum.ok_or(End::Unstable)?);
         Ok(())
-    }
-
-    fn take(&mut self, block: Vec<Steps>) {
-        let sought = self.setting.sought;
-        let fresh: Vec<_> = block
-            .into_iter()
-            .map(|steps| self.round.take(steps))
-            .collect();
-        let bits = self.model.frontier().keep(&fresh, self.round.open(sought));
-        self.round.judge(sought, &bits.concat());
     }
 
     fn end_round(&mut self, ends_layer: bool) -> Result<(), End> {
@@ -251,21 +226,19 @@ impl Search<'_> {
     }
 
     fn save(&mut self) -> io::Result<()> {
-        let has_liveness = self.explored.edges.is_some();
-        self.store.save(Standing {
-            actions: self.explored.actions.clone(),
-            found: self.explored.found.clone(),
-            instances: has_liveness.then(|| self.model.frontier().instances()),
-            sums: self.sums,
-            notes: self.model.notes(),
-        })?;
+        let instances = self.model.frontier().instances();
+        self.store.save(Standing::of(
+            &self.explored,
+            instances,
+            self.sums,
+            self.model.notes(),
+        ))?;
         self.saved = Some(Instant::now());
         Ok(())
     }
 
     fn tell(&mut self, notice: Notice) {
-        self.setting.observer.notice(&notice);
-        self.explored.notices.push(notice);
+        self.setting.tell(notice, &mut self.explored);
     }
 
     fn stop(&self) -> Option<Stop> {
@@ -277,7 +250,8 @@ impl Search<'_> {
     }
 
     fn is_full(&self) -> bool {
-        self.round.bytes() >= self.room_for_round() || self.round.table.len() >= self.most_in_memory
+        self.round.bytes() >= self.room_for_round()
+            || self.round.expansion.table.len() >= self.most_in_memory
     }
 
     fn room_for_round(&self) -> usize {

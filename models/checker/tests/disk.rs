@@ -7,14 +7,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::super::{
-    Checkable, Disk, DiskError, Job, Judgement, Limits, Notice, Observer, Outcome, Progress, Stop,
-    check_on_disk,
+    Checkable, Disk, Job, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError,
+    Stop, check_on_disk,
 };
 use super::line::Line;
 use super::two_phase::of_managers;
 use super::{gossip, run, run_variant, stable, threads};
 
-const JOB: Job<'_> = Job {
+pub(super) const JOB: Job<'_> = Job {
     model: "fixture/model",
     variant: None,
 };
@@ -34,7 +34,7 @@ pub(super) fn on_disk(model: &impl Checkable, limits: &Limits, disk: &Disk) -> O
     check_on_disk(model, JOB, limits, disk, &()).unwrap()
 }
 
-fn refusal(model: &Line, directory: &Path) -> DiskError {
+fn refusal(model: &Line, directory: &Path) -> SearchError {
     check_on_disk(model, JOB, &threads(1), &Disk::checkpoint(directory), &()).unwrap_err()
 }
 
@@ -120,7 +120,7 @@ fn a_checkpoint_refuses_another_search() {
     let (model, folder) = (Line::to(30), tempfile::tempdir().unwrap());
     on_disk(&model, &threads(1), &Disk::checkpoint(folder.path()));
     let differs = |model: &Line| match refusal(model, folder.path()) {
-        DiskError::Foreign { what, .. } => what,
+        SearchError::Foreign { what, .. } => what,
         other => panic!("{other}"),
     };
     assert_eq!(differs(&Line::to(31)), "bounds");
@@ -159,7 +159,7 @@ fn a_checkpoint_that_is_damaged_or_in_use_is_left_alone() {
             fs::write(&file, damaged).unwrap();
             let error = refusal(&model, folder.path());
             assert!(
-                matches!(&error, DiskError::Damaged { path, .. } if *path == file),
+                matches!(&error, SearchError::Damaged { path, .. } if *path == file),
                 "{error}"
             );
             assert_eq!(fs::read(&file).unwrap(), damaged);
@@ -170,6 +170,6 @@ fn a_checkpoint_that_is_damaged_or_in_use_is_left_alone() {
     held.lock().unwrap();
     assert!(matches!(
         refusal(&model, folder.path()),
-        DiskError::InUse { .. }
+        SearchError::InUse { .. }
     ));
 }

@@ -4,6 +4,7 @@
 
 mod defects;
 mod disk;
+mod distributed;
 mod drawing;
 mod fairness;
 mod gossip;

@@ -9,8 +9,9 @@ use proptest::test_runner::RngSeed;
 
 use super::super::components::Partition;
 use super::super::edges::{Edges, PLAIN};
-use super::super::{Disk, Fairness, Trial, Verdict, trial};
+use super::super::{Disk, Fairness, Process, Trial, Verdict, trial};
 use super::disk::on_disk;
+use super::distributed::outcomes;
 use super::graph::{Arrow, Form, Graph, KINDS};
 use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
 
@@ -100,6 +101,14 @@ proptest! {
         prop_assert_eq!(stable(&outcome), stable(&run(&graph, &threads(2))));
         let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
         prop_assert_eq!(stable(&outcome), stable(&spilled));
+    }
+
+    #[test]
+    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
+        let expected = stable(&run(&graph, &threads(1)));
+        for outcome in outcomes(&graph, &threads(1), &Process::workers(count)) {
+            prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
+        }
     }
 
     #[test]

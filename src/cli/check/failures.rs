@@ -64,8 +64,8 @@ impl Telling<'_> {
         write_named(out, &named)?;
         let doubts = judged(made, Judgement::Inconclusive);
         self.write_doubts(out, &doubts)?;
-        if let (Some(directory), false) = (&self.check.checkpoint, doubts.is_empty()) {
-            writeln!(out, "  go on:      concord resume {}", directory.display())?;
+        if let (Some(command), false) = (self.check.resumption(), doubts.is_empty()) {
+            writeln!(out, "  go on:      {command}")?;
         }
         match out.is_empty() {
             true => Ok(()),
@@ -255,7 +255,7 @@ pub(super) fn doubt(check: &Check, made: &Made) -> String {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",
         Some(Stop::States) => "the most states that the checker can number",
         Some(Stop::Time) => "--timeout",
-        Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
+        Some(Stop::Memory) if check.is_on_disk() => "--memory or the disk",
         Some(Stop::Memory) => "--memory",
         Some(Stop::Interrupt) => "an interrupt",
         None => "no limit",

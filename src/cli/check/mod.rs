@@ -7,14 +7,16 @@ mod junit;
 mod resume;
 mod runner;
 pub(super) mod saved;
+mod site;
 pub(super) mod summary;
 mod table;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
@@ -25,14 +27,15 @@ use super::options::{
 use super::text::counted;
 use super::{Console, exit};
 use crate::models::checker::{
-    Disk, Explanation, Judgement, Limits, Outcome, Report, Run, Stop, Verdict,
+    Explanation, Judgement, Limits, Outcome, Process, Report, Run, SearchError, Stop, Verdict,
 };
-use crate::models::registry::System;
+use crate::models::registry::{Reduction, System};
 
 pub(super) use bar::Bar;
 pub(super) use failures::violation;
 pub(super) use resume::Resume;
 pub(super) use runner::{Next, Runner};
+pub(super) use site::Site;
 pub(super) use table::verdict;
 
 const EXAMPLES: &str = "\
@@ -105,6 +108,30 @@ pub(super) struct Check {
     #[serde(skip)]
     checkpoint: Option<PathBuf>,
 
+    /// Searches together with other processes: a file with one line HOST:PORT for each.
+    #[arg(long, value_name = "FILE", requires = "process", conflicts_with_all = ["max_states", "disk"])]
+    hosts: Option<PathBuf>,
+
+    /// Which of the --hosts this process is, counted from 0.
+    #[arg(long, value_name = "I", requires = "hosts")]
+    #[serde(skip)]
+    process: Option<usize>,
+
+    /// Searches as so many processes would, within this one.
+    #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "disk", "hosts"])]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=Process::MOST as i64))]
+    workers: Option<u16>,
+
+    /// Leaves out claims about liveness, and variants that violate no others.
+    #[arg(long)]
+    #[serde(default)]
+    safety_only: bool,
+
+    /// Takes states for one that differ only in which of interchangeable nodes is which.
+    #[arg(long)]
+    #[serde(default)]
+    symmetry: bool,
+
     /// Ends with the first run that fails.
     #[arg(long)]
     fail_fast: bool,
@@ -167,6 +194,7 @@ impl Check {
     pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let mut selected = select(systems, &self.names, self.which())?;
         self.change_bounds(&mut selected, console)?;
+        self.reduce(&mut selected)?;
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
         }
@@ -180,8 +208,22 @@ impl Check {
             junit::create(file)?;
         }
         console.catch_signals()?;
+        let site = match Site::of(self, console) {
+            Err(_) if console.interrupt.load(Ordering::Relaxed) => return Ok(exit::INTERRUPTED),
+            site => site?,
+        };
         let started = Instant::now();
-        let made = self.run_all(&selected, console)?;
+        let made = match self.run_all(&selected, site, console) {
+            Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
+                console.error(error);
+                console.note(match self.resumption() {
+                    Some(command) => format!("start all again, this one with: {command}"),
+                    None => "with --checkpoint DIR such a check can be resumed".to_owned(),
+                });
+                return Ok(exit::INCONCLUSIVE);
+            }
+            made => made?,
+        };
         let seconds = rounded(started.elapsed().as_secs_f64());
         let runs = made.iter().map(|made| made.outcome.run.clone()).collect();
         let mut report = Report::new(runs, seconds);
@@ -224,13 +266,13 @@ impl Check {
         }
     }
 
-    fn run_all(&self, selected: &[Selected], console: &mut Console<'_>) -> Result<Vec<Made>> {
-        let runner = Runner::new(
-            self.budget.budget(),
-            self.limits(console),
-            self.disk(),
-            selected,
-        );
+    fn run_all(
+        &self,
+        selected: &[Selected],
+        site: Site,
+        console: &mut Console<'_>,
+    ) -> Result<Vec<Made>> {
+        let runner = Runner::new(self.budget.budget(), self.limits(console), site, selected);
         let told = match self.format {
             Format::Human => self.told(console),
             Format::Json => Told::Verdict,
@@ -291,10 +333,7 @@ impl Check {
                 }
             }
             if objections.len() == selected.len() {
-                bail!(
-                    "--bound {name}={to} changes nothing; {}",
-                    objections.join("; ")
-                );
+                bail!("--bound {name}={to} changes nothing; {}", objections[0]);
             }
             if let Some(first) = objections.first() {
                 let left = counted(objections.len(), "model");
@@ -303,6 +342,43 @@ impl Check {
                 ));
             }
         }
+        Ok(())
+    }
+
+    /// The reductions that are asked for, with their flags.
+    fn reductions(&self) -> impl Iterator<Item = (Reduction, &str)> {
+        let safety = self
+            .safety_only
+            .then_some((Reduction::SafetyOnly, "--safety-only"));
+        safety
+            .into_iter()
+            .chain(self.symmetry.then_some((Reduction::Symmetry, "--symmetry")))
+    }
+
+    fn reduce(&self, selected: &mut Vec<Selected>) -> Result<()> {
+        let budget = self.budget.budget();
+        for Selected { subject, variants } in selected.iter_mut() {
+            for (reduction, flag) in self.reductions() {
+                let reduced = subject.reduce(reduction, budget);
+                reduced.map_err(|why| {
+                    anyhow!("{flag} cannot be used for {}: {why}", subject.name())
+                })?;
+            }
+            for fault in subject.faults().iter().filter(|_| self.safety_only) {
+                let claims = subject.claims(Some(fault.name), budget);
+                if claims
+                    .iter()
+                    .all(|claim| claim.kind.is_liveness() || !fault.violates.contains(&claim.name))
+                {
+                    variants.retain(|variant| *variant != Some(fault.name));
+                }
+            }
+        }
+        selected.retain(|selected| !selected.variants.is_empty());
+        ensure!(
+            !selected.is_empty(),
+            "nothing is selected: these variants violate only claims about liveness"
+        );
         Ok(())
     }
 
@@ -320,22 +396,27 @@ impl Check {
             threads: self.threads.map_or_else(cores, usize::from),
             max_states: states.map(|states| usize::try_from(states).unwrap_or(usize::MAX)),
             timeout: self.timeout,
-            memory: self.memory.or(self.disk().map(|_| Disk::DEFAULT_MEMORY)),
+            memory: self.memory,
             interrupt: Some(console.interrupt.clone()),
         }
     }
 
-    /// Where runs are made, unless in memory.
-    fn disk(&self) -> Option<Disk> {
-        let checkpoint = self.checkpoint.as_ref().map(Disk::checkpoint);
-        match self.disk {
-            Some(bytes) => Some(
-                checkpoint
-                    .unwrap_or_else(Disk::temporary)
-                    .limit(bytes as u64),
-            ),
-            None => checkpoint,
-        }
+    fn is_on_disk(&self) -> bool {
+        !self.is_distributed() && (self.disk.is_some() || self.checkpoint.is_some())
+    }
+
+    fn is_distributed(&self) -> bool {
+        self.hosts.is_some() || self.workers.is_some()
+    }
+
+    /// The command that goes on from the checkpoint.
+    fn resumption(&self) -> Option<String> {
+        let process = self.process.map(|index| format!(" --process {index}"));
+        Some(format!(
+            "concord resume {}{}",
+            self.checkpoint.as_ref()?.display(),
+            process.unwrap_or_default()
+        ))
     }
 
     /// The command that gives one run again, alone.
@@ -362,6 +443,7 @@ impl Check {
         add("memory", self.memory.map(|bytes| bytes.to_string()));
         add("disk", self.disk.map(|bytes| bytes.to_string()));
         add("threads", Some("1".to_owned()));
+        command.extend(self.reductions().flat_map(|(_, flag)| [" ", flag]));
         command
     }
 }

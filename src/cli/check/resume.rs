@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Write as _};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tempfile::NamedTempFile;
 
@@ -40,6 +40,14 @@ pub(in crate::cli) struct Resume {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     disk: Option<usize>,
 
+    /// Which process this is, of a check with --hosts.
+    #[arg(long, value_name = "I")]
+    process: Option<usize>,
+
+    /// Where these processes are now, if they have moved.
+    #[arg(long, value_name = "FILE", requires = "process")]
+    hosts: Option<PathBuf>,
+
     /// `json` prints one document `concord.check/1`.
     #[arg(long, value_enum)]
     format: Option<Format>,
@@ -52,7 +60,21 @@ impl Resume {
             let directory = self.directory.display();
             format!("{directory} has no {ARGUMENTS}, expected a directory of `check --checkpoint`")
         })?;
+        let directory = self.directory.display();
+        match (&check.hosts, self.process) {
+            (Some(_), None) => {
+                bail!("{directory} is of several processes: say with --process I which this is")
+            }
+            (None, Some(_)) => bail!("{directory} is of one process: leave out --process"),
+            _ => {}
+        }
+        ensure!(
+            self.disk.is_none() || !check.is_distributed(),
+            "{directory} is of several processes, which have no --disk"
+        );
         Ok(Check {
+            process: self.process,
+            hosts: self.hosts.or(check.hosts),
             checkpoint: Some(self.directory),
             is_resumed: true,
             threads: self.threads.or(check.threads),
@@ -89,13 +111,22 @@ fn runs(check: &Check) -> impl PartialEq {
         check.budget,
         &check.bound,
         check.may_stop,
+        check.safety_only,
+        check.symmetry,
+        check.hosts.is_some(),
+        check.workers,
     )
 }
 
 fn write(directory: &Path, file: &Path, check: &Check) -> Result<()> {
     let mut check = check.clone();
     // It may be resumed from another folder.
-    for path in check.out.iter_mut().chain(&mut check.junit) {
+    for path in check
+        .out
+        .iter_mut()
+        .chain(&mut check.junit)
+        .chain(&mut check.hosts)
+    {
         *path = path::absolute(&path)?;
     }
     let mut draft = NamedTempFile::new_in(directory)?;

@@ -10,10 +10,11 @@ use std::time::Instant;
 use anyhow::Result;
 
 use super::bar::Bar;
+use super::site::Site;
 use crate::cli::Console;
 use crate::cli::names::Selected;
 use crate::models::checker::{
-    Disk, DiskError, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, Stop,
+    Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
 };
 use crate::models::registry::Budget;
 
@@ -26,7 +27,7 @@ const GROWTH: usize = 8;
 pub(in crate::cli) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
-    disk: Option<Disk>,
+    site: Site,
     deadline: Option<Instant>,
     /// Every run in the order of the report.
     runs: Vec<(&'a Selected, Option<&'static str>)>,
@@ -44,7 +45,7 @@ pub(in crate::cli) enum Next {
 }
 
 /// An outcome, why there is none, or what a run panicked with.
-type Ended = thread::Result<Result<Outcome, DiskError>>;
+type Ended = thread::Result<Result<Outcome, SearchError>>;
 
 /// What those who make runs tell the thread that has the console.
 enum News {
@@ -57,7 +58,7 @@ impl<'a> Runner<'a> {
     pub(in crate::cli) fn new(
         budget: Budget,
         limits: Limits,
-        disk: Option<Disk>,
+        site: Site,
         selected: &'a [Selected],
     ) -> Self {
         let variants = |selected: &'a Selected| {
@@ -67,13 +68,14 @@ impl<'a> Runner<'a> {
         let runs: Vec<_> = selected.iter().flat_map(variants).collect();
         // Two runs at a time take less time than two threads for one. They cannot share a limit of
         // memory: which of them reached it would be chance.
+        let is_in_memory = matches!(site, Site::Memory);
         let workers = match limits.memory {
-            Some(_) => 1,
-            None => limits.threads.min(runs.len()).max(1),
+            None if is_in_memory => limits.threads.min(runs.len()).max(1),
+            _ => 1,
         };
         let most_states = limits.max_states.unwrap_or(usize::MAX);
         let first = match limits.timeout {
-            Some(_) if disk.is_none() => FIRST_ROUND.min(most_states),
+            Some(_) if is_in_memory => FIRST_ROUND.min(most_states),
             _ => most_states,
         };
         Runner {
@@ -83,7 +85,7 @@ impl<'a> Runner<'a> {
                 .timeout
                 .and_then(|timeout| Instant::now().checked_add(timeout)),
             limits,
-            disk,
+            site,
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
@@ -167,8 +169,9 @@ impl<'a> Runner<'a> {
                 self.waiting().insert((more, at), Some(outcome.clone()));
                 continue;
             }
+            let has_failed = matches!(outcome, Ok(Err(_)));
             // Once an outcome was not wanted, nobody listens.
-            if news.send(News::Ended(at, Box::new(outcome))).is_err() {
+            if news.send(News::Ended(at, Box::new(outcome))).is_err() || has_failed {
                 return;
             }
         }
@@ -186,7 +189,7 @@ impl<'a> Runner<'a> {
         at: usize,
         states: usize,
         earlier: Option<Outcome>,
-    ) -> Result<Outcome, DiskError> {
+    ) -> Result<Outcome, SearchError> {
         let (selected, variant) = self.runs[at];
         let now = Instant::now();
         if let Some(earlier) = earlier
@@ -209,10 +212,8 @@ impl<'a> Runner<'a> {
         bar.0
             .set_prefix(format!("[{}/{}] {name}", at + 1, self.runs.len()));
         let watcher = Watcher { name, bar, news };
-        match &self.disk {
-            Some(disk) => subject.check_on_disk(variant, self.budget, &limits, disk, &watcher),
-            None => Ok(subject.check(variant, self.budget, &limits, &watcher)),
-        }
+        self.site
+            .check(&**subject, variant, self.budget, &limits, &watcher)
     }
 }
 

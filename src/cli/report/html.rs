@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::cli::check::{Next, Runner, verdict};
+use crate::cli::check::{Next, Runner, Site, verdict};
 use crate::cli::names::{Which, select};
 use crate::cli::options::cores;
 use crate::cli::page::{self, Shown};
@@ -46,7 +46,7 @@ impl Page {
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
-        let runner = Runner::new(Budget::Quick, limits, None, &selected);
+        let runner = Runner::new(Budget::Quick, limits, Site::Memory, &selected);
         let mut shown: Vec<Shown<'_>> = Vec::new();
         let (mut worst, mut is_interrupted) = (exit::HOLDS, false);
         runner.run(console, |console, selected, variant, outcome| {

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use clap::Args;
 
-use super::check::{Next, Runner, verdict};
+use super::check::{Next, Runner, Site, verdict};
 use super::names::{Which, select};
 use super::options::cores;
 use super::text::{GREEN, RED, counted};
@@ -169,7 +169,7 @@ fn check_all(
         ..Limits::default()
     };
     let selected = select(systems, &[], Which::All)?;
-    let runner = Runner::new(Budget::Quick, limits, None, &selected);
+    let runner = Runner::new(Budget::Quick, limits, Site::Memory, &selected);
     let mut checked: Vec<Checked> = Vec::new();
     let mut is_interrupted = false;
     runner.run(console, |_, selected, variant, outcome| {

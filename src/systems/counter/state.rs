@@ -131,6 +131,12 @@ impl<S: Space> State<S> {
         &self.node
     }
 
+    /// Gives another name to a node that has written nothing, so that models can compare such nodes.
+    #[doc(hidden)]
+    pub fn rename(&mut self, node: S::Node) {
+        self.node = node;
+    }
+
     /// The generation of this process life.
     pub fn generation(&self) -> S::Generation {
         self.generation

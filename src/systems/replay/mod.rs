@@ -24,6 +24,7 @@ use serde_json::{Map, Value, json};
 pub use args::{Args, Exact, Integer};
 pub use lines::LONGEST_LINE;
 pub use live::Live;
+pub use text::read_text;
 
 use line::{Objects, Parsed};
 

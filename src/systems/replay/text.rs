@@ -80,6 +80,32 @@ impl<'a> Text<'a> {
     }
 }
 
+/// The whole of a small file, read as logs are. Its lines end in LF.
+///
+/// # Errors
+/// If it is no text, with what to save instead.
+pub fn read_text(source: impl BufRead) -> io::Result<String> {
+    let invalid = |why| io::Error::new(ErrorKind::InvalidData, why);
+    let mut text = Text::open(source)?;
+    if let Some(refusal) = text.refusal {
+        return Err(invalid(
+            refusal
+                .split([':', ','])
+                .next()
+                .unwrap_or(refusal)
+                .to_owned()
+                + ": save plain text in UTF-8",
+        ));
+    }
+    let mut bytes = Vec::new();
+    text.reader.read_to_end(&mut bytes)?;
+    let text = String::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'));
+    let text = text.ok_or_else(|| invalid("not UTF-8: save the file as UTF-8".to_owned()))?;
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
 fn buffered<'a>(source: impl Read + 'a) -> Box<dyn BufRead + 'a> {
     Box::new(BufReader::with_capacity(BLOCK, source))
 }

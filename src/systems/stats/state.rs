@@ -115,6 +115,12 @@ impl<S: Space> State<S> {
         &self.node
     }
 
+    /// Gives another name to a node that has written nothing, so that models can compare such nodes.
+    #[doc(hidden)]
+    pub fn rename(&mut self, node: S::Node) {
+        self.node = node;
+    }
+
     /// The image that results when every write so far is carried out.
     pub fn disk(&self) -> &Disk<S> {
         &self.disk

@@ -10,6 +10,7 @@ use stateright::{Model, Property, Representative};
 #[derive(Clone, Debug)]
 pub(crate) struct TwoPhase {
     managers: u32,
+    uses_symmetry: bool,
 }
 
 /// Four bits for each manager from the lowest on: its phase, [`SAID`] and [`HEARD`]. The decision of
@@ -49,7 +50,10 @@ pub(crate) enum Action {
 impl TwoPhase {
     pub(crate) fn new(managers: u32) -> Self {
         assert!((1..=MOST_MANAGERS).contains(&managers));
-        TwoPhase { managers }
+        TwoPhase {
+            managers,
+            uses_symmetry: false,
+        }
     }
 
     /// These bits of every manager.
@@ -161,6 +165,15 @@ impl Checkable for TwoPhase {
             _ => Err(format!("1 to {MOST_MANAGERS}")),
         };
         vec![("managers", Bound::by(set))]
+    }
+
+    fn use_symmetry(&mut self) -> Result<(), String> {
+        self.uses_symmetry = true;
+        Ok(())
+    }
+
+    fn representative(&self, state: &State) -> Option<State> {
+        self.uses_symmetry.then(|| state.representative())
     }
 
     fn kinds(&self) -> Vec<&'static str> {

@@ -1,0 +1,109 @@
+//! A connection whose failure is noted, and which looks to timely as if it ended in order: timely would abort the process.
+
+use std::io::{self, BufReader, Cursor, ErrorKind, Read, Write};
+use std::net::{Shutdown, TcpStream};
+use std::sync::{Arc, OnceLock};
+
+use timely::communication::allocator::zero_copy::stream::Stream;
+
+/// Timely's header is six big-endian words, of which the fifth is the length of what follows. Its last message has none.
+const HEADER: usize = 48;
+const LENGTH: usize = 4;
+
+/// The first process whose connection failed, and how.
+pub(super) type Loss = Arc<OnceLock<(usize, String)>>;
+
+pub(super) struct Connection {
+    socket: BufReader<TcpStream>,
+    /// Who is at the other end.
+    process: usize,
+    host: String,
+    loss: Loss,
+    /// Only whole messages are handed on, so that an end can follow any of them.
+    message: Cursor<Vec<u8>>,
+}
+
+impl Connection {
+    pub(super) fn new(socket: TcpStream, process: usize, host: &str, loss: &Loss) -> Self {
+        Connection {
+            socket: BufReader::new(socket),
+            process,
+            host: host.to_owned(),
+            loss: Arc::clone(loss),
+            message: Cursor::default(),
+        }
+    }
+
+    fn receive(&mut self) -> io::Result<()> {
+        let message = self.message.get_mut();
+        message.resize(HEADER, 0);
+        self.socket.read_exact(message)?;
+        let length = u64::from_be_bytes(message.as_chunks().0[LENGTH]);
+        match self.socket.by_ref().take(length).read_to_end(message)? as u64 == length {
+            true => Ok(()),
+            false => Err(ErrorKind::UnexpectedEof.into()),
+        }
+    }
+
+    fn note(&self, error: &io::Error) {
+        let how = match error.kind() {
+            ErrorKind::UnexpectedEof => "was closed".to_owned(),
+            _ => format!("failed: {error}"),
+        };
+        self.loss.get_or_init(|| {
+            (
+                self.process,
+                format!("the connection to {} {how}", self.host),
+            )
+        });
+    }
+}
+
+impl Read for Connection {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.message.get_ref().len();
+        if self.message.position() == length as u64 && length != HEADER {
+            self.message.set_position(0);
+            if let Err(error) = self.receive() {
+                self.note(&error);
+                *self.message.get_mut() = vec![0; HEADER];
+            }
+        }
+        self.message.read(buffer)
+    }
+}
+
+impl Write for Connection {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if let Err(error) = self.socket.get_mut().write_all(bytes) {
+            self.note(&error);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Stream for Connection {
+    fn try_clone(&self) -> io::Result<Self> {
+        let socket = self.socket.get_ref().try_clone()?;
+        Ok(Connection::new(
+            socket,
+            self.process,
+            &self.host,
+            &self.loss,
+        ))
+    }
+
+    fn set_nonblocking(&self, is_nonblocking: bool) -> io::Result<()> {
+        self.socket.get_ref().set_nonblocking(is_nonblocking)
+    }
+
+    fn shutdown(&self, how: Shutdown) -> io::Result<()> {
+        // One that has failed is down already.
+        let _ = self.socket.get_ref().shutdown(how);
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! Listeners, the nodes without a client, as interchangeable.
+//!
+//! Nodes with clients are not: their names are in what they write, and decide its order.
+
+use std::sync::Arc;
+
+use super::{Cluster, Links, Protocol, State};
+use crate::checker::{NO_SYMMETRY, fingerprint};
+
+impl<P: Protocol> Cluster<P> {
+    /// The listeners, or why they are not interchangeable.
+    pub(super) fn interchangeable(&self) -> Result<Vec<u8>, String> {
+        let bounds = &self.bounds;
+        // Turns go by the numbers of nodes.
+        if !self.protocol.has_anonymous_listeners(&bounds.faults) || bounds.links == Links::InTurn {
+            return Err(NO_SYMMETRY.to_owned());
+        }
+        let is_listener = |node: &usize| {
+            bounds
+                .clients
+                .iter()
+                .all(|client| client.node != *node || client.calls.is_empty())
+        };
+        let listeners: Vec<u8> = (0..bounds.replicas)
+            .filter(is_listener)
+            .map(|node| node as u8)
+            .collect();
+        match listeners.len() {
+            2.. => Ok(listeners),
+            few => Err(format!(
+                "only nodes without a client are interchangeable, and two of them need replicas={}",
+                bounds.replicas + 2 - few
+            )),
+        }
+    }
+
+    /// The state in which listeners are sorted by what they have, send and await, and all have the name of the first.
+    /// Those that differ only in what they send each other keep their order, which costs states and no verdict.
+    pub(super) fn sorted(&self, state: &State<P>) -> State<P> {
+        let name = self.listeners[0];
+        let anonymous = |node: u8| {
+            if self.listeners.contains(&node) {
+                name
+            } else {
+                node
+            }
+        };
+        let listeners = self.listeners.iter().map(|&node| {
+            let mut host = Arc::clone(&state.hosts[usize::from(node)]);
+            if node != name
+                && let Some(machine) = &mut Arc::make_mut(&mut host).machine
+            {
+                self.protocol.rename(machine, name.into());
+            }
+            let packets = state
+                .network
+                .packets()
+                .iter()
+                .filter(|packet| packet.to == node || packet.from == node);
+            let traffic = packets.map(|packet| {
+                fingerprint(&(
+                    packet.to == node,
+                    anonymous(packet.to),
+                    anonymous(packet.from),
+                    &packet.message,
+                ))
+            });
+            let key = (
+                state.isolated >> node & 1,
+                fingerprint(&host),
+                traffic.fold(0, u64::wrapping_add),
+            );
+            (key, node, host)
+        });
+        let mut listeners: Vec<_> = listeners.collect();
+        listeners.sort_by_key(|(key, ..)| *key);
+
+        let mut sorted = state.clone();
+        let mut places = [0, 1, 2, 3, 4, 5, 6, 7];
+        for (&place, ((isolated, ..), node, host)) in self.listeners.iter().zip(listeners) {
+            places[usize::from(node)] = place;
+            sorted.hosts[usize::from(place)] = host;
+            sorted.isolated = sorted.isolated & !(1 << place) | isolated << place;
+        }
+        if !places.is_sorted() {
+            Arc::make_mut(&mut sorted.network).rename(places);
+        }
+        sorted
+    }
+}

@@ -1,0 +1,64 @@
+//! `check --symmetry` against the full search.
+
+use std::sync::Arc;
+
+use concord::models::SYSTEMS;
+
+use crate::support::{Ran, run};
+
+fn check(arguments: &str) -> Ran {
+    run(SYSTEMS, &format!("check {arguments}"), &Arc::default())
+}
+
+#[test]
+fn there_are_fewer_states_and_the_same_verdicts_and_lengths() {
+    for selection in [
+        "counter/publication@correct --bound replicas=3 --bound calls=1",
+        "counter/grouped@correct --bound replicas=3 --bound calls=1",
+        "counter/deferred@correct --bound replicas=3 --bound calls=1",
+        "counter/fetches@correct --bound replicas=3 --bound calls=1",
+        "counter/publication@walk_unmarked --bound replicas=3",
+        "counter/grouped@generation_reused --bound replicas=4",
+        "counter/deferred@walked_heads_stay --bound replicas=3",
+        "stats/shipped@correct --bound replicas=3 --bound calls=1",
+        "stats/documented@correct --bound replicas=4 --bound calls=1 --bound crashes=0",
+    ] {
+        let runs = |flag| {
+            check(&format!("{selection} --safety-only --format json {flag}")).runs()[0].take()
+        };
+        let (full, reduced) = (runs(""), runs("--symmetry"));
+        assert!(
+            reduced["states"].as_u64() < full["states"].as_u64(),
+            "{selection}"
+        );
+        for field in ["properties", "depth", "complete"] {
+            assert_eq!(reduced[field], full[field], "{selection}");
+        }
+    }
+}
+
+#[test]
+fn it_is_refused_with_the_reason() {
+    for (arguments, why) in [
+        (
+            "counter/grouped --bound replicas=3",
+            "whether one node is starved",
+        ),
+        ("counter/replicated --safety-only", "need replicas=4"),
+        (
+            "counter/recovery --bound replicas=4 --safety-only",
+            "declares no interchangeable nodes",
+        ),
+        (
+            "causal/text --safety-only",
+            "declares no interchangeable nodes",
+        ),
+        (
+            "counter/replicated@unfair --bound replicas=4 --safety-only",
+            "violate only claims about liveness",
+        ),
+    ] {
+        let ran = check(&format!("{arguments} --symmetry"));
+        assert!(ran.code == 2 && ran.errors.contains(why), "{ran:?}");
+    }
+}
