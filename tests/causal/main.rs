@@ -16,6 +16,7 @@ mod node;
 mod orset;
 mod shell;
 mod tls;
+mod together;
 mod traces;
 
 #[path = "../common/alterations.rs"]

@@ -23,4 +23,5 @@ mod schemas;
 mod simulate;
 mod support;
 mod symmetry;
+mod together;
 mod toy;

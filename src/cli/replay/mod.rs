@@ -2,6 +2,7 @@
 
 mod follow;
 mod spool;
+mod together;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -22,6 +23,7 @@ use crate::systems::replay::{Flaw, Live, Outcome, Replayed, configured};
 
 use follow::{Growing, Piped};
 use spool::{Unspooled, spooled};
+use together::Together;
 
 pub(super) use spool::NoRoom;
 
@@ -31,6 +33,7 @@ Examples:
   concord replay counter --format json traces/*.jsonl
   record | concord replay counter -
   concord replay counter --follow trace.jsonl
+  concord replay causal --together a.jsonl b.jsonl
 
 Traces may be in UTF-8 or UTF-16, with any line ends, and packed with gzip.
 
@@ -68,6 +71,13 @@ pub(super) struct Replay {
     #[arg(long)]
     follow: bool,
 
+    /// Also judge across the traces, one for each node of a `causal` group.
+    ///
+    /// Equal clocks must mean equal sets, what was received must have been submitted, and some interleaving must respect
+    /// all messages. The verdict on the whole comes last, in JSON as `concord.together/1`, and gives the exit code.
+    #[arg(long, conflicts_with = "follow")]
+    together: bool,
+
     /// `json` prints one document `concord.replay/1` per file, each on a line.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -93,12 +103,15 @@ impl Replay {
                 "judging {file} while it is written, until Ctrl-C"
             ));
         }
+        let together = self.together.then(|| Together::new(system, &self.files));
+        let mut together = together.transpose()?;
         let mut worst = Rank::Conforms;
         let mut judges = BTreeSet::new();
         for file in &self.files {
-            let judged = match self.follow {
-                true => follow(system, file.as_os_str(), console),
-                false => replay(system, file.as_os_str(), console),
+            let judged = match &mut together {
+                Some(together) => together.replay(file.as_os_str(), console),
+                None if self.follow => follow(system, file.as_os_str(), console),
+                None => replay(system, file.as_os_str(), console),
             };
             let (judge, replayed) = match judged {
                 Ok(judged) => judged,
@@ -116,6 +129,9 @@ impl Replay {
                 Format::Human => console.print(human(&name, &replayed))?,
             }
             worst = worst.max(Rank::of(&replayed));
+        }
+        if let Some(together) = together {
+            worst = together.conclude(worst, self.format, console)?;
         }
         if self.format == Format::Human && judges.contains("upstream") {
             let name = system.name;
@@ -165,6 +181,11 @@ type Judged = (&'static str, Replayed);
 
 /// Replays a file.
 fn replay(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Judged, Unspooled> {
+    judge(system, &mut open(file, console)?).map_err(Unspooled::Input)
+}
+
+/// Opens a file so that it can be read twice.
+fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, Unspooled> {
     let source = match is_input(file) {
         true => spooled(&mut *console.input)?,
         false => {
@@ -176,7 +197,7 @@ fn replay(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Ju
             }
         }
     };
-    judge(system, &mut buffered(source)).map_err(Unspooled::Input)
+    Ok(buffered(source))
 }
 
 /// Judges a log while it is written.

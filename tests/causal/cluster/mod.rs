@@ -4,6 +4,7 @@ mod client;
 mod evidence;
 mod group;
 mod proxy;
+mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
@@ -23,6 +24,7 @@ use client::{Client, Plan, Told, USERS};
 use evidence::{Evidence, altered, bytes, replayed};
 use group::{Home, NAMES, Node, concord, converged, listening, text, until};
 use proxy::{Link, Mischief};
+use together::{check_swapped, check_together};
 
 use crate::common::{seed, soak};
 use crate::files::settings;
@@ -72,7 +74,7 @@ impl Cluster {
     }
 }
 
-/// Also: every trace conforms, and an altered one does not; a shutdown leaves nothing to recover.
+/// Also: the traces conform, apart and together, and altered ones do not; a shutdown leaves nothing to recover.
 #[test]
 fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     let seed = seed();
@@ -103,6 +105,8 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     let lost = lost(&clock, &told, &expected, &sets);
     let duplicated = duplicated(&evidence);
     check_traces(&cluster.home, &evidence, seed);
+    check_together(&cluster.home);
+    check_swapped(&cluster);
 
     let sum = |of: fn(&Told) -> u64| told.iter().map(of).sum::<u64>();
     let count = |of: &AtomicU64| of.load(Ordering::SeqCst);
@@ -239,6 +243,7 @@ fn a_dead_peer_delays_nobody_and_gets_everything_later() {
         );
         has_nothing_to_recover(&home, name);
     }
+    check_together(&home);
 }
 
 /// Its directory is lost while it is down, and it goes on under its name; so does its trace.
@@ -271,6 +276,7 @@ fn a_node_that_lost_its_directory_gets_back_what_others_hold() {
     for name in NAMES {
         assert_eq!(replayed(&home.trace(name))["verdict"], "conforms", "{name}");
     }
+    check_together(&home);
 }
 
 #[test]

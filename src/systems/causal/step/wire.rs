@@ -57,7 +57,10 @@ impl Settings {
     }
 
     /// What a transfer appends, and its records.
-    pub(super) fn records(&self, wire: &Bytes) -> Result<(Bytes, Vec<Bytes>), ReceiveError> {
+    pub(in crate::causal) fn records(
+        &self,
+        wire: &Bytes,
+    ) -> Result<(Bytes, Vec<Bytes>), ReceiveError> {
         match self.profile {
             Profile::Text => Ok(match text::line_of(wire) {
                 None => (Bytes::new(), Vec::new()),

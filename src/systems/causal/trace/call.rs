@@ -14,7 +14,7 @@ use super::Words;
 use super::json::{self, bytes, name, names};
 
 /// What a step asks of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Call {
     Input(Input),
     /// A flush or an ack whose peer is nobody of the group.

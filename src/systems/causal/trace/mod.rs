@@ -5,6 +5,7 @@ mod codec;
 mod json;
 pub mod live;
 mod node;
+pub mod together;
 
 use std::io::{self, BufRead, Seek};
 
@@ -28,7 +29,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
 }
 
 /// The vocabulary of one profile, and the group (11.1).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Words {
     profile: Profile,
     group: Group,

@@ -128,6 +128,14 @@ impl Nodes {
         }
     }
 
+    /// The state of a node, also while it is down; none between the loss of its disk and its recovery.
+    pub(super) fn state(&self, node: Node) -> Option<&State> {
+        match &self.nodes[node.index()].life {
+            Life::Up(state) | Life::Asleep { state, .. } => Some(state),
+            Life::Restored(_) => None,
+        }
+    }
+
     /// Whether all nodes hold the same, and no log holds anything.
     pub(super) fn converged(&self) -> Answer {
         let running = self.nodes.iter().map(Replica::running);

@@ -1,0 +1,114 @@
+//! `--together`: the logs of several nodes, judged as a whole.
+
+use std::ffi::OsStr;
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+
+use super::spool::Unspooled;
+use super::{Judged, Rank, open};
+use crate::cli::Console;
+use crate::cli::options::Format;
+use crate::cli::text::{GREEN, RED, YELLOW, counted};
+use crate::models::readable::visible;
+use crate::models::registry::System;
+use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};
+
+/// The logs that were replayed so far.
+pub(super) struct Together<'a> {
+    system: &'a System,
+    files: &'a [PathBuf],
+    histories: Vec<History>,
+}
+
+impl<'a> Together<'a> {
+    pub(super) fn new(system: &'a System, files: &'a [PathBuf]) -> Result<Self> {
+        ensure!(
+            system.name == "causal",
+            "--together judges logs of causal only; without it, each log of {} is judged by itself",
+            system.name
+        );
+        Ok(Self {
+            system,
+            files,
+            histories: Vec::new(),
+        })
+    }
+
+    /// Judges one log by itself, and keeps its history.
+    pub(super) fn replay(
+        &mut self,
+        file: &OsStr,
+        console: &mut Console<'_>,
+    ) -> Result<Judged, Unspooled> {
+        let replayed = together::replay(&file.to_string_lossy(), open(file, console)?);
+        let (replayed, history) = replayed.map_err(Unspooled::Input)?;
+        self.histories.extend(history);
+        Ok((self.system.judge(), replayed))
+    }
+
+    /// Prints and gives the verdict on the whole. `apart` is the worst on a log by itself.
+    pub(super) fn conclude(
+        self,
+        apart: Rank,
+        format: Format,
+        console: &mut Console<'_>,
+    ) -> Result<Rank> {
+        let finding = match apart {
+            Rank::Conforms | Rank::Incomplete => together::judge(&self.histories).err(),
+            Rank::Diverges | Rank::Unusable => None,
+        };
+        let rank = finding
+            .as_ref()
+            .map_or(apart, |finding| match finding.rule {
+                Rule::OneLogEach | Rule::OneGroup => Rank::Unusable,
+                Rule::Complete => Rank::Incomplete,
+                _ => Rank::Diverges,
+            });
+        let (verdict, colour) = match rank {
+            Rank::Conforms => ("conforms", GREEN),
+            Rank::Incomplete => ("incomplete", YELLOW),
+            Rank::Diverges => ("diverges", RED),
+            Rank::Unusable => ("unusable", YELLOW),
+        };
+        match format {
+            Format::Json => console.print_line(&json!({
+                "schema": "concord.together/1",
+                "system": self.system.name,
+                "files": Vec::from_iter(self.files.iter().map(|file| file.to_string_lossy())),
+                "verdict": verdict,
+                "finding": finding,
+            }))?,
+            Format::Human => {
+                let why = match (&finding, rank) {
+                    (Some(finding), _) => format!(": {}", human(finding)),
+                    (None, Rank::Conforms) => format!(", {}", counted(self.files.len(), "log")),
+                    (None, Rank::Incomplete) => ", all whole lines conform".to_owned(),
+                    (None, _) => ", as a log by itself; the logs were not compared".to_owned(),
+                };
+                console.print(format!("together: {colour}{verdict}{colour:#}{why}\n"))?;
+            }
+        }
+        Ok(rank)
+    }
+}
+
+fn human(finding: &Finding) -> String {
+    let clock = finding
+        .clock
+        .iter()
+        .map(|clock| format!("both clocks are {clock}"));
+    let places = finding.places.iter().map(|place| {
+        let Place {
+            file,
+            line,
+            node,
+            text,
+        } = place;
+        format!("{file}, line {line}: {node} {text}")
+    });
+    let mut lines = vec![finding.message.to_owned()];
+    lines.extend(clock.chain(places).map(|line| visible(&line)));
+    lines.join("\n  ")
+}

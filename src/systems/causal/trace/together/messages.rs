@@ -1,0 +1,86 @@
+//! Every receipt and every ack has its cause in the log of the other node.
+
+use super::history::{Effect, History, Line, Submission};
+use super::order::Edge;
+use super::{Finding, Place, Rule};
+
+/// Effects with their causes.
+pub(super) struct Matched<'a> {
+    /// For each log, in the order of its lines.
+    pub(super) edges: Vec<Vec<Edge<'a>>>,
+    /// The first effect whose cause may lie behind the end of a log.
+    pub(super) beyond_end: Option<Finding>,
+}
+
+/// Finds the cause of each effect, as far as logs are given.
+pub(super) fn matched(logs: &[History]) -> Result<Matched<'_>, Finding> {
+    let mut edges = vec![Vec::new(); logs.len()];
+    let mut beyond_end = None;
+    for (log, edges) in logs.iter().zip(&mut edges) {
+        for &(line, ref effect) in &log.effects {
+            let dot = effect.dot();
+            let origin = logs.iter().position(|log| log.node == effect.origin());
+            let Some(origin) = origin.filter(|at| dot.seq > logs[*at].before.get(dot.node)) else {
+                continue;
+            };
+            if let Some(cause) = cause(effect, &logs[origin]) {
+                edges.push(Edge {
+                    origin,
+                    cause,
+                    line,
+                    effect,
+                });
+                continue;
+            }
+            let (rule, instead) = absence(effect, &logs[origin]);
+            let finding = Finding::new(rule, [log.place(line, effect.text(log)), instead]);
+            if rule != Rule::Complete {
+                return Err(finding);
+            }
+            beyond_end.get_or_insert(finding);
+        }
+    }
+    Ok(Matched { edges, beyond_end })
+}
+
+/// The earliest step that can be the cause: if any allows an interleaving, this one does.
+fn cause(effect: &Effect, origin: &History) -> Option<Line> {
+    let Effect::Receipt(message) = effect else {
+        return origin.first_had(effect.dot());
+    };
+    let mut submissions = origin.submissions.get(&message.seq())?.iter();
+    let first = submissions.find(|submission| *submission.message == *message)?;
+    Some(first.flushed.unwrap_or(first.line))
+}
+
+/// What it means that a log lacks the cause, and what the log has instead.
+fn absence(effect: &Effect, origin: &History) -> (Rule, Place) {
+    let message = origin.label(effect.dot());
+    if let Some(other) = rival(effect, origin) {
+        let text = format!("submits {message} with another stamp or operation");
+        return (Rule::Submitted, origin.place(other.line, text));
+    }
+    let (rule, ends) = match effect {
+        _ if !origin.is_closed => (Rule::Complete, "ends its log"),
+        Effect::Ack { .. } => (Rule::Received, "shuts down"),
+        Effect::Receipt(_) | Effect::Mention(_) => (Rule::Submitted, "shuts down"),
+    };
+    (
+        rule,
+        origin.place(origin.last_line, format!("{ends} without {message}")),
+    )
+}
+
+/// The message that has the number of a received one for good: it was not lost, and is not stamped anew.
+fn rival<'a>(effect: &Effect, origin: &'a History) -> Option<&'a Submission> {
+    let Effect::Receipt(message) = effect else {
+        return None;
+    };
+    let (_, clock) = origin.clocks.last()?;
+    let is_final = !origin.is_provisional && message.seq() <= clock.get(origin.node);
+    origin
+        .submissions
+        .get(&message.seq())?
+        .last()
+        .filter(|_| is_final)
+}

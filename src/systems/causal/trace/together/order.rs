@@ -1,0 +1,52 @@
+//! Some interleaving of the logs has every cause before its effect: happened-before has no cycle.
+
+use super::history::{Effect, History, Line};
+use super::{Finding, Rule};
+
+/// A step that must wait for a step of some log.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Edge<'a> {
+    /// The index of the log with the cause.
+    pub(super) origin: usize,
+    pub(super) cause: Line,
+    pub(super) line: Line,
+    pub(super) effect: &'a Effect,
+}
+
+/// Advances any log that can go on. No step disables another, so no choice needs to be taken back.
+pub(super) fn interleave(logs: &[History], edges: &[Vec<Edge<'_>>]) -> Result<(), Finding> {
+    let mut left: Vec<&[Edge<'_>]> = edges.iter().map(Vec::as_slice).collect();
+    while let Some(log) = left.iter().position(|edges| can_go_on(edges, &left)) {
+        left[log] = &left[log][1..];
+    }
+    match left.iter().position(|edges| !edges.is_empty()) {
+        None => Ok(()),
+        Some(blocked) => Err(cycle(logs, &left, blocked)),
+    }
+}
+
+fn can_go_on(edges: &[Edge<'_>], left: &[&[Edge<'_>]]) -> bool {
+    edges.first().is_some_and(|edge| {
+        let waiting = left[edge.origin].first();
+        waiting.is_none_or(|waiting| edge.cause < waiting.line)
+    })
+}
+
+/// Each blocked log waits for a blocked one, so following them leads into a cycle.
+fn cycle(logs: &[History], left: &[&[Edge<'_>]], mut blocked: usize) -> Finding {
+    let mut path = Vec::new();
+    while !path.contains(&blocked) {
+        path.push(blocked);
+        blocked = left[blocked][0].origin;
+    }
+    let cycle: Vec<usize> = path.into_iter().skip_while(|log| *log != blocked).collect();
+    let places = cycle.into_iter().rev().flat_map(|at| {
+        let edge = left[at][0];
+        let (origin, log) = (&logs[edge.origin], &logs[at]);
+        [
+            origin.place(edge.cause, edge.effect.cause_text(origin)),
+            log.place(edge.line, edge.effect.text(log)),
+        ]
+    });
+    Finding::new(Rule::Acyclic, places)
+}

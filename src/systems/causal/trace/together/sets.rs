@@ -1,0 +1,113 @@
+//! Equal clocks imply equal sets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::history::{History, Line};
+use super::{Finding, Rule};
+use crate::causal::State;
+use crate::causal::incarnation::Element;
+use crate::causal::trace::call::Call;
+use crate::causal::trace::json;
+use crate::causal::trace::node::Nodes;
+
+/// Elements that a finding names of each node.
+const SHOWN: usize = 3;
+
+/// Compares the sets of two nodes at each clock that both reach. O(size of the sets) for each.
+pub(super) fn compare(one: &History, other: &History) -> Result<(), Finding> {
+    // Sets start empty whatever the clock is, so only equal starts are comparable.
+    let [start, other_start] = [one, other].map(|log| &log.words.clocks[log.node.index()]);
+    if start != other_start || one.is_provisional || other.is_provisional {
+        return Ok(());
+    }
+    let reached = other
+        .clocks
+        .iter()
+        .map(|(line, clock)| (clock.entries(), *line));
+    let reached: BTreeMap<_, _> = reached.collect();
+    let [mut first, mut second] = [one, other].map(Rerun::new);
+    // Clocks only grow, so both logs have the common ones in the same order.
+    for (line, clock) in &one.clocks {
+        let Some(&other_line) = reached.get(clock.entries()) else {
+            continue;
+        };
+        let (ours, theirs) = (first.up_to(*line), second.up_to(other_line));
+        if ours.record().payload != theirs.record().payload {
+            let places = [
+                one.place(*line, surplus(ours, theirs)),
+                other.place(other_line, surplus(theirs, ours)),
+            ];
+            return Err(Finding {
+                clock: Some(json::clock(&one.words.group, clock)),
+                ..Finding::new(Rule::EqualSets, places)
+            });
+        }
+    }
+    Ok(())
+}
+
+/// A log that is performed again.
+struct Rerun<'a> {
+    log: &'a History,
+    nodes: Nodes,
+    left: &'a [(Line, Call)],
+}
+
+impl<'a> Rerun<'a> {
+    fn new(log: &'a History) -> Self {
+        Self {
+            log,
+            nodes: Nodes::new(&log.words),
+            left: &log.calls,
+        }
+    }
+
+    fn up_to(&mut self, last: Line) -> &State {
+        while let [(line, call), left @ ..] = self.left
+            && *line <= last
+        {
+            self.nodes.call(self.log.node, call.clone());
+            self.left = left;
+        }
+        let state = self.nodes.state(self.log.node);
+        state.expect("a node has a state where it has a clock")
+    }
+}
+
+/// What only the first of two nodes holds.
+fn surplus(ours: &State, theirs: &State) -> String {
+    let [ours, theirs] = [ours, theirs].map(|state| {
+        let elements = state.holdings().elements.into_iter();
+        elements
+            .map(|element| (text(&element), element.contents))
+            .collect::<BTreeSet<_>>()
+    });
+    let common: BTreeSet<_> = theirs.iter().map(|(text, _)| text).collect();
+    let mut only = ours
+        .difference(&theirs)
+        .map(|(text, _)| match common.contains(text) {
+            true => format!("its contents of {text}"),
+            false => text.clone(),
+        });
+    let shown = only.by_ref().take(SHOWN).collect::<Vec<_>>().join(", ");
+    match only.count() {
+        0 if shown.is_empty() => "holds nothing that the other lacks".to_owned(),
+        0 => format!("alone holds {shown}"),
+        more => format!("alone holds {shown} and {more} more"),
+    }
+}
+
+fn text(element: &Element) -> String {
+    let Element {
+        user,
+        mailbox,
+        value,
+        tag,
+        node,
+        seq,
+        ..
+    } = element;
+    let within = mailbox.as_ref().map(|mailbox| format!(" in {mailbox:?}"));
+    let within = within.unwrap_or_default();
+    format!("{value:?}{within} (user {user:?}, tag {tag:?}, message {seq} of {node})")
+}

@@ -1,0 +1,81 @@
+//! The traces of a group, judged together.
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+
+use super::Cluster;
+use super::evidence::replayed;
+use super::group::{Home, NAMES, Node, concord, text, until};
+
+/// The document on the whole.
+fn judged(traces: &[PathBuf]) -> Value {
+    let mut arguments = vec!["replay", "causal", "--together", "--format", "json"];
+    arguments.extend(traces.iter().map(|trace| text(trace)));
+    let ran = concord(&arguments);
+    let output = String::from_utf8_lossy(&ran.stdout);
+    let last = output.lines().last().unwrap_or_default();
+    serde_json::from_str(last).unwrap_or_else(|error| panic!("{error}: {ran:?}"))
+}
+
+/// All traces conform together, and so do any two.
+pub(super) fn check_together(home: &Home) {
+    for names in [&NAMES[..], &["a", "b"], &["b", "c"], &["c", "a"]] {
+        let traces: Vec<PathBuf> = names.iter().map(|name| home.trace(name)).collect();
+        let found = judged(&traces);
+        assert_eq!(found["verdict"], "conforms", "{found}");
+    }
+}
+
+/// With two steps swapped, `a` receives an answer before it asks. Its trace alone does not show that.
+pub(super) fn check_swapped(cluster: &Cluster) {
+    let home = &cluster.home;
+    ask_and_answer(cluster);
+    let mut traces = NAMES.map(|name| home.trace(name));
+    assert_eq!(judged(&traces)["verdict"], "conforms");
+
+    let trace = fs::read_to_string(&traces[0]).expect("the node made it");
+    let mut lines: Vec<&str> = trace.lines().collect();
+    let look = lines.iter().position(|line| line.contains("nobody"));
+    let look = look.expect("a looked");
+    let receipt = (look..lines.len()).find(|at| lines[*at].contains("\"receive\""));
+    lines.swap(look, receipt.expect("b answered"));
+    traces[0] = home.path("swapped.jsonl");
+    fs::write(&traces[0], lines.join("\n")).expect("there is space");
+
+    assert_eq!(replayed(&traces[0])["verdict"], "conforms");
+    let found = judged(&traces);
+    assert_eq!(found["verdict"], "diverges", "{found}");
+    assert_eq!(found["finding"]["rule"], "acyclic", "{found}");
+    let places = found["finding"]["places"].as_array().expect("a list");
+    let is_moved = |place: &Value| place["node"] == "a" && place["line"] == look + 1;
+    assert!(places.iter().any(is_moved), "{found}");
+}
+
+/// Continues the traces: `a` looks and submits, then `b` submits what depends on that.
+fn ask_and_answer(cluster: &Cluster) {
+    let [mut a, mut b, c] = NAMES.map(|name| cluster.ready(name));
+    // The run of apply at its start shows the receive log, so it must not come between the two steps.
+    until(|| {
+        let trace = fs::read_to_string(cluster.home.trace("a")).expect("the node made it");
+        let has_applied = trace.rfind("\"apply_ready\"") > trace.rfind("\"recover\"");
+        has_applied
+            .then_some(())
+            .ok_or_else(|| "no run of apply".to_owned())
+    });
+    a.ask("values", &json!({"user": "nobody"}));
+    tell(&mut a, &mut b, "question");
+    tell(&mut b, &mut a, "answer");
+    [a, b, c].into_iter().for_each(Node::close);
+}
+
+fn tell(from: &mut Node, to: &mut Node, user: &str) {
+    from.ask("create", &json!({"user": user, "mailbox": "m", "tag": "t"}));
+    until(|| {
+        let held = to.ask("values", &json!({ "user": user }));
+        (held == json!(["m"]))
+            .then_some(())
+            .ok_or_else(|| held.to_string())
+    });
+}

@@ -1,0 +1,88 @@
+//! `concord replay causal --together`.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::schemas::assert_valid;
+use crate::support::concord;
+
+const A: &str = "tests/causal/traces/causal-apart-a.jsonl";
+const B: &str = "tests/causal/traces/causal-apart-b.jsonl";
+
+/// Exit code and last document for the log of `a` with another.
+fn with_a(other: &str) -> (i32, Value) {
+    let [apart, together] = [&[][..], &["--together"]].map(|flag| {
+        let arguments = [&["replay", "causal", "--format", "json", A, "-"], flag];
+        concord(&arguments.concat(), other.as_bytes())
+    });
+    let mut documents = together.documents();
+    documents.iter().for_each(assert_valid);
+    let whole = documents.pop().unwrap();
+    assert_eq!(documents, apart.documents());
+    (together.code, whole)
+}
+
+#[test]
+fn different_sets_under_equal_clocks_show_only_together() {
+    assert_eq!(concord(&["replay", "causal", A, B], b"").code, 0);
+    let ran = concord(&["replay", "causal", "--together", A, B], b"");
+    let expected = format!(
+        r#"{A}: conforms, 19 steps
+{B}: conforms, 18 steps
+together: diverges: two nodes hold different sets under equal clocks
+  both clocks are {{"a":1,"b":0}}
+  {A}, line 7: a alone holds "New" (user "u", tag "t9", message 1 of a)
+  {B}, line 4: b alone holds "M1" (user "u", tag "t1", message 1 of a)
+"#
+    );
+    assert_eq!((ran.code, ran.output), (1, expected));
+}
+
+#[test]
+fn the_last_document_and_the_exit_code_are_those_of_the_whole() {
+    let sample = "tests/causal/traces/causal-sample.jsonl";
+    let [a, b, of_all] = [A, B, sample].map(|file| fs::read_to_string(file).unwrap());
+    let header = b.lines().next().unwrap();
+    let torn = b[..b.find("receive").unwrap()].to_owned();
+    for (other, code, verdict, rule) in [
+        (header.to_owned(), 0, "conforms", None),
+        (b.clone(), 1, "diverges", Some("equal_sets")),
+        (b.replace("M1", "M0"), 1, "diverges", None),
+        (a, 2, "unusable", Some("one_log_each")),
+        (of_all, 2, "unusable", Some("one_log_each")),
+        (
+            torn.replace("\"b\"", "\"c\""),
+            2,
+            "unusable",
+            Some("one_group"),
+        ),
+        (
+            torn.replace("framed", "text"),
+            2,
+            "unusable",
+            Some("one_group"),
+        ),
+        (String::new(), 2, "unusable", None),
+        (torn, 3, "incomplete", Some("complete")),
+    ] {
+        let (exit, whole) = with_a(&other);
+        let found = json!([exit, whole["verdict"], whole["finding"]["rule"]]);
+        assert_eq!(found, json!([code, verdict, rule]), "{whole}");
+    }
+}
+
+#[test]
+fn other_systems_and_following_are_refused() {
+    for (arguments, reason) in [
+        (["replay", "counter", "--together", A, B], "causal only"),
+        (
+            ["replay", "causal", "--together", "--follow", A],
+            "--follow",
+        ),
+    ] {
+        let ran = concord(&arguments, b"");
+        assert_eq!((ran.code, ran.output.as_str()), (2, ""));
+        assert!(ran.errors.contains(reason), "{ran:?}");
+    }
+}
