@@ -9,6 +9,7 @@ use concord::systems::causal::trace::together::{self, Rule};
 use concord::systems::causal::{FramedRequest, Input, Node, Output, Request};
 use tempfile::TempDir;
 
+use crate::common::soak;
 use crate::files::settings;
 
 struct Member {
@@ -219,6 +220,10 @@ fn a_log_that_is_cut_anywhere_is_at_worst_incomplete() {
 
 #[test]
 fn a_backlog_is_given_up_without_receipts() {
+    // Its log takes 256 MiB, and cannot be smaller.
+    if soak(0, 1) == 0 {
+        return;
+    }
     let [mut a, mut b, mut c] = group();
     a.greet(&mut b);
     a.greet(&mut c);
