@@ -1,0 +1,96 @@
+//! Model-based testing: the schedules of a model drive real nodes of `causal`, on files and TLS.
+//!
+//! `cargo run --example driven` shows that the nodes follow every schedule, and by which one a faulty twin is caught.
+
+mod observed;
+mod pair;
+mod schedule;
+
+use anyhow::{Context, Result, bail};
+use bytes::Bytes;
+use concord::models::causal::{Call, Packet};
+use concord::systems::causal::{Request, framed};
+
+use observed::Observed;
+use pair::{NAMES, Pair};
+use schedule::{Action, Schedule, schedules};
+
+const CASES: &str = "concord cases causal/framed_operations --cover pairs --bound calls=3";
+
+#[derive(Clone, Copy)]
+enum Subject {
+    Node,
+    /// The same node, but it reads only the first message of a transfer, and confirms all.
+    Twin,
+}
+
+impl Subject {
+    fn reads(self, bulk: &[u8]) -> Result<&[u8]> {
+        Ok(match self {
+            Self::Node => bulk,
+            Self::Twin => &bulk[..framed::first_frame(bulk)?.1],
+        })
+    }
+}
+
+/// Performs a schedule. If the nodes depart from the model: the steps up to there, and the difference.
+fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Option<String>> {
+    let mut report = format!("schedule {}:", schedule.case);
+    // The model has one transfer in flight at most.
+    let mut sent = Bytes::new();
+    for step in &schedule.steps {
+        report += &format!("\n  {}", step.text);
+        match step.action.clone() {
+            Action::Submit { client, call } => match call {
+                Call::Submit(Request::Framed(request)) => pair.submit(client, request)?,
+                other => bail!("{other:?} is no call of this model"),
+            },
+            Action::Flush { node } => sent = pair.flush(node)?,
+            Action::Deliver { to, message } => match message {
+                Packet::Transfer { wire, .. } if wire.0 != sent => {
+                    return Ok(Some(format!("{report}\nthe node sent {sent:?}")));
+                }
+                Packet::Transfer { .. } => pair.deliver(to, subject.reads(&sent)?)?,
+                Packet::Stored { .. } => pair.confirm(to)?,
+            },
+        }
+        for (at, name) in NAMES.iter().enumerate() {
+            let found = Observed::of_node(pair, at)?;
+            let expected = Observed::of_model(&step.after, at);
+            if found != expected {
+                report += &format!("\n{name} shows  {found:?}\nexpected {expected:?}");
+                return Ok(Some(report));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// The report on the first schedule that the subject fails. Each gets new nodes.
+fn first_failure(subject: Subject, schedules: &[Schedule]) -> Result<Option<String>> {
+    for schedule in schedules {
+        let mut pair = Pair::start()?;
+        let driven = drive(subject, &mut pair, schedule);
+        pair.stop()?;
+        if let Some(report) = driven.with_context(|| format!("schedule {}", schedule.case))? {
+            return Ok(Some(report));
+        }
+    }
+    Ok(None)
+}
+
+fn main() -> Result<()> {
+    let schedules = schedules(CASES)?;
+    if let Some(report) = first_failure(Subject::Node, &schedules)? {
+        bail!("the node fails {report}");
+    }
+    println!("the node follows all {} schedules", schedules.len());
+    let report = first_failure(Subject::Twin, &schedules)?.context("the twin escapes")?;
+    println!("the twin is caught by {report}");
+    Ok(())
+}
+
+#[test]
+fn the_node_follows_every_schedule_and_the_twin_is_caught() -> Result<()> {
+    main()
+}
