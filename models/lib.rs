@@ -3,6 +3,7 @@
 //! - [`Check`]: any `stateright::Model`, checked with one expression.
 //! - [`checker`]: what a model claims ([`checker::Checkable`]), the breadth-first search that covers
 //!   its states, liveness under fairness, verdicts and counterexamples.
+//! - [`conformance`]: logs of a real system against a model, and test cases from it.
 //! - [`laws`]: what merging, delivery and codecs must obey, for types here and elsewhere.
 //! - [`registry`]: every system, model and variant by name; what commands, reports and tests iterate.
 //!
@@ -22,6 +23,7 @@ pub mod causal;
 pub mod check;
 pub mod checker;
 pub mod cluster;
+pub mod conformance;
 pub mod counter;
 pub mod laws;
 mod merkle;

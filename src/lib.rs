@@ -11,6 +11,7 @@ pub use concord_adapters as adapters;
 pub use concord_models as models;
 pub use concord_models::check::{Check, Checked, model};
 pub use concord_models::checker::{Disk, Process, Verdict};
+pub use concord_models::conformance::{Log, Mapping};
 pub use concord_models::{petgraph, stateright};
 pub use concord_systems as systems;
 
@@ -25,6 +26,8 @@ mod manual {
     struct Counter;
     #[doc = include_str!("../docs/use/library.md")]
     struct Library;
+    #[doc = include_str!("../docs/use/logs.md")]
+    struct Logs;
     #[doc = include_str!("../docs/use/pullsync.md")]
     struct Pullsync;
 }

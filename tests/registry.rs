@@ -4,7 +4,7 @@
 //!
 //! All runs at quick bounds are made once and shared by the tests below.
 
-#[allow(dead_code, reason = "nothing here is random")]
+#[allow(dead_code, reason = "each test takes what it needs")]
 mod common;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +16,7 @@ use concord::models::SYSTEMS;
 use concord::models::checker::{
     Counterexample, Disk, Kind, Limits, Outcome, Process, Reproduction, Run, Trial, Verdict,
 };
+use concord::models::conformance::{Cases, Log};
 use concord::models::registry::{Budget, Listing, Subject};
 
 struct Checked {
@@ -448,6 +449,26 @@ fn several_processes_change_nothing() {
             });
         }
     });
+}
+
+/// This fails where states or actions that look alike are not, or the reverse.
+#[test]
+fn walks_through_every_model_are_logs_that_conform() {
+    let seed = 1;
+    println!("seed {seed}");
+    for subject in SYSTEMS.iter().flat_map(|system| (system.models)()) {
+        let model = subject
+            .specification(None, Budget::Quick)
+            .expect("it can be stepped through");
+        for case in Cases::none(&model).and_walks(seed, common::soak(10, 500) as usize, 30) {
+            let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
+            let log = Log::default().text(subject.name(), lines);
+            model
+                .validate(&log)
+                .expect("it can be read")
+                .assert_conforms();
+        }
+    }
 }
 
 #[test]

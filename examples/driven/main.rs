@@ -11,7 +11,6 @@ use bytes::Bytes;
 use concord::models::causal::{Call, Packet};
 use concord::systems::causal::{Request, framed};
 
-use observed::Observed;
 use pair::{NAMES, Pair};
 use schedule::{Action, Schedule, schedules};
 
@@ -55,10 +54,10 @@ fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Optio
             },
         }
         for (at, name) in NAMES.iter().enumerate() {
-            let found = Observed::of_node(pair, at)?;
-            let expected = Observed::of_model(&step.after, at);
+            let found = observed::of_node(pair, at)?;
+            let expected = observed::of_model(&step.after[name]);
             if found != expected {
-                report += &format!("\n{name} shows  {found:?}\nexpected {expected:?}");
+                report += &format!("\n{name} shows  {found}\nexpected {expected}");
                 return Ok(Some(report));
             }
         }

@@ -48,7 +48,7 @@ pub(crate) fn schedules(command: &str) -> Result<Vec<Schedule>> {
     let mut console = Console {
         input: &mut io::empty(),
         output: &mut output,
-        errors: &mut io::stderr(),
+        errors: &mut anstream::stderr(),
         width: None,
         interrupt: Arc::default(),
         owns_process: false,

@@ -542,6 +542,10 @@ impl Protocol for Lives {
     }
 
     /// What a node knows beside what it keeps.
+    fn logged(&self, kept: &Kept) -> Option<Value> {
+        Some(causal::trace::held(&self.settings[0], &kept.image))
+    }
+
     fn readable_memory(&self, running: &Running) -> Value {
         let member = changing(&running.member);
         readable::without(member, &["state", "incarnations"])

@@ -452,6 +452,10 @@ impl Protocol for Causal {
     }
 
     /// The index of the receive log follows from the disk.
+    fn logged(&self, disk: &Disk) -> Option<Value> {
+        Some(causal::trace::held(&self.settings[0], disk))
+    }
+
     fn readable_memory(&self, machine: &State) -> Value {
         readable::without(changing(machine), &["pending", "sent", "turn"])
     }

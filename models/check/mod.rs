@@ -53,6 +53,7 @@ use crate::checker::{
     self, CORRECT, Counterexample, Disk, IN_MEMORY, Limits, Observer, Origin, Process, Progress,
     Rerun, SearchError, Site,
 };
+use crate::conformance::{Log, LogError, Specification, Validated};
 
 pub use checked::{Checked, Path};
 pub use named::{Named, model};
@@ -359,6 +360,35 @@ impl<M: Model + 'static> Check<M> {
             observer: &*observer,
         };
         checked::run(&self.own(), &search)
+    }
+
+    /// Whether a log of a real system is a behaviour of the model. Claims are not judged.
+    ///
+    /// # Errors
+    ///
+    /// As [`Specification::validate`].
+    pub fn observed_by(self, log: Log) -> Result<Validated, LogError>
+    where
+        M: Send + Sync + 'static,
+        M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+        M::Action: Clone + PartialEq + Debug,
+    {
+        self.specification().validate(&log)
+    }
+
+    /// The model within these limits, for several logs, their coverage, and test cases.
+    #[must_use]
+    pub fn specification(mut self) -> Specification
+    where
+        M: Send + Sync + 'static,
+        M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+        M::Action: Clone + PartialEq + Debug,
+    {
+        let (name, limits) = (
+            std::mem::take(&mut self.name),
+            std::mem::take(&mut self.limits),
+        );
+        self.own().specification(&name, None).limits(limits)
     }
 
     /// The reachable states, initial ones first, and the steps between them, for algorithms of [`petgraph`]. Of

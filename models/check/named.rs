@@ -13,6 +13,7 @@ use crate::checker::{
     Observer, Outcome, Peer, Picture, Process, Reproduction, Rerun, RerunVerdict, SearchError,
     Simulated, Site, Trial, Walk, Walks,
 };
+use crate::conformance::Specification;
 use crate::registry::{Budget, Claimed, Property, Subject, Variant, variant_of};
 
 use super::own::{Own, STEPS, Told};
@@ -176,6 +177,7 @@ trait Judge: Send + Sync {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Simulated;
+    fn specification(&self, name: &str, variant: Option<&str>) -> Specification;
     fn shape(&self) -> String;
     fn peer(&self, threads: usize) -> Peer;
     fn peer_depth_first(&self) -> Peer;
@@ -267,6 +269,10 @@ where
         Own::simulate(self, job, walks, limits, observer)
     }
 
+    fn specification(&self, name: &str, variant: Option<&str>) -> Specification {
+        Own::specification(self, name, variant)
+    }
+
     fn shape(&self) -> String {
         checker::shape(self)
     }
@@ -351,6 +357,13 @@ impl Subject for Named {
         Some(
             self.judge(variant, budget)
                 .simulate(self.job(variant), walks, limits, observer),
+        )
+    }
+
+    fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
+        Some(
+            self.judge(variant, budget)
+                .specification(self.name, variant),
         )
     }
 

@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::fmt::{self, Debug, Display, Write as _};
 use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::io::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,6 +18,7 @@ use crate::checker::{
     Observer, Reproduction, Simulated, Verdict, Walks, conditions, fingerprint, mark_of,
 };
 use crate::cluster::letter;
+use crate::conformance::Specification;
 use crate::readable;
 
 /// A predicate on states.
@@ -105,6 +107,8 @@ pub(super) struct Own<M: Model> {
     pub(super) shows_beyond: bool,
     /// Whether [`STEPS`] looks for the state in which a predicate panics.
     pub(super) seeks_panic: bool,
+    /// Whether panics are caught, and a sample of steps is computed twice.
+    is_watched: bool,
     noted: Noted,
 }
 
@@ -133,6 +137,7 @@ impl<M: Model> Clone for Own<M> {
             symmetry: self.symmetry,
             shows_beyond: self.shows_beyond,
             seeks_panic: self.seeks_panic,
+            is_watched: self.is_watched,
             noted: Noted::default(),
         }
     }
@@ -251,6 +256,7 @@ impl<M: Model> Own<M> {
             symmetry: None,
             shows_beyond: false,
             seeks_panic: false,
+            is_watched: true,
             noted: Noted::default(),
         }
     }
@@ -285,6 +291,9 @@ impl<M: Model> Own<M> {
 
     /// What user code gives, or nothing if it panics. `who` does so, for people.
     fn attempt_of<R>(&self, who: impl Display, call: impl FnOnce() -> R) -> Option<R> {
+        if !self.is_watched {
+            return Some(call());
+        }
         catch_unwind(AssertUnwindSafe(call))
             .map_err(|panic| self.note(format!("{who} panics: {}", message(&*panic))))
             .ok()
@@ -303,6 +312,7 @@ impl<M: Model> Own<M> {
     /// Whether `call` gives `value` again. Only a sample is asked.
     fn is_stable<R: PartialEq>(&self, value: &R, call: impl Fn() -> R) -> bool {
         let repeats = match self.noted.computed.fetch_add(1, Ordering::Relaxed) {
+            _ if !self.is_watched => 0,
             ..VERY_FIRST => REPEATS,
             computed if computed < FIRST || computed.is_multiple_of(ONE_OF) => 1,
             _ => 0,
@@ -373,6 +383,19 @@ where
         explanation: Option<&Explanation>,
     ) -> Reproduction {
         checker::reproduce(&self.for_path(&recorded.actions()), recorded, explanation)
+    }
+
+    /// The model with nothing but its own states and steps.
+    pub(super) fn specification(&self, name: &str, variant: Option<&str>) -> Specification {
+        Specification::new(
+            Own {
+                may_stop: false,
+                is_watched: false,
+                ..self.clone()
+            },
+            name,
+            variant,
+        )
     }
 
     /// Makes random walks.
@@ -574,6 +597,27 @@ where
         }
     }
 
+    fn logged_state(&self, place: &Self::State) -> Value {
+        readable::data(place)
+    }
+
+    /// The name of the variant and its fields; an action without a name is its own kind.
+    fn logged_action(&self, step: &Self::Action) -> (String, Value) {
+        let mut args = readable::data(step);
+        let name = args
+            .as_object_mut()
+            .and_then(|fields| fields.remove(readable::NAME));
+        (readable::compact(name.as_ref().unwrap_or(&args)), args)
+    }
+
+    fn write_identity(&self, step: &Self::Action, out: &mut Vec<u8>) {
+        write!(out, "{step:?}").expect("a vector takes everything");
+    }
+
+    fn may_log(&self, _: &str) -> bool {
+        true
+    }
+
     fn label(&self, place: &Self::State) -> Option<String> {
         let (Some(label), Place::Within(state)) = (&self.label, place) else {
             return None;
@@ -658,7 +702,7 @@ impl<S: Debug> Debug for Place<S> {
 impl<A: Debug> Debug for Move<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Move::Take(_, action) => action.fmt(f),
+            Move::Take(_, action) => (**action).fmt(f),
             other => write!(f, "action {}", other.number()),
         }
     }

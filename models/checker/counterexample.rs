@@ -75,17 +75,32 @@ impl Counterexample {
     ) -> Self {
         let claim = &plan.claims[claim];
         Counterexample {
+            fairness: FairKinds::of(&claim.goal, claim.fairness),
+            cycle_start,
+            ..Self::of_path(plan.model, origin, claim.name, claim.goal.kind(), path)
+        }
+    }
+
+    /// Without fairness and without a cycle.
+    pub(crate) fn of_path<M: Checkable>(
+        model: &M,
+        origin: &Origin<'_>,
+        property: &str,
+        kind: Kind,
+        path: &Path<M>,
+    ) -> Self {
+        Counterexample {
             schema: SCHEMA.to_owned(),
             system: origin.system().to_owned(),
             model: origin.model.to_owned(),
             variant: origin.variant.to_owned(),
-            bounds: plan.model.bounds(),
-            property: claim.name.to_owned(),
-            kind: claim.goal.kind(),
-            fairness: FairKinds::of(&claim.goal, claim.fairness),
+            bounds: model.bounds(),
+            property: property.to_owned(),
+            kind,
+            fairness: None,
             init: digest(&path.states[0]),
-            steps: walk::steps(plan.model, path),
-            cycle_start,
+            steps: walk::steps(model, path),
+            cycle_start: None,
         }
     }
 

@@ -22,6 +22,9 @@ pub struct Explanation {
     /// The initial state as a [`readable`] value.
     pub start: Value,
     pub steps: Vec<Explained>,
+    /// Of the explained part of a log: what its next line says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unexplained: Option<Value>,
 }
 
 /// One who takes part: a node, a thread, a client.

@@ -9,6 +9,7 @@ use super::path::{Path, read_action};
 use super::plan::Plan;
 use super::walk::no_action;
 use super::{Checkable, Goal, Kind};
+use crate::conformance::{EXPLAINED, is_explained};
 use crate::readable;
 
 /// Whether a counterexample still is one.
@@ -221,10 +222,11 @@ pub fn reproduce<M: Checkable>(
         return Reproduction::unusable(format!("schema is `{schema}`, not `{SCHEMA}`"));
     }
     let mut claims = plan.claims.iter();
-    let Some(claim) = claims.position(|claim| claim.name == recorded.property) else {
+    let claim = claims.position(|claim| claim.name == recorded.property);
+    if claim.is_none() && recorded.property != EXPLAINED {
         let property = readable::visible(&recorded.property);
         return Reproduction::unusable(format!("the model claims no property `{property}`"));
-    };
+    }
     let actions = match read_actions::<M>(recorded.steps.iter().map(|step| &step.action)) {
         Ok(actions) => actions,
         Err((step, why)) => {
@@ -251,9 +253,10 @@ pub fn reproduce<M: Checkable>(
     best.unwrap_or_else(|| Reproduction::unusable("the model has no initial state"))
 }
 
+/// Without a claim, the steps are the explained part of a log.
 fn execute<M: Checkable>(
     plan: &Plan<'_, M>,
-    claim: usize,
+    claim: Option<usize>,
     recorded: &Counterexample,
     explanation: Option<&Explanation>,
     actions: &[M::Action],
@@ -266,7 +269,14 @@ fn execute<M: Checkable>(
             return Reproduction::NotPossible { step, text };
         }
     }
-    if let Some(why) = objection(plan, &path, claim, recorded.cycle_start) {
+    let objection = match claim {
+        Some(claim) => objection(plan, &path, claim, recorded.cycle_start),
+        None => explanation
+            .and_then(|explanation| explanation.unexplained.as_ref())
+            .filter(|line| is_explained(plan.model, path.last(), line))
+            .map(|_| "the model explains the next line of the log".to_owned()),
+    };
+    if let Some(why) = objection {
         let step = recorded.steps.len().checked_sub(1);
         return Reproduction::NotViolated { step, why };
     }

@@ -77,6 +77,16 @@ fn value(action: &impl Serialize) -> Value {
     serde_json::to_value(action).expect("a model's actions have a JSON form")
 }
 
+/// The JSON form of an action without the name of its variant.
+pub(super) fn arguments(action: &impl Serialize) -> Value {
+    match value(action) {
+        Value::Object(tagged) if tagged.len() == 1 => {
+            tagged.into_values().next().unwrap_or_default()
+        }
+        other => other,
+    }
+}
+
 /// The steps of a path as they are saved.
 pub(super) fn steps<M: Checkable>(model: &M, path: &Path<M>) -> Vec<Step> {
     let steps = path.actions.iter().zip(&path.states[1..]);

@@ -49,6 +49,61 @@ pub(super) fn read(text: &str) -> Value {
     }
 }
 
+/// The same for programs: everything is taken apart, and nothing is left out.
+pub(super) fn data(text: &str) -> Value {
+    let text = text.trim();
+    let Some(group) = Group::read(text) else {
+        return match (unquoted(text), serde_json::from_str::<Value>(text)) {
+            (Some(string), _) => string.into(),
+            (_, Ok(number @ Value::Number(_))) if number.is_u64() || text.contains('.') => number,
+            _ => scalar(text),
+        };
+    };
+    match (group.head, &group.parts[..]) {
+        ("Some", [part]) => data(part.value),
+        ("", parts) if parts.iter().all(|part| part.key.is_none()) => {
+            parts.iter().map(|part| data(part.value)).collect()
+        }
+        (head, parts) => {
+            let fields = parts.iter().enumerate().map(|(at, part)| {
+                let name = part
+                    .key
+                    .map(|key| unquoted(key).unwrap_or_else(|| flat(key)));
+                (name.unwrap_or_else(|| at.to_string()), data(part.value))
+            });
+            let name = (!head.is_empty()).then(|| (NAME.to_owned(), Value::from(head)));
+            name.into_iter().chain(fields).collect()
+        }
+    }
+}
+
+/// What a string or a character in quotes stands for.
+fn unquoted(text: &str) -> Option<String> {
+    let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
+    let (mut chars, mut plain) = (within('"').or_else(|| within('\''))?.chars(), String::new());
+    while let Some(char) = chars.next() {
+        plain.push(match char {
+            '\\' => match chars.next()? {
+                'n' => '\n',
+                'r' => '\r',
+                't' => '\t',
+                '0' => '\0',
+                'u' => {
+                    let digits: String = chars
+                        .by_ref()
+                        .skip(1)
+                        .take_while(|digit| *digit != '}')
+                        .collect();
+                    char::from_u32(u32::from_str_radix(&digits, 16).ok()?)?
+                }
+                escaped => escaped,
+            },
+            _ => char,
+        });
+    }
+    Some(plain)
+}
+
 fn scalar(text: &str) -> Value {
     match text {
         "None" => Value::Null,

@@ -16,7 +16,7 @@ pub use changes::{changes, compact, lines, short};
 pub use patch::{apply, patch};
 
 /// The name that a struct or variant with fields has, among its fields.
-const NAME: &str = "is";
+pub(crate) const NAME: &str = "is";
 
 /// What the alternate [`Debug`] text of a value says, by its parts.
 ///
@@ -38,7 +38,22 @@ pub fn of(value: &impl Debug) -> Value {
     debug::read(&format!("{value:#?}"))
 }
 
-/// The same without the fields of these names, at any depth.
+/// What the [`Debug`] text of a value says, as logs are compared with it. Strings lose their quotes, tuples and sets are
+/// lists, and what has a name is an object with it under `is`.
+///
+/// ```
+/// use concord_models::readable::data;
+/// use serde_json::json;
+///
+/// let value = (Ok::<_, ()>(Some("a, \"b\"\u{1}")), None::<u8>, 'c', u64::MAX);
+/// assert_eq!(data(&value), json!([{ "is": "Ok", "0": "a, \"b\"\u{1}" }, null, "c", u64::MAX]));
+/// ```
+#[must_use]
+pub fn data(value: &impl Debug) -> Value {
+    debug::data(&format!("{value:?}"))
+}
+
+/// A readable value without the fields of these names, at any depth.
 #[must_use]
 pub fn without(mut value: Value, fields: &[&str]) -> Value {
     match &mut value {

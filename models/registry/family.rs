@@ -11,6 +11,7 @@ use crate::checker::{
     IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Plan, Process, Reproduction, Rerun,
     SearchError, Simulated, Site, Stated, Trial, Walk, Walks,
 };
+use crate::conformance::Specification;
 
 use super::{Budget, Claimed, FIXED, Property, Reduction, Status, Subject, Variant, variant_of};
 
@@ -398,6 +399,14 @@ impl<T: Typed> Subject for T {
                 again.unwrap_or_else(|| resume_unwind(panic))
             }),
         )
+    }
+
+    fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
+        Some(Specification::new(
+            model(self, variant, budget),
+            self.name(),
+            variant,
+        ))
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

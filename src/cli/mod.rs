@@ -4,6 +4,7 @@
 //! systems and the streams as arguments, so that tests can give their own; [`main`] is `run` on the
 //! streams of the process.
 
+mod cases;
 mod causal;
 mod check;
 mod completions;
@@ -25,7 +26,9 @@ mod rerun;
 mod serving;
 mod signals;
 mod simulate;
+mod specification;
 mod text;
+mod validate;
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -88,6 +91,8 @@ enum Command {
     Resume(check::Resume),
     Simulate(simulate::Simulate),
     Replay(replay::Replay),
+    Validate(validate::Validate),
+    Cases(cases::Cases),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
     Graph(graph::Graph),
@@ -154,6 +159,8 @@ fn perform(
         Command::Resume(resume) => resume.check()?.run(systems, console),
         Command::Simulate(simulate) => simulate.run(systems, console),
         Command::Replay(replay) => replay.run(systems, console),
+        Command::Validate(validate) => validate.run(systems, console),
+        Command::Cases(cases) => cases.run(systems, console),
         Command::Rerun(rerun) => rerun.run(systems, console),
         Command::Explore(explore) => explore.run(systems, console),
         Command::Graph(graph) => graph.run(systems, console),

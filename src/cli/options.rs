@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::adapters::peers::{Identity, IdentityError};
 use crate::models::checker::States;
-use crate::models::registry::Budget;
+use crate::models::registry::{Budget, Subject};
 
 use super::names::Selected;
 
@@ -74,6 +74,17 @@ impl StatesShown {
 pub(super) struct BoundChange {
     pub(super) name: String,
     pub(super) to: u64,
+}
+
+impl BoundChange {
+    /// Makes changes of which one model must have all.
+    pub(super) fn apply(changes: &[Self], subject: &mut dyn Subject) -> anyhow::Result<()> {
+        changes.iter().try_for_each(|BoundChange { name, to }| {
+            subject
+                .set_bound(name, *to)
+                .map_err(|why| anyhow::anyhow!("--bound {name}={to} changes nothing; {why}"))
+        })
+    }
 }
 
 impl FromStr for BoundChange {

@@ -11,7 +11,10 @@ use clap::{Args, Parser, Subcommand};
 use crate::models::check::Named;
 use crate::models::registry::{Subject, System};
 
-use super::{Console, check, conduct, console, explore, graph, list, report, rerun, simulate};
+use super::{
+    Console, cases, check, conduct, console, explore, graph, list, report, rerun, simulate,
+    validate,
+};
 
 /// What the command of this process is over.
 static MODELS: Mutex<Vec<Named>> = Mutex::new(Vec::new());
@@ -42,6 +45,8 @@ enum Command {
     Check(OwnCheck),
     Resume(check::Resume),
     Simulate(simulate::Simulate),
+    Validate(validate::Validate),
+    Cases(cases::Cases),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
     Graph(graph::Graph),
@@ -66,8 +71,8 @@ struct OwnCheck {
     may_stop: bool,
 }
 
-/// The subcommands `list`, `check`, `resume`, `simulate`, `rerun`, `explore`, `graph` and `report` over these models, as the whole of a
-/// program's `main`.
+/// The subcommands `list`, `check`, `resume`, `simulate`, `validate`, `cases`, `rerun`, `explore`, `graph` and `report` over
+/// these models, as the whole of a program's `main`.
 ///
 /// ```no_run
 /// # use concord::stateright::Model;
@@ -109,6 +114,8 @@ pub fn command_with(
             }
             Command::Resume(resume) => run_check(&resume.check()?, console),
             Command::Simulate(simulate) => simulate.run(SYSTEMS, console),
+            Command::Validate(validate) => validate.run(SYSTEMS, console),
+            Command::Cases(cases) => cases.run(SYSTEMS, console),
             Command::Rerun(rerun) => rerun.run(SYSTEMS, console),
             Command::Explore(explore) => explore.run(SYSTEMS, console),
             Command::Graph(graph) => graph.run(SYSTEMS, console),

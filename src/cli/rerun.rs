@@ -213,7 +213,13 @@ impl Found {
     ) -> String {
         let recorded = &self.saved.counterexample;
         let subject = self.subject.as_ref();
-        let now = subject.and_then(|subject| subject.explain(recorded));
+        let mut now = subject.and_then(|subject| subject.explain(recorded));
+        // No model knows what a log said.
+        if let (Some(now), Some(then)) = (&mut now, &self.saved.explanation)
+            && now.statement.is_empty()
+        {
+            now.statement.clone_from(&then.statement);
+        }
         let explanation = now.as_ref().or(self.saved.explanation.as_ref());
         let property = &*recorded.property;
         let (tense, violates) = match reproduction {

@@ -100,7 +100,7 @@ fn a_process_that_is_killed_is_named_and_all_resume() {
 
 #[test]
 fn workers_find_what_one_process_finds() {
-    let check = "check tank broken --format json";
+    let check = "check tank panicking broken --format json";
     let (workers, alone) = (toys(&format!("{check} --workers 3")), toys(check));
     assert_eq!((workers.code, workers.runs()), (1, alone.runs()));
 }

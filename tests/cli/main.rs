@@ -25,3 +25,4 @@ mod support;
 mod symmetry;
 mod together;
 mod toy;
+mod validate;

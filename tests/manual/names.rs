@@ -88,6 +88,8 @@ fn every_flag_is_described() {
         ("check", "command"),
         ("resume", "large-spaces"),
         ("simulate", "large-spaces"),
+        ("validate", "logs"),
+        ("cases", "logs"),
         ("rerun", "command"),
         ("explore", "command"),
         ("graph", "command"),

@@ -12,7 +12,10 @@ use super::two_phase::of_managers;
 use super::{gossip, run, stable, threads};
 
 /// Does `work` for each process at once.
-fn together<R: Send>(processes: &[Process], work: impl Fn(usize, &Process) -> R + Sync) -> Vec<R> {
+pub(super) fn together<R: Send>(
+    processes: &[Process],
+    work: impl Fn(usize, &Process) -> R + Sync,
+) -> Vec<R> {
     let work = &work;
     thread::scope(|scope| {
         let started = processes

@@ -11,9 +11,10 @@ use super::super::components::Partition;
 use super::super::edges::{Edges, PLAIN};
 use super::super::{Disk, Fairness, Process, Trial, Verdict, trial};
 use super::disk::on_disk;
-use super::distributed::outcomes;
+use super::distributed::{outcomes, together};
 use super::graph::{Arrow, Form, Graph, KINDS};
 use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
+use crate::Check;
 
 const FAIRNESS: [Fairness; 6] = [
     Fairness {
@@ -106,9 +107,13 @@ proptest! {
     #[test]
     fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
         let expected = stable(&run(&graph, &threads(1)));
-        for outcome in outcomes(&graph, &threads(1), &Process::workers(count)) {
+        let processes = Process::workers(count);
+        for outcome in outcomes(&graph, &threads(1), &processes) {
             prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
         }
+        let stays = || Check::new(graph.clone()).eventually_always("stays", |graph, at| graph.p.contains(at));
+        let told = together(&processes, |_, process| stays().run_distributed(process).unwrap().to_string());
+        prop_assert_eq!(told, vec![stays().run().to_string(); count]);
     }
 
     #[test]

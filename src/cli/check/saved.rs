@@ -30,9 +30,7 @@ pub(in crate::cli) fn save(
             counterexample: counterexample.clone(),
             explanation: explanations.get(&counterexample.property).cloned(),
         };
-        let mut text = serde_json::to_string_pretty(&saved)?;
-        text.push('\n');
-        fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
+        write(&file, &saved)?;
         let mut properties = outcome.run.properties.iter_mut();
         let property = properties.find(|property| property.name == counterexample.property);
         if let Some(reference) = property.and_then(|property| property.counterexample.as_mut()) {
@@ -40,4 +38,9 @@ pub(in crate::cli) fn save(
         }
     }
     Ok(())
+}
+
+pub(in crate::cli) fn write(file: &Path, saved: &Saved) -> Result<()> {
+    let text = serde_json::to_string_pretty(saved)? + "\n";
+    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }

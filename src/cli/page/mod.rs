@@ -3,6 +3,7 @@
 //! All of it is written here, so that it can be read, printed and searched without scripts. `page.js` shows one
 //! part at a time and steps through it. Text of models is escaped by `maud`.
 
+mod logs;
 mod models;
 mod paths;
 
@@ -13,6 +14,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::names::Selected;
 use crate::models::checker::{Explanation, Outcome, Sequence};
 
+pub(super) use logs::logs;
 pub(super) use paths::walk;
 
 const STYLE: &str = include_str!("page.css");

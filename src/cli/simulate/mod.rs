@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::{Args, value_parser};
 
 use super::check::{Bar, saved, summary, violation};
@@ -96,10 +96,7 @@ impl Simulate {
 
     fn walk(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let (mut subject, variant) = select_one(systems, &self.name)?;
-        for BoundChange { name, to } in &self.bound {
-            let changed = subject.set_bound(name, *to);
-            changed.map_err(|why| anyhow!("--bound {name}={to} changes nothing; {why}"))?;
-        }
+        BoundChange::apply(&self.bound, &mut *subject)?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }

@@ -60,9 +60,60 @@ impl<'a> Objects<'a> {
                 (Some(blank), _) => parsed(blank, Err(Flaw::of_line(BLANK))),
                 (None, End::File) if is_blank => None,
                 (None, End::None) => parsed(self.line, Err(too_long())),
-                (None, _) => parsed(self.line, parse(text, self.line == 1, end == End::File)),
+                (None, _) => parsed(
+                    self.line,
+                    parse(
+                        text,
+                        (self.line == 1).then_some("a header"),
+                        end == End::File,
+                    ),
+                ),
             });
         }
+    }
+}
+
+/// The objects of any log, with the numbers of their lines. Blank lines are skipped, and none follows a flaw.
+pub struct JsonLines<'a> {
+    lines: Option<Lines<'a>>,
+    line: u64,
+}
+
+impl<'a> JsonLines<'a> {
+    /// Reads it as traces are read, however it was saved.
+    ///
+    /// # Errors
+    /// Those of reading `source`.
+    pub fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+        Ok(Self {
+            lines: Some(Lines::open(source)?),
+            line: 0,
+        })
+    }
+}
+
+impl Iterator for JsonLines<'_> {
+    type Item = io::Result<(u64, Result<Map<String, Value>, Flaw>)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut lines = self.lines.take()?;
+        let first = (self.line == 0).then_some("a JSON object");
+        let object = loop {
+            self.line += 1;
+            if let Some(refusal) = lines.refusal() {
+                break Err(Flaw::of_line(refusal));
+            }
+            break match (lines.read(), lines.line().trim_ascii().is_empty()) {
+                (Err(error), _) => return Some(Err(error)),
+                (Ok(End::Zeros), _) => Err(Flaw::torn()),
+                (Ok(End::None), _) => Err(too_long()),
+                (Ok(End::File), true) => return None,
+                (Ok(End::Line), true) => continue,
+                (Ok(end), false) => parse(lines.line(), first, end == End::File),
+            };
+        };
+        self.lines = object.is_ok().then_some(lines);
+        Some(Ok((self.line, object)))
     }
 }
 
@@ -73,23 +124,23 @@ fn too_long() -> Flaw {
     ))
 }
 
-/// Reads one line: the header if it `is_first`, and where the file ends if it `is_last`.
-fn parse(line: &[u8], is_first: bool, is_last: bool) -> Result<Map<String, Value>, Flaw> {
+/// Reads one line: the `first` has a name, and the file ends with it if it `is_last`.
+fn parse(line: &[u8], first: Option<&str>, is_last: bool) -> Result<Map<String, Value>, Flaw> {
     match serde_json::from_slice(line) {
         Ok(Value::Object(object)) => Ok(object),
-        Ok(other) => Err(match foreign(line).filter(|_| is_first) {
+        Ok(other) => Err(match first.and_then(|first| foreign(line, first)) {
             Some(form) => Flaw::of_line(form),
             None => {
                 let kind = kind(&other);
                 Flaw::of_line(format!("{kind}, expected a JSON object"))
             }
         }),
-        Err(error) => Err(not_json(line, &error, is_first, is_last)),
+        Err(error) => Err(not_json(line, &error, first, is_last)),
     }
 }
 
 /// Why a line is not JSON, with what to save instead if that is known.
-fn not_json(line: &[u8], error: &serde_json::Error, is_first: bool, is_last: bool) -> Flaw {
+fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last: bool) -> Flaw {
     let is_open = error.is_eof() && line.trim_ascii_start().starts_with(b"{");
     if is_open && is_last {
         return Flaw::torn();
@@ -109,7 +160,7 @@ fn not_json(line: &[u8], error: &serde_json::Error, is_first: bool, is_last: boo
             "not UTF-8 at column {column}: save the file as UTF-8"
         ));
     }
-    if let Some(form) = foreign(line).filter(|_| is_first) {
+    if let Some(form) = first.and_then(|first| foreign(line, first)) {
         return Flaw::of_line(form);
     }
     // The place that an error names is that within its line, which is always the first one here.
@@ -124,8 +175,8 @@ fn not_json(line: &[u8], error: &serde_json::Error, is_first: bool, is_last: boo
     })
 }
 
-/// What a file is that begins with this line instead of a header, and what to save instead.
-fn foreign(line: &[u8]) -> Option<String> {
+/// What a file is that begins with this line instead of what is `expected`, and what to save instead.
+fn foreign(line: &[u8], expected: &str) -> Option<String> {
     const PLAIN: &str = "save plain text with one JSON object per line";
     let text = String::from_utf8_lossy(line);
     let text = text.trim();
@@ -139,7 +190,7 @@ fn foreign(line: &[u8]) -> Option<String> {
         _ => {
             let start: String = text.chars().take(20).collect();
             Some(format!(
-                "the file begins with {start:?}, expected a header: {PLAIN}"
+                "the file begins with {start:?}, expected {expected}: {PLAIN}"
             ))
         }
     }

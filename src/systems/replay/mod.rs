@@ -22,9 +22,10 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 pub use args::{Args, Exact, Integer};
+pub use line::JsonLines;
 pub use lines::LONGEST_LINE;
 pub use live::Live;
-pub use text::read_text;
+pub use text::{read_text, read_torn_text};
 
 use line::{Objects, Parsed};
 
@@ -108,6 +109,11 @@ impl Flaw {
     /// That of a line in which the file ends, as the writer was killed or is still running.
     fn torn() -> Self {
         Self::of_line("the file ends within this line")
+    }
+
+    /// Whether the file ends within the line, as killed and running writers leave it.
+    pub fn is_torn(&self) -> bool {
+        *self == Self::torn()
     }
 }
 

@@ -85,6 +85,20 @@ impl<'a> Text<'a> {
 /// # Errors
 /// If it is no text, with what to save instead.
 pub fn read_text(source: impl BufRead) -> io::Result<String> {
+    match read_torn_text(source)? {
+        (text, false) => Ok(text),
+        (_, true) => Err(io::Error::new(
+            ErrorKind::InvalidData,
+            "it is cut short, or not UTF-8",
+        )),
+    }
+}
+
+/// The same of a file that may end in zeros or within a character, and whether it does.
+///
+/// # Errors
+/// Likewise.
+pub fn read_torn_text(source: impl BufRead) -> io::Result<(String, bool)> {
     let invalid = |why| io::Error::new(ErrorKind::InvalidData, why);
     let mut text = Text::open(source)?;
     if let Some(refusal) = text.refusal {
@@ -99,11 +113,19 @@ pub fn read_text(source: impl BufRead) -> io::Result<String> {
     }
     let mut bytes = Vec::new();
     text.reader.read_to_end(&mut bytes)?;
+    let length = bytes.len();
+    while bytes.pop_if(|last| *last == 0).is_some() {}
+    if let Err(error) = str::from_utf8(&bytes)
+        && error.error_len().is_none()
+    {
+        bytes.truncate(error.valid_up_to());
+    }
+    let is_torn = bytes.len() < length;
     let text = String::from_utf8(bytes)
         .ok()
         .filter(|text| !text.contains('\0'));
     let text = text.ok_or_else(|| invalid("not UTF-8: save the file as UTF-8".to_owned()))?;
-    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+    Ok((text.replace("\r\n", "\n").replace('\r', "\n"), is_torn))
 }
 
 fn buffered<'a>(source: impl Read + 'a) -> Box<dyn BufRead + 'a> {

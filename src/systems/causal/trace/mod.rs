@@ -7,6 +7,8 @@ pub mod live;
 mod node;
 pub mod together;
 
+pub use node::held;
+
 use std::io::{self, BufRead, Seek};
 
 use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};

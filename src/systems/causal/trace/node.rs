@@ -367,6 +367,21 @@ fn pairs(group: &Group, set: &Set, contents: Option<&str>) -> Value {
     Value::Array(pairs.collect())
 }
 
+/// What a disk holds, in the forms of traces: `clock`, the `orset` of each user, and the lengths of `log` and `send_log`.
+pub fn held(settings: &Settings, disk: &Disk) -> Value {
+    let Settings { profile, group, .. } = settings;
+    let users = disk.record.payload.users();
+    let users: Map<_, _> = users
+        .map(|(user, sets)| (user.to_string(), orset(*profile, group, Some(sets))))
+        .collect();
+    json!({
+        "clock": json::clock(group, &disk.record.clock),
+        "orset": users,
+        "log": disk.receive_log.len(),
+        "send_log": disk.send_log.len(),
+    })
+}
+
 fn values(profile: Profile, sets: Option<&UserSets>, mailbox: Option<Name>) -> Answer {
     let nothing = UserSets::default();
     let sets = sets.unwrap_or(&nothing);

@@ -1,0 +1,122 @@
+//! What it costs to validate a log, by its length and by the number of states that the system can be in.
+//!
+//! Each log is judged by a process of its own, for its peak of memory. The peer only parses the same lines.
+
+#[path = "common/memory.rs"]
+mod memory;
+
+use std::env;
+use std::fs::File;
+use std::hint::black_box;
+use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
+use std::process::Command;
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use concord::stateright::Model;
+use concord::{Check, Log};
+use serde_json::Value;
+
+/// A count that is logged, beside one of `width` secrets that never is.
+struct Counter {
+    width: u32,
+    period: u32,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq)]
+struct State {
+    count: u32,
+    secret: u32,
+}
+
+impl Model for Counter {
+    type State = State;
+    type Action = &'static str;
+
+    fn init_states(&self) -> Vec<State> {
+        (0..self.width)
+            .map(|secret| State { count: 0, secret })
+            .collect()
+    }
+
+    fn actions(&self, _: &State, actions: &mut Vec<&'static str>) {
+        actions.extend(["count", "reset"]);
+    }
+
+    fn next_state(&self, state: &State, action: &'static str) -> Option<State> {
+        let count = if action == "count" {
+            (state.count + 1) % self.period
+        } else {
+            0
+        };
+        Some(State { count, ..*state })
+    }
+}
+
+fn main() -> Result<()> {
+    match &Vec::from_iter(env::args().skip(1))[..] {
+        [option, width, period, lines] if option == "--one" => {
+            measure(width.parse()?, period.parse()?, lines.parse()?)?
+        }
+        [option] if option == "--bench" => {
+            println!("states  width     lines    lines/s  × parsing  MiB");
+            for (period, width) in [4, u32::MAX]
+                .into_iter()
+                .flat_map(|period| [1, 10, 1_000].map(|width| (period, width)))
+            {
+                // A billion new states would take a quarter of an hour.
+                let longest = if (period, width) == (u32::MAX, 1_000) {
+                    10_000
+                } else {
+                    1_000_000
+                };
+                for lines in [longest / 10, longest] {
+                    let numbers = [width, period, lines].map(|number| number.to_string());
+                    ensure!(
+                        Command::new(env::current_exe()?)
+                            .arg("--one")
+                            .args(numbers)
+                            .status()?
+                            .success()
+                    );
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+fn measure(width: u32, period: u32, lines: u32) -> Result<()> {
+    let file = tempfile::NamedTempFile::new()?;
+    let mut writer = BufWriter::new(file.as_file());
+    for line in 1..=lines {
+        writeln!(
+            writer,
+            r#"{{"kind":"count","after":{{"count":{}}}}}"#,
+            line % period
+        )?;
+    }
+    writer.flush()?;
+
+    let started = Instant::now();
+    for line in BufReader::new(File::open(&file)?).lines() {
+        black_box(serde_json::from_str::<Value>(&line?)?);
+    }
+    let (parsing, started) = (started.elapsed(), Instant::now());
+    let validated = Check::new(Counter { width, period }).observed_by(Log::files([file.path()]))?;
+    let time = started.elapsed();
+    validated.assert_conforms();
+    ensure!((validated.lines, validated.width) == (lines as usize, width as usize));
+
+    let states = if period < lines { "recur" } else { "new" };
+    let (rate, ratio) = (
+        f64::from(lines) / time.as_secs_f64(),
+        time.div_duration_f64(parsing),
+    );
+    println!(
+        "{states:6} {width:6} {lines:9} {rate:10.0} {ratio:10.1} {:4}",
+        memory::peak_bytes() >> 20
+    );
+    Ok(())
+}

@@ -1,0 +1,19 @@
+//! The logs that `register.py` writes without its bug and with it.
+
+use concord::{Check, Log, Mapping};
+
+#[test]
+fn the_bug_is_found_at_its_line() -> Result<(), Box<dyn std::error::Error>> {
+    let mapping = Mapping::open("examples/observed/mapping.toml")?;
+    let judged = |run| {
+        let files = (0..3).map(|node| format!("examples/observed/{run}/{node}.jsonl"));
+        Check::new(super::Register).observed_by(Log::files(files).mapped(mapping.clone()))
+    };
+    judged("sound")?.assert_conforms();
+    let refusal = judged("buggy")?.refusal.ok_or("the bug escapes")?;
+    assert_eq!(
+        refusal.place.to_string(),
+        "examples/observed/buggy/1.jsonl, line 8"
+    );
+    Ok(())
+}

@@ -1,0 +1,171 @@
+//! Schedules to drive a system with, and what it should show after each step.
+
+use std::collections::HashSet;
+
+use indexmap::IndexMap;
+use rand::seq::SliceRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use serde_json::{Value, json};
+
+use super::model::Numbers;
+use super::space::Space;
+use super::survey::Survey;
+use super::{Coverage, Specification};
+
+/// A schedule goes on while its next step covers something new, but for so many steps at most: short ones are easier to debug.
+const EXTENSION: usize = 20;
+
+/// What schedules take at least once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cover {
+    Kinds,
+    /// Every kind, and each two that can follow each other at once.
+    KindPairs,
+    Actions,
+    /// Likewise.
+    ActionPairs,
+}
+
+/// Schedules, each as its lines: one with the initial state, then one for each step. These are a [`Log`](super::Log) that conforms.
+pub struct Cases<'a> {
+    model: String,
+    space: Space<'a>,
+    paths: Box<dyn Iterator<Item = Numbers> + 'a>,
+    made: usize,
+}
+
+impl Specification {
+    /// Schedules that cover the model, shortest first, and what they visit.
+    #[must_use]
+    pub fn cases(&self, cover: Cover) -> (Cases<'_>, Coverage) {
+        let survey = Survey::of(self);
+        let mut paths: Vec<Numbers> = covering(&survey, cover)
+            .iter()
+            .map(|path| survey.numbers(path))
+            .collect();
+        paths.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
+        let coverage = self.coverage(survey, &paths);
+        (
+            Cases {
+                paths: Box::new(paths.into_iter()),
+                ..Cases::none(self)
+            },
+            coverage,
+        )
+    }
+}
+
+/// Goes for the farthest first, since the ways there cover much else.
+fn covering(survey: &Survey, cover: Cover) -> Vec<Vec<usize>> {
+    let (_, kinds) = survey.kinds();
+    let has_pairs = matches!(cover, Cover::KindPairs | Cover::ActionPairs);
+    let class = |step: usize| match (cover, survey.steps[step].label) {
+        (Cover::Kinds | Cover::KindPairs, label) => kinds[label as usize],
+        (_, label) => label,
+    };
+    // A step alone, or with the one that follows it.
+    let goal = |first, second: Option<usize>| (class(first), second.map(class));
+    let pairs = has_pairs
+        .then(|| survey.pairs().into_values())
+        .into_iter()
+        .flatten();
+    let mut goals = IndexMap::new();
+    for (first, second) in (0..survey.steps.len())
+        .map(|step| (step, None))
+        .chain(pairs.map(|[first, second]| (first, Some(second))))
+    {
+        goals.entry(goal(first, second)).or_insert((first, second));
+    }
+    let (mut covered, mut paths) = (HashSet::new(), Vec::new());
+    for (wanted, (first, second)) in goals.into_iter().rev() {
+        if covered.contains(&wanted) {
+            continue;
+        }
+        let mut path = survey.path_through(first);
+        path.extend(second);
+        covered.extend(path.iter().map(|step| goal(*step, None)));
+        covered.extend(path.windows(2).map(|pair| goal(pair[0], Some(pair[1]))));
+        for _ in 0..EXTENSION {
+            let last = path[path.len() - 1];
+            let is_new = |next: &usize| {
+                covered.insert(goal(*next, None))
+                    | (has_pairs && covered.insert(goal(last, Some(*next))))
+            };
+            let Some(next) = survey.row(survey.steps[last].target).find(is_new) else {
+                break;
+            };
+            path.push(next);
+        }
+        paths.push(path);
+    }
+    paths
+}
+
+impl<'a> Cases<'a> {
+    /// None yet. Walks alone need no search of the model.
+    #[must_use]
+    pub fn none(specification: &'a Specification) -> Self {
+        Cases {
+            model: specification.name(),
+            space: Space::new(&*specification.model),
+            paths: Box::new(std::iter::empty()),
+            made: 0,
+        }
+    }
+
+    /// Adds random walks of at most `depth` steps. The same seed gives the same.
+    #[must_use]
+    pub fn and_walks(self, seed: u64, walks: usize, depth: usize) -> Self {
+        let (model, mut random) = (self.space.model, ChaCha8Rng::seed_from_u64(seed));
+        let walk = move || {
+            let mut initial = model.initial();
+            let first =
+                (!initial.is_empty()).then(|| random.random_range(0..initial.len() as u32))?;
+            let (mut state, mut path) = (initial.swap_remove(first as usize), vec![first]);
+            while path.len() <= depth {
+                let mut actions: Vec<_> = (0..).zip(model.listed(&state)).collect();
+                actions.shuffle(&mut random);
+                let Some((number, next)) = actions
+                    .iter()
+                    .find_map(|(number, action)| Some((*number, model.successor(&state, action)?)))
+                else {
+                    break;
+                };
+                path.push(number);
+                state = next;
+            }
+            Some(path)
+        };
+        Cases {
+            paths: Box::new(self.paths.chain(std::iter::from_fn(walk).take(walks))),
+            ..self
+        }
+    }
+}
+
+impl Iterator for Cases<'_> {
+    type Item = Vec<Value>;
+
+    fn next(&mut self) -> Option<Vec<Value>> {
+        let (path, space) = (self.paths.next()?, &mut self.space);
+        if space.is_crowded(0) {
+            space.keep(&[]);
+        }
+        self.made += 1;
+        let mut state = space.initial(path[0]);
+        let mut lines = vec![json!({
+            "schema": "concord.case/1", "model": self.model, "case": self.made, "steps": path.len() - 1, "state": space.view(state),
+        })];
+        for number in &path[1..] {
+            let (label, target) = space.retake(state, *number);
+            let label = space.label(label);
+            let mut line = json!({ "kind": label.kind, "args": label.args, "text": label.text });
+            line["after"] = space.view(target).clone();
+            lines.push(line);
+            state = target;
+        }
+        Some(lines)
+    }
+}

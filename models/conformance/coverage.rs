@@ -1,0 +1,158 @@
+//! What paths visit of all that can happen in a model.
+
+use std::collections::{BTreeSet, HashSet};
+
+use serde::Serialize;
+
+use super::model::{DETERMINISTIC, Numbers};
+use super::search::{Search, Ways};
+use super::survey::Survey;
+use super::{Log, LogError, Specification};
+
+/// Most things of one sort that are named as never visited.
+const MOST_MISSED: usize = 1_000;
+
+/// What logs or cases visit of a model within its bounds.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// Whether no limit was reached. Otherwise there may be more of everything.
+    pub complete: bool,
+    pub kinds: Share,
+    /// Pairs follow each other at once.
+    pub kind_pairs: Share,
+    /// Actions differ in their arguments, too.
+    pub actions: Share,
+    pub action_pairs: Share,
+    /// The `sometimes` of the model.
+    pub witnesses: Share,
+    pub states: Share,
+}
+
+/// How many things of one sort were visited.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Share {
+    pub visited: usize,
+    pub all: usize,
+    /// Up to 1,000 of the others, nearest first. States are not named.
+    pub missed: Vec<String>,
+}
+
+impl Share {
+    fn of<T: Ord + Copy>(
+        possible: impl Iterator<Item = T>,
+        visited: impl Iterator<Item = T>,
+        name: impl Fn(T) -> String,
+    ) -> Self {
+        let mut all: BTreeSet<T> = visited.collect();
+        let visited = all.len();
+        let missed: Vec<T> = possible.filter(|thing| all.insert(*thing)).collect();
+        Share {
+            visited,
+            all: all.len(),
+            missed: missed.into_iter().take(MOST_MISSED).map(name).collect(),
+        }
+    }
+}
+
+impl Specification {
+    /// What the explained lines of several runs visit. Of the ways to explain a run, one with the fewest hidden steps counts.
+    ///
+    /// # Errors
+    ///
+    /// If a line cannot be read or mapped.
+    pub fn covered_by(&self, logs: &[Log]) -> Result<Coverage, LogError> {
+        let (mut paths, mut is_whole) = (Vec::new(), true);
+        for log in logs {
+            let search = Search::run(self, log, true)?;
+            paths.extend(search.simplest().map(Ways::path));
+            is_whole &= search.stop.is_none();
+        }
+        let coverage = self.coverage(Survey::of(self), &paths);
+        Ok(Coverage {
+            complete: coverage.complete && is_whole,
+            ..coverage
+        })
+    }
+
+    /// Takes the paths on the model itself, whatever has found them.
+    pub(super) fn coverage(&self, mut survey: Survey, paths: &[Numbers]) -> Coverage {
+        let (model, witnesses) = (&*self.model, self.model.witnesses());
+        let (mut states, mut actions, mut pairs, mut reached) = (
+            HashSet::new(),
+            BTreeSet::new(),
+            BTreeSet::new(),
+            BTreeSet::new(),
+        );
+        for path in paths {
+            let (mut state, mut last) = (model.initial().swap_remove(path[0] as usize), None);
+            for at in 1.. {
+                if states.insert(state.fingerprint) {
+                    reached.extend(
+                        witnesses
+                            .iter()
+                            .filter(|(_, holds)| holds(&state))
+                            .map(|(name, _)| *name),
+                    );
+                }
+                let Some(number) = path.get(at) else { break };
+                let action = model.listed(&state).swap_remove(*number as usize);
+                let label = survey.labels.number(model, &action);
+                actions.insert(label);
+                pairs.extend(last.replace(label).map(|last| [last, label]));
+                state = model.successor(&state, &action).expect(DETERMINISTIC);
+            }
+        }
+        let ((names, kinds), possible) = (survey.kinds(), survey.pairs());
+        let kind = |label: u32| names[kinds[label as usize] as usize];
+        let text = |label: u32| survey.labels.all[label as usize].text.clone();
+        let (labels, kinds_of) = (0..kinds.len() as u32, |pair: &[u32; 2]| pair.map(kind));
+        let beyond = states
+            .iter()
+            .filter(|state| !survey.states.contains_key(*state))
+            .count();
+        Coverage {
+            complete: survey.is_complete,
+            kinds: Share::of(
+                labels.clone().map(kind),
+                actions.iter().copied().map(kind),
+                str::to_owned,
+            ),
+            kind_pairs: Share::of(
+                possible.keys().map(kinds_of),
+                pairs.iter().map(kinds_of),
+                |pair| pair.join(" → "),
+            ),
+            actions: Share::of(labels, actions.into_iter(), text),
+            action_pairs: Share::of(possible.into_keys(), pairs.into_iter(), |pair| {
+                pair.map(text).join(" → ")
+            }),
+            witnesses: Share::of(
+                witnesses.iter().map(|(name, _)| *name),
+                reached.into_iter(),
+                str::to_owned,
+            ),
+            states: Share {
+                visited: states.len(),
+                all: survey.states.len() + beyond,
+                missed: Vec::new(),
+            },
+        }
+    }
+}
+
+impl Coverage {
+    /// Each share with its name.
+    #[must_use]
+    pub fn rows(&self) -> [(&'static str, &Share); 6] {
+        [
+            ("kinds", &self.kinds),
+            ("pairs of kinds", &self.kind_pairs),
+            ("actions", &self.actions),
+            ("pairs of actions", &self.action_pairs),
+            ("witnesses", &self.witnesses),
+            ("states", &self.states),
+        ]
+    }
+}

@@ -1,0 +1,176 @@
+//! What one line of a log says.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use super::model::Label;
+use super::pattern::{matches, text};
+use crate::readable::{compact, short};
+
+/// The fields in which a line says it.
+pub(super) const FIELDS: [&str; 9] = [
+    "kind", "args", "before", "after", "state", "ignore", "sends", "receives", "clock",
+];
+
+/// The kind of every action.
+pub(super) const ANY: &str = "*";
+
+/// What a line says of a step; without kinds, of the state that the system is in.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Constraint {
+    pub(super) kinds: Vec<String>,
+    pub(super) args: Option<Value>,
+    pub(super) before: Option<Value>,
+    pub(super) after: Option<Value>,
+}
+
+/// Steps that are not logged.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Hidden {
+    pub(super) kinds: Vec<String>,
+    /// Before each line.
+    pub(super) most: u16,
+}
+
+pub(super) type VectorClock = BTreeMap<String, u64>;
+
+pub(super) struct Event {
+    /// None of a line that says nothing, or only when others come.
+    pub(super) constraint: Option<Constraint>,
+    /// Ids of messages.
+    pub(super) sends: Vec<Value>,
+    pub(super) receives: Vec<Value>,
+    pub(super) clock: Option<VectorClock>,
+}
+
+impl Event {
+    /// Takes the [`FIELDS`] out of a line.
+    pub(super) fn read(line: &mut Map<String, Value>) -> Result<Self, String> {
+        check_form(line)?;
+        let mut take = |field| line.remove(field);
+        let kinds = match take("kind") {
+            Some(Value::Array(kinds)) => kinds,
+            kind => Vec::from_iter(kind),
+        };
+        let constraint = Constraint {
+            kinds: kinds.iter().map(|kind| text(kind).into_owned()).collect(),
+            args: take("args"),
+            before: take("before").or_else(|| take("state")),
+            after: take("after"),
+        };
+        Ok(Event {
+            constraint: take("ignore").is_none().then_some(constraint),
+            sends: take("sends")
+                .into_iter()
+                .filter(|id| !id.is_null())
+                .collect(),
+            receives: take("receives")
+                .into_iter()
+                .filter(|id| !id.is_null())
+                .collect(),
+            clock: take("clock").as_ref().map(clock).transpose()?,
+        })
+    }
+
+    pub(super) fn is_silent(&self) -> bool {
+        self.constraint.is_none() && self.sends.is_empty() && self.receives.is_empty()
+    }
+}
+
+/// What lines and the rules that make them must have.
+pub(super) fn check_form(line: &Map<String, Value>) -> Result<(), String> {
+    let has = |field: &&str| line.contains_key(*field);
+    let is_kind = |kind: &Value| match kind {
+        Value::Array(kinds) => !kinds.is_empty() && kinds.iter().all(Value::is_string),
+        _ => kind.is_string(),
+    };
+    if ["kind", "state", "ignore"].into_iter().filter(has).count() != 1 {
+        return Err("expected exactly one of `kind`, `state` and `ignore`".to_owned());
+    }
+    match (
+        line.get("kind"),
+        ["args", "before", "after"].into_iter().find(has),
+    ) {
+        (Some(kind), _) if !is_kind(kind) => Err(format!(
+            "`kind` is {}, expected a name or a list of names",
+            short(kind)
+        )),
+        (None, Some(field)) => Err(format!("`{field}` is about a step, and needs a `kind`")),
+        _ if line.get("ignore").is_some_and(|ignore| *ignore != true) => {
+            Err("`ignore` can only be true".to_owned())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn clock(value: &Value) -> Result<VectorClock, String> {
+    let entry = |name: String, time: &Value| Some((name, text(time).parse().ok()?));
+    let read = match value {
+        Value::Object(entries) => entries
+            .iter()
+            .map(|(name, time)| entry(name.clone(), time))
+            .collect(),
+        Value::Array(entries) => entries
+            .iter()
+            .enumerate()
+            .map(|(at, time)| entry(at.to_string(), time))
+            .collect(),
+        // Spans and `tracing` have no nested values.
+        Value::String(text) => serde_json::from_str(text)
+            .ok()
+            .and_then(|value| clock(&value).ok()),
+        _ => None,
+    };
+    read.ok_or_else(|| {
+        format!(
+            "the clock is {}, expected a list or an object of whole numbers",
+            short(value)
+        )
+    })
+}
+
+impl Constraint {
+    pub(super) fn has_kind(&self, label: &Label) -> bool {
+        self.kinds
+            .iter()
+            .any(|kind| *kind == label.kind || kind == ANY)
+    }
+
+    pub(super) fn allows(&self, label: &Label) -> bool {
+        self.has_kind(label)
+            && self
+                .args
+                .as_ref()
+                .is_none_or(|args| matches(args, &label.args))
+    }
+
+    /// The name of [`Constraint::before`] in a line.
+    pub(super) fn before_name(&self) -> &'static str {
+        if self.kinds.is_empty() {
+            "state"
+        } else {
+            "before"
+        }
+    }
+
+    /// For people.
+    pub(super) fn text(&self) -> String {
+        let patterns = [
+            ("args", &self.args),
+            (self.before_name(), &self.before),
+            ("after", &self.after),
+        ];
+        let patterns = patterns
+            .into_iter()
+            .filter_map(|(name, pattern)| Some(format!("{name} {}", compact(pattern.as_ref()?))));
+        let kinds = (!self.kinds.is_empty()).then(|| self.kinds.join(" or "));
+        kinds
+            .into_iter()
+            .chain(patterns)
+            .collect::<Vec<_>>()
+            .join(", ")
+    }
+}

@@ -1,0 +1,237 @@
+//! Rules that say what the lines of an existing log mean.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::str::FromStr;
+
+use concord_systems::replay::read_text;
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use toml::Spanned;
+
+use super::LogError;
+use super::event::{Event, FIELDS, Hidden, check_form};
+use super::import::Format;
+use super::pattern::{child, matches, text};
+use crate::readable::cut;
+
+/// A mapping file: the format of a log, its hidden steps, and a rule for each sort of line.
+#[derive(Clone, Debug, Default)]
+pub struct Mapping(pub(super) Rules);
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Rules {
+    pub(super) format: Format,
+    pub(super) hidden: Hidden,
+    /// Whose line it is, where a file has those of several nodes.
+    pub(super) node: Option<Spanned<String>>,
+    clock: Option<Spanned<String>>,
+    /// What the model has for the values of a log, by the name of the table.
+    tables: BTreeMap<String, Map<String, Value>>,
+    line: Vec<Spanned<Map<String, Value>>>,
+}
+
+impl Mapping {
+    /// Reads a file.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be read or is no mapping, with the line.
+    pub fn open(file: impl AsRef<Path>) -> Result<Self, LogError> {
+        let name = file.as_ref().to_string_lossy();
+        let text = fs::read(&file).and_then(|bytes| read_text(&*bytes));
+        Self::read(&text.map_err(|error| LogError::new(&name, error))?, &name)
+    }
+
+    fn read(text: &str, name: &str) -> Result<Self, LogError> {
+        let at = |offset: usize, why: &str| {
+            let line = 1 + text
+                .bytes()
+                .take(offset)
+                .filter(|byte| *byte == b'\n')
+                .count();
+            LogError::new(format_args!("{name}, line {line}"), why)
+        };
+        if text.trim().is_empty() || text.trim_start().starts_with('{') {
+            return Err(LogError::new(
+                name,
+                "it is empty or JSON, expected a mapping in TOML with a [[line]] for each sort of line",
+            ));
+        }
+        let rules: Rules = toml::from_str(text)
+            .map_err(|error| at(error.span().map_or(0, |span| span.start), error.message()))?;
+        for field in rules.node.iter().chain(&rules.clock) {
+            let checked = match reference(field.as_ref()) {
+                Some(_) => rules.check_reference(field.as_ref()),
+                None => Err(format!(
+                    "expected a field of the log, as in \"${}\"",
+                    field.as_ref()
+                )),
+            };
+            checked.map_err(|why| at(field.span().start, &why))?;
+        }
+        for rule in &rules.line {
+            rules
+                .check(rule.as_ref())
+                .map_err(|why| at(rule.span().start, &why))?;
+        }
+        Ok(Mapping(rules))
+    }
+}
+
+impl FromStr for Mapping {
+    type Err = LogError;
+
+    fn from_str(text: &str) -> Result<Self, LogError> {
+        Self::read(text, "the mapping")
+    }
+}
+
+/// The field and the table of `$field` or `$field|table`.
+fn reference(text: &str) -> Option<(&str, Option<&str>)> {
+    let text = text
+        .strip_prefix('$')
+        .filter(|rest| !rest.starts_with('$'))?;
+    Some(
+        text.split_once('|')
+            .map_or((text, None), |(field, table)| (field, Some(table))),
+    )
+}
+
+/// A dot is part of a name, or leads into an object or a list.
+fn field<'a>(line: &'a Value, path: &str) -> Option<&'a Value> {
+    let mut dots = path.match_indices('.');
+    child(line, path)
+        .or_else(|| dots.find_map(|(at, _)| field(child(line, &path[..at])?, &path[at + 1..])))
+}
+
+/// Whether a line is as `when` says. TOML makes objects of dotted names, which a line may have as they are.
+fn applies(when: &Value, path: &str, line: &Value) -> bool {
+    let inner = |(name, when): (&String, &Value)| match path {
+        "" => applies(when, name, line),
+        _ => applies(when, &format!("{path}.{name}"), line),
+    };
+    match (when, field(line, path)) {
+        (Value::Object(fields), None) => fields.iter().all(inner),
+        (_, value) => matches(when, value.unwrap_or(&Value::Null)),
+    }
+}
+
+/// Refuses the first of these names that a line does not have.
+pub(super) fn check_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+    match names.find(|name| !FIELDS.contains(&name.as_str())) {
+        Some(name) => Err(format!(
+            "unknown field `{name}`, expected one of `{}`",
+            FIELDS.join("`, `")
+        )),
+        None => Ok(()),
+    }
+}
+
+impl Rules {
+    fn check(&self, rule: &Map<String, Value>) -> Result<(), String> {
+        if rule.get("when").is_some_and(|when| !when.is_object()) {
+            return Err("`when` needs fields of the log, as in `when.msg = \"wrote\"`".to_owned());
+        }
+        check_names(rule.keys().filter(|name| *name != "when"))?;
+        check_form(rule)?;
+        let check = |text: &str| self.check_reference(text).map(|()| Value::Null);
+        templates(rule).try_for_each(|(_, template)| filled(template, &check).map(drop))
+    }
+
+    fn check_reference(&self, text: &str) -> Result<(), String> {
+        match reference(text) {
+            Some((_, Some(table))) if !self.tables.contains_key(table) => {
+                Err(format!("\"{text}\" needs [tables.{table}]"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// What a line says, by the first rule that applies; without rules, by its own fields.
+    pub(super) fn event(&self, line: &mut Value) -> Result<Event, String> {
+        let clock = self
+            .clock
+            .as_ref()
+            .map(|clock| self.value(clock.as_ref(), line));
+        let mut said;
+        let said = match line {
+            Value::Object(own) if self.line.is_empty() => {
+                check_form(own).map_err(|why| match own.contains_key("trace") {
+                    true => {
+                        "this is a trace of one of the six systems: judge it with `concord replay`"
+                            .to_owned()
+                    }
+                    false => format!("{why}; other logs need a mapping with rules"),
+                })?;
+                own
+            }
+            _ => {
+                said = self.by_rule(line)?;
+                &mut said
+            }
+        };
+        if let Some(clock) = clock.filter(|_| said.keys().any(|name| name != "ignore")) {
+            said.insert("clock".to_owned(), clock?);
+        }
+        Event::read(said)
+    }
+
+    fn by_rule(&self, line: &Value) -> Result<Map<String, Value>, String> {
+        let mut rules = self.line.iter().map(Spanned::get_ref);
+        let rule = rules.find(|rule| rule.get("when").is_none_or(|when| applies(when, "", line)));
+        let rule = rule.ok_or_else(|| {
+            let line = cut(line.to_string(), 200);
+            format!("no rule of the mapping applies to {line}. Is it the log of another system? A last [[line]] with `ignore = true` skips such lines")
+        })?;
+        templates(rule)
+            .map(|(name, template)| {
+                Ok((
+                    name.clone(),
+                    filled(template, &|text| self.value(text, line))?,
+                ))
+            })
+            .collect()
+    }
+
+    /// What a string of the mapping stands for in a line.
+    pub(super) fn value(&self, template: &str, line: &Value) -> Result<Value, String> {
+        let Some((path, table)) = reference(template) else {
+            return Ok(template.strip_prefix('$').unwrap_or(template).into());
+        };
+        let value = field(line, path).ok_or_else(|| {
+            format!(
+                "the mapping needs the field `{path}`, which is not in {}",
+                cut(line.to_string(), 200)
+            )
+        })?;
+        let Some(table) = table else {
+            return Ok(value.clone());
+        };
+        let translated = self.tables[table].get(&*text(value)).cloned();
+        translated
+            .ok_or_else(|| format!("`{path}` is {value}, which [tables.{table}] does not have"))
+    }
+}
+
+fn templates(rule: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
+    rule.iter().filter(|(name, _)| *name != "when")
+}
+
+/// A template with what each of its strings and names stands for.
+fn filled(
+    template: &Value,
+    value: &dyn Fn(&str) -> Result<Value, String>,
+) -> Result<Value, String> {
+    match template {
+        Value::String(string) => value(string),
+        Value::Array(parts) => parts.iter().map(|part| filled(part, value)).collect(),
+        Value::Object(parts) => parts
+            .iter()
+            .map(|(name, part)| Ok((text(&value(name)?).into_owned(), filled(part, value)?)))
+            .collect(),
+        other => Ok(other.clone()),
+    }
+}

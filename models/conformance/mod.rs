@@ -1,0 +1,69 @@
+//! A model against a running system, in both directions: whether a [`Log`] is a behaviour that the model allows, what logs
+//! cover of it, and [`Cases`] to drive the system with.
+//!
+//! Actions and states are compared as JSON, so all of this is compiled once and not for each model.
+
+mod cases;
+mod coverage;
+mod event;
+mod import;
+mod log;
+mod mapping;
+mod model;
+mod order;
+mod pattern;
+mod refusal;
+mod search;
+mod space;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod validated;
+
+pub use cases::{Cases, Cover};
+pub use coverage::{Coverage, Share};
+pub use log::{Log, LogError, Place};
+pub use mapping::Mapping;
+pub use refusal::{Allowed, Refusal};
+pub(crate) use refusal::{EXPLAINED, is_explained};
+pub use validated::{Conformance, Validated};
+
+use crate::checker::{CORRECT, Checkable, Limits};
+
+/// A model as that which a system should do.
+pub struct Specification {
+    model: Box<dyn model::Behaviours>,
+    name: String,
+    variant: String,
+    limits: Limits,
+}
+
+impl Specification {
+    /// Most states that the system may be in at once, unless [`Limits::max_states`] says otherwise.
+    pub const DEFAULT_WIDTH: usize = 100_000;
+    /// Most states that are searched for coverage and cases, likewise.
+    pub const DEFAULT_STATES: usize = 1_000_000;
+
+    /// A model under the names that counterexamples have for it; without a variant it is the correct one.
+    pub fn new(model: impl Checkable, name: &str, variant: Option<&str>) -> Self {
+        Specification {
+            model: Box::new(model),
+            name: name.to_owned(),
+            variant: variant.unwrap_or(CORRECT).to_owned(),
+            limits: Limits::default(),
+        }
+    }
+
+    /// What ends each of its searches early. They have one thread.
+    #[must_use]
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.limits = limits;
+        self
+    }
+
+    /// `model@variant`.
+    #[must_use]
+    pub fn name(&self) -> String {
+        format!("{}@{}", self.name, self.variant)
+    }
+}

@@ -1,0 +1,262 @@
+//! Which lines may come next: each node's in their order, after the lines that sent what they receive, and after those with
+//! earlier vector clocks.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::iter::Fuse;
+
+use serde_json::Value;
+
+use super::event::{ANY, VectorClock};
+use super::log::{Line, Log, LogError, Place, Read, Reader};
+use super::model::Behaviours;
+use super::pattern::text;
+use crate::checker::fingerprint;
+use crate::readable::compact;
+
+/// How many lines of each node have happened.
+pub(super) type Cut = Vec<usize>;
+
+pub(super) struct Order<'a> {
+    model: &'a dyn Behaviours,
+    nodes: Vec<Node<'a>>,
+    /// Who sends each message and in which of its lines, while that is not within all cuts.
+    sending: HashMap<Message, Vec<(usize, usize)>>,
+    /// The others, a bit each.
+    sent: HashMap<u64, u64>,
+    /// The kinds that the model is known to have.
+    kinds: BTreeSet<String>,
+    has_clocks: Option<bool>,
+    /// Lines so far that say nothing about the model.
+    pub(super) ignored: usize,
+}
+
+struct Node<'a> {
+    reader: Fuse<Reader<'a>>,
+    /// The lines between the least and the greatest cut, each with the number of constraints before it.
+    window: VecDeque<(Box<Line>, usize)>,
+    first: usize,
+    constraints: usize,
+    /// Where its files end within a line, and after how many of its lines.
+    torn: Vec<(Place, usize)>,
+}
+
+/// An id as a bit of a word. Ids that differ only in a last number share words.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Message {
+    word: u64,
+    bit: u64,
+}
+
+impl Message {
+    fn of(id: &Value) -> Self {
+        let parts = id
+            .as_array()
+            .map_or(std::slice::from_ref(id), Vec::as_slice);
+        let mut parts: Vec<_> = parts.iter().map(text).collect();
+        let number = parts.last().and_then(|last| last.parse::<u64>().ok());
+        parts.pop_if(|_| number.is_some());
+        Message {
+            word: fingerprint(&(parts, number.map(|number| number / 64))),
+            bit: 1 << (number.unwrap_or(0) % 64),
+        }
+    }
+}
+
+/// Why a line cannot come yet.
+pub(super) enum Wait<'a> {
+    Message(&'a Value),
+    Clock(&'a Place),
+}
+
+impl Wait<'_> {
+    pub(super) fn text(&self) -> String {
+        match self {
+            Wait::Message(id) => {
+                format!("it receives {}, which no line before it sends", compact(id))
+            }
+            Wait::Clock(other) => format!("its clock puts it after {other}"),
+        }
+    }
+}
+
+fn is_before(earlier: &VectorClock, later: &VectorClock) -> bool {
+    let is_within = |a: &VectorClock, b: &VectorClock| {
+        a.iter()
+            .all(|(node, time)| time <= b.get(node).unwrap_or(&0))
+    };
+    is_within(earlier, later) && !is_within(later, earlier)
+}
+
+impl<'a> Order<'a> {
+    pub(super) fn of(log: &'a Log, model: &'a dyn Behaviours) -> Result<Self, LogError> {
+        let node = |reader: Reader<'a>| Node {
+            reader: reader.fuse(),
+            window: VecDeque::new(),
+            first: 0,
+            constraints: 0,
+            torn: Vec::new(),
+        };
+        let mut order = Order {
+            model,
+            nodes: log.readers()?.into_iter().map(node).collect(),
+            sending: HashMap::new(),
+            sent: HashMap::new(),
+            kinds: BTreeSet::from([ANY.to_owned()]),
+            has_clocks: None,
+            ignored: 0,
+        };
+        order
+            .check_kinds(&log.rules.hidden.kinds)
+            .map_err(|why| LogError::new("hidden steps", why))?;
+        Ok(order)
+    }
+
+    pub(super) fn nodes(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Reads the lines that follow these cuts, and forgets those that are within all.
+    pub(super) fn slide<'c>(
+        &mut self,
+        cuts: impl Iterator<Item = &'c Cut> + Clone,
+    ) -> Result<(), LogError> {
+        for at in 0..self.nodes.len() {
+            let (least, most) = cuts.clone().fold((usize::MAX, 0), |(least, most), cut| {
+                (least.min(cut[at]), most.max(cut[at]))
+            });
+            let node = &mut self.nodes[at];
+            for (line, _) in node.window.drain(..least - node.first) {
+                for message in line.event.sends.iter().map(Message::of) {
+                    self.sending.remove(&message);
+                    *self.sent.entry(message.word).or_default() |= message.bit;
+                }
+            }
+            node.first = least;
+            // A clock is also compared with the next one of its own node.
+            while least + self.nodes[at].window.len()
+                <= most + usize::from(self.has_clocks == Some(true))
+                && let Some(read) = self.nodes[at].reader.next()
+            {
+                self.take(at, read?)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, at: usize, read: Read) -> Result<(), LogError> {
+        let number = self.nodes[at].first + self.nodes[at].window.len();
+        match read {
+            Read::Ignored => self.ignored += 1,
+            Read::Torn(place) => self.nodes[at].torn.push((place, number)),
+            Read::Line(line) => {
+                self.check(&line)
+                    .map_err(|why| LogError::new(&line.place, why))?;
+                for id in &line.event.sends {
+                    self.sending
+                        .entry(Message::of(id))
+                        .or_default()
+                        .push((at, number));
+                }
+                let (node, constrains) = (&mut self.nodes[at], line.event.constraint.is_some());
+                node.window.push_back((line, node.constraints));
+                node.constraints += usize::from(constrains);
+                self.ignored += usize::from(!constrains);
+            }
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, line: &Line) -> Result<(), String> {
+        let has_clock = line.event.clock.is_some();
+        if *self.has_clocks.get_or_insert(has_clock) != has_clock {
+            return Err(
+                "some lines have a `clock` and some have none, expected all or none".to_owned(),
+            );
+        }
+        line.event
+            .constraint
+            .as_ref()
+            .map_or(Ok(()), |constraint| self.check_kinds(&constraint.kinds))
+    }
+
+    fn check_kinds(&mut self, kinds: &[String]) -> Result<(), String> {
+        for kind in kinds {
+            if !self.kinds.contains(kind) {
+                self.model.check_kind(kind)?;
+                self.kinds.insert(kind.clone());
+            }
+        }
+        Ok(())
+    }
+
+    fn line(&self, node: usize, number: usize) -> Option<&Line> {
+        let node = &self.nodes[node];
+        node.window
+            .get(number - node.first)
+            .map(|(line, _)| &**line)
+    }
+
+    /// The next line of each node that has one, and what it waits for.
+    pub(super) fn next(&self, cut: &Cut) -> impl Iterator<Item = (usize, &Line, Option<Wait<'_>>)> {
+        (0..cut.len()).filter_map(|node| {
+            let line = self.line(node, cut[node])?;
+            let unsent = line
+                .event
+                .receives
+                .iter()
+                .find(|id| !self.is_sent(Message::of(id), cut));
+            let earlier = || {
+                let clock = line.event.clock.as_ref()?;
+                let mut others = (0..cut.len())
+                    .filter_map(|other| self.line(other, cut[other] + usize::from(other == node)));
+                others.find(|other| {
+                    other
+                        .event
+                        .clock
+                        .as_ref()
+                        .is_some_and(|theirs| is_before(theirs, clock))
+                })
+            };
+            Some((
+                node,
+                line,
+                unsent
+                    .map(Wait::Message)
+                    .or_else(|| Some(Wait::Clock(&earlier()?.place))),
+            ))
+        })
+    }
+
+    fn is_sent(&self, message: Message, cut: &Cut) -> bool {
+        self.sent
+            .get(&message.word)
+            .is_some_and(|word| word & message.bit != 0)
+            || self
+                .sending
+                .get(&message)
+                .is_some_and(|lines| lines.iter().any(|(node, line)| *line < cut[*node]))
+    }
+
+    /// The lines within a cut that say something about the model.
+    pub(super) fn constraints(&self, cut: &Cut) -> usize {
+        let nodes = self.nodes.iter().zip(cut);
+        nodes
+            .map(|(node, lines)| {
+                node.window
+                    .get(lines - node.first)
+                    .map_or(node.constraints, |(_, before)| *before)
+            })
+            .sum()
+    }
+
+    /// The lines that are cut short, of which it would have been the turn within this cut.
+    pub(super) fn torn(&self, cut: &Cut) -> Vec<Place> {
+        let mut all = Vec::new();
+        for (node, lines) in self.nodes.iter().zip(cut) {
+            for (place, _) in node.torn.iter().filter(|(_, after)| after <= lines) {
+                all.extend((!all.contains(place)).then(|| place.clone()));
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,144 @@
+//! All that can happen in a model: its graph, with the action of each step.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use foldhash::fast::FixedState;
+use indexmap::{IndexMap, IndexSet};
+
+use super::Specification;
+use super::model::{Labels, Numbers};
+use crate::checker::Clock;
+
+pub(super) struct Survey {
+    /// By fingerprint, nearest first.
+    pub(super) states: IndexMap<u64, Arrival, FixedState>,
+    /// In the order of their sources.
+    pub(super) steps: Vec<Step>,
+    /// Where the steps of each state that was expanded begin, and where the last end.
+    starts: Vec<usize>,
+    pub(super) labels: Labels,
+    /// Whether no limit has ended it.
+    pub(super) is_complete: bool,
+}
+
+/// How a state is first reached.
+#[derive(Clone, Copy)]
+pub(super) enum Arrival {
+    Initial(u32),
+    Step(usize),
+}
+
+pub(super) struct Step {
+    source: u32,
+    /// Among the actions that its source lists.
+    pub(super) number: u32,
+    pub(super) label: u32,
+    pub(super) target: u32,
+}
+
+impl Survey {
+    pub(super) fn of(specification: &Specification) -> Self {
+        let (model, limits) = (&*specification.model, &specification.limits);
+        let (clock, most) = (
+            Clock::start(limits),
+            limits.max_states.unwrap_or(Specification::DEFAULT_STATES),
+        );
+        let mut survey = Survey {
+            states: IndexMap::default(),
+            steps: Vec::new(),
+            starts: vec![0],
+            labels: Labels::default(),
+            is_complete: false,
+        };
+        let mut queue = VecDeque::new();
+        for (number, state) in (0..).zip(model.initial()) {
+            survey.states.entry(state.fingerprint).or_insert_with(|| {
+                queue.push_back(state);
+                Arrival::Initial(number)
+            });
+        }
+        while let Some(state) = queue.pop_front() {
+            if survey.states.len() > most || clock.stop_growing().is_some() {
+                return survey;
+            }
+            let source = survey.starts.len() as u32 - 1;
+            for (number, action) in (0..).zip(model.listed(&state)) {
+                let Some(next) = model.successor(&state, &action) else {
+                    continue;
+                };
+                let entry = survey.states.entry(next.fingerprint);
+                let target = entry.index() as u32;
+                entry.or_insert_with(|| {
+                    queue.push_back(next);
+                    Arrival::Step(survey.steps.len())
+                });
+                survey.steps.push(Step {
+                    source,
+                    number,
+                    label: survey.labels.number(model, &action),
+                    target,
+                });
+            }
+            survey.starts.push(survey.steps.len());
+        }
+        Survey {
+            is_complete: true,
+            ..survey
+        }
+    }
+
+    /// The steps out of a state.
+    pub(super) fn row(&self, state: u32) -> Range<usize> {
+        self.starts
+            .get(state as usize + 1)
+            .map_or(0..0, |end| self.starts[state as usize]..*end)
+    }
+
+    /// The names of the kinds, and the kind of each label.
+    pub(super) fn kinds(&self) -> (IndexSet<&str>, Vec<u32>) {
+        let mut names = IndexSet::new();
+        let kinds = self
+            .labels
+            .all
+            .values()
+            .map(|label| names.insert_full(label.kind.as_str()).0 as u32)
+            .collect();
+        (names, kinds)
+    }
+
+    /// Each two labels that follow each other, with the nearest two steps that have them.
+    pub(super) fn pairs(&self) -> IndexMap<[u32; 2], [usize; 2], FixedState> {
+        let mut pairs = IndexMap::default();
+        for (first, step) in self.steps.iter().enumerate() {
+            for second in self.row(step.target) {
+                pairs
+                    .entry([step.label, self.steps[second].label])
+                    .or_insert([first, second]);
+            }
+        }
+        pairs
+    }
+
+    /// A shortest path that ends with this step.
+    pub(super) fn path_through(&self, step: usize) -> Vec<usize> {
+        let before = |step: &usize| match self.states[self.steps[*step].source as usize] {
+            Arrival::Step(before) => Some(before),
+            Arrival::Initial(_) => None,
+        };
+        let mut path: Vec<_> = std::iter::successors(Some(step), before).collect();
+        path.reverse();
+        path
+    }
+
+    /// A path from an initial state as the model takes it again.
+    pub(super) fn numbers(&self, path: &[usize]) -> Numbers {
+        let Arrival::Initial(initial) = self.states[self.steps[path[0]].source as usize] else {
+            unreachable!("paths begin in initial states");
+        };
+        [initial]
+            .into_iter()
+            .chain(path.iter().map(|step| self.steps[*step].number))
+            .collect()
+    }
+}

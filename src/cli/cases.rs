@@ -1,0 +1,123 @@
+//! `concord cases`: schedules that cover a model, to drive a real system with.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum, value_parser};
+
+use super::check::saved;
+use super::specification::{Chosen, table};
+use super::text::counted;
+use super::{Console, exit};
+use crate::models::conformance::{self, Cover, Specification};
+use crate::models::registry::System;
+
+/// Writes schedules as JSON Lines: action by action, with the state that each should lead to.
+///
+/// What they cover is told on standard error. The exit code is 3 if a limit ended the search of the model.
+#[derive(Args)]
+pub(super) struct Cases {
+    #[command(flatten)]
+    model: Chosen,
+
+    /// What the schedules take at least once.
+    #[arg(long, value_enum, default_value_t)]
+    cover: Covered,
+
+    /// Takes actions of one kind for the same, whatever their arguments: far fewer schedules.
+    #[arg(long)]
+    by_kind: bool,
+
+    /// Adds so many random walks.
+    #[arg(long, value_name = "N", required_if_eq("cover", "nothing"), value_parser = value_parser!(u32).range(1..))]
+    walks: Option<u32>,
+
+    /// Most steps of a walk.
+    #[arg(long, value_name = "D", requires = "walks", default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
+    depth: u32,
+
+    /// The same seed gives the same walks.
+    #[arg(long, value_name = "S", requires = "walks", default_value_t = 1)]
+    seed: u64,
+
+    /// Writes a file for each schedule into this directory, which is new or empty.
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Default, ValueEnum)]
+enum Covered {
+    /// Every action.
+    Actions,
+    /// Also each two that can follow each other at once.
+    #[default]
+    Pairs,
+    /// Walks alone, for a model that is too large to be searched.
+    Nothing,
+}
+
+impl Cases {
+    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+        self.model.with(systems, console, |specification, console| {
+            self.write(specification, console)
+        })
+    }
+
+    fn write(&self, specification: &Specification, console: &mut Console<'_>) -> Result<u8> {
+        if let Some(directory) = &self.out {
+            saved::create(directory)?;
+            ensure!(
+                fs::read_dir(directory)?.next().is_none(),
+                "{} is not empty; nothing was changed",
+                directory.display()
+            );
+        }
+        let cover = match (self.cover, self.by_kind) {
+            (Covered::Actions, true) => Some(Cover::Kinds),
+            (Covered::Actions, false) => Some(Cover::Actions),
+            (Covered::Pairs, true) => Some(Cover::KindPairs),
+            (Covered::Pairs, false) => Some(Cover::ActionPairs),
+            (Covered::Nothing, _) => None,
+        };
+        console.catch_signals()?;
+        let (cases, coverage) = cover.map(|cover| specification.cases(cover)).unzip();
+        let cases = cases.unwrap_or_else(|| conformance::Cases::none(specification));
+        let (mut schedules, mut steps) = (0, 0);
+        for case in cases.and_walks(
+            self.seed,
+            self.walks.unwrap_or(0) as usize,
+            self.depth as usize,
+        ) {
+            if console.interrupt.load(Ordering::Relaxed) {
+                return Ok(exit::INTERRUPTED);
+            }
+            (schedules, steps) = (schedules + 1, steps + case.len() - 1);
+            let lines: String = case.iter().map(|line| line.to_string() + "\n").collect();
+            match self
+                .out
+                .as_ref()
+                .map(|directory| directory.join(format!("{schedules:06}.jsonl")))
+            {
+                Some(file) => fs::write(&file, lines)
+                    .with_context(|| format!("cannot write {}", file.display()))?,
+                None => console.print(lines)?,
+            }
+        }
+        let table = coverage.as_ref().map(table).unwrap_or_default();
+        console.note(
+            format!(
+                "{} with {}\n{table}",
+                counted(schedules, "schedule"),
+                counted(steps, "step")
+            )
+            .trim_end(),
+        );
+        Ok(if coverage.is_none_or(|coverage| coverage.complete) {
+            exit::HOLDS
+        } else {
+            exit::INCONCLUSIVE
+        })
+    }
+}

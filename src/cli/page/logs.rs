@@ -1,0 +1,72 @@
+//! Verdicts on logs, and what they cover.
+
+use maud::{Markup, html};
+
+use super::page;
+use super::paths::counterexample;
+use crate::cli::specification::{PARTIAL, percent};
+use crate::cli::text::grouped;
+use crate::models::conformance::{Coverage, Validated};
+use crate::models::readable::visible;
+
+/// Longer paths are not drawn: no browser would show them.
+const MOST_STEPS: usize = 2_000;
+
+pub(in crate::cli) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>) -> String {
+    let refusals = runs.iter().filter_map(|run| run.refusal.as_ref());
+    let prefixes = refusals.filter_map(|refusal| Some((&refusal.place, refusal.prefix.as_ref()?)));
+    let prefixes: Vec<_> = prefixes
+        .filter(|(_, prefix)| prefix.counterexample.steps.len() <= MOST_STEPS)
+        .enumerate()
+        .collect();
+    let content = html! {
+        nav aria-label="Logs" {
+            h1 { "concord" }
+            label { "Filter " input #filter type="search" autocomplete="off"; }
+            ul {
+                li { a href="#verdicts" { (model) } }
+                @for (at, (place, _)) in &prefixes { li { a href={ "#prefix-" (at) } { "up to " (place) } } }
+            }
+        }
+        main {
+            section #verdicts .view {
+                h2 { "Logs against " (model) }
+                @if let Some(coverage) = coverage { (table(coverage)) }
+                h3 { "Verdicts" }
+                @for run in runs { pre { (run) } }
+            }
+            @for (at, (_, prefix)) in &prefixes {
+                section .view id={ "prefix-" (at) } { (counterexample(&prefix.counterexample, prefix.explanation.as_ref(), false)) }
+            }
+        }
+    };
+    page(model, &content, None).into_string()
+}
+
+fn table(coverage: &Coverage) -> Markup {
+    html! {
+        h3 { "Coverage" }
+        @if !coverage.complete { p .open { (PARTIAL) } }
+        table {
+            thead { tr { th { "what" } th { "visited" } th { "of" } th { "share" } th { "never" } } }
+            tbody {
+                @for (name, share) in coverage.rows() {
+                    tr {
+                        th scope="row" { (name) }
+                        td .number { (grouped(share.visited as u64)) }
+                        td .number { (grouped(share.all as u64)) }
+                        td { meter min="0" max=(share.all) value=(share.visited) {} " " (percent(share)) }
+                        td {
+                            @if !share.missed.is_empty() {
+                                details {
+                                    summary { (grouped((share.all - share.visited) as u64)) }
+                                    ul { @for missed in &share.missed { li { (visible(missed)) } } }
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}

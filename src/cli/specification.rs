@@ -1,0 +1,111 @@
+//! What `validate` and `cases` share: a model within limits, and the table of coverage.
+
+use std::fmt::Write as _;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use clap::{Args, value_parser};
+
+use super::names::select_one;
+use super::options::{BoundChange, BudgetName, parse_seconds, parse_size};
+use super::text::{BOLD, WRITABLE, grouped};
+use super::{Console, exit};
+use crate::models::checker::Limits;
+use crate::models::conformance::{Coverage, Share, Specification};
+use crate::models::readable::{cut, visible};
+use crate::models::registry::System;
+
+#[derive(Args)]
+pub(super) struct Chosen {
+    /// A model or one of its variants.
+    #[arg(value_name = "MODEL")]
+    name: String,
+
+    /// The bounds to begin with.
+    #[arg(long, value_enum, default_value_t)]
+    budget: BudgetName,
+
+    /// Changes a bound, for example `calls=20`.
+    #[arg(long, value_name = "NAME=N")]
+    bound: Vec<BoundChange>,
+
+    /// Most states that a system may be in at once (100,000), and that are searched for coverage (1,000,000).
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
+    max_states: Option<u32>,
+
+    /// Longest time of one search, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
+
+    /// Most memory that the process may have.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "4GiB")]
+    memory: usize,
+}
+
+impl Chosen {
+    /// Does the work of a subcommand on the model.
+    pub(super) fn with(
+        &self,
+        systems: &'static [System],
+        console: &mut Console<'_>,
+        work: impl FnOnce(&Specification, &mut Console<'_>) -> Result<u8>,
+    ) -> Result<u8> {
+        let (mut subject, variant) = select_one(systems, &self.name)?;
+        BoundChange::apply(&self.bound, &mut *subject)?;
+        let specification = subject.specification(variant, self.budget.budget());
+        let specification = specification
+            .with_context(|| format!("{} cannot be stepped through", subject.name()))?
+            .limits(Limits {
+                max_states: self.max_states.map(|states| states as usize),
+                timeout: self.timeout,
+                memory: Some(self.memory),
+                interrupt: Some(console.interrupt.clone()),
+                ..Limits::default()
+            });
+        let done = catch_unwind(AssertUnwindSafe(|| work(&specification, console)));
+        let code = done.map_err(|_| {
+            anyhow!(
+                "the panic is above; if it is in the model, `check {}` shows the steps to it",
+                self.name
+            )
+        })??;
+        Ok(if console.interrupt.load(Ordering::Relaxed) {
+            exit::INTERRUPTED
+        } else {
+            code
+        })
+    }
+}
+
+/// Rounded down, so that 100 % is all.
+pub(super) fn percent(share: &Share) -> String {
+    match (share.visited * 1000).checked_div(share.all) {
+        Some(tenths) => format!("{}.{} %", tenths / 10, tenths % 10),
+        None => String::new(),
+    }
+}
+
+/// What is said of a [`Coverage`] that is not complete.
+pub(super) const PARTIAL: &str = "a limit ended a search, so there may be more of everything";
+
+pub(super) fn table(coverage: &Coverage) -> String {
+    let mut table = format!(
+        "{BOLD}{:<16} {:>9} {:>9} {:>8}  never{BOLD:#}\n",
+        "coverage", "visited", "of", "share"
+    );
+    for (name, share) in coverage.rows() {
+        let [visited, all] = [share.visited, share.all].map(|number| grouped(number as u64));
+        let missed = visible(&cut(share.missed.join(", "), 70));
+        let row = format!(
+            "{name:<16} {visited:>9} {all:>9} {:>8}  {missed}",
+            percent(share)
+        );
+        writeln!(table, "{}", row.trim_end()).expect(WRITABLE);
+    }
+    if !coverage.complete {
+        writeln!(table, "{PARTIAL}").expect(WRITABLE);
+    }
+    table
+}
