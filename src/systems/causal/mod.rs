@@ -52,3 +52,6 @@ pub use strategy::{Dependencies, Duplicates, Strategies};
 
 /// Names of nodes, users, mailboxes, values and tags. Short ones are held in place.
 pub type Name = smol_str::SmolStr;
+
+/// Bytes of a send log beyond which a node acks its messages itself, and owes its state instead (11.5).
+pub const BACKLOG: usize = 64 << 20;

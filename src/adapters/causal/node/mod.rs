@@ -26,7 +26,8 @@ use concord_systems::causal::incarnation::{Greeting, Welcome};
 use concord_systems::causal::shell::{self, Answer, Owner, Shell, Unanswered};
 use concord_systems::causal::trace::live::Look;
 use concord_systems::causal::{
-    FramedRequest, Input, Name, Node as Member, Output, Request, Settings, SubmitError, Submitted,
+    BACKLOG, FramedRequest, Input, Name, Node as Member, Output, Request, Settings, SubmitError,
+    Submitted,
 };
 use concord_systems::replay;
 use thiserror::Error;
@@ -41,9 +42,6 @@ pub use crate::tls::Peer;
 
 /// Requests that may wait for the owner.
 const MAX_REQUESTS: NonZeroUsize = NonZeroUsize::new(64).expect("64 is not 0");
-
-/// Bytes of messages that may wait for peers.
-const BACKLOG: u64 = 64 << 20;
 
 /// Deliveries after which others have their turn.
 const RUN: NonZeroU64 = NonZeroU64::new(1024).expect("1024 is not 0");
@@ -432,7 +430,7 @@ fn own(owner: Owner<Ask>, mut durable: Durable<Folder>, tell: &Tell) -> Result<(
         match ask {
             Ask::Step(input, answer) => {
                 if let Input::Submit(_) = input {
-                    match durable.relieve(BACKLOG)? {
+                    match durable.relieve(BACKLOG as u64)? {
                         Relief::NotDue => {}
                         Relief::Given(peers) => {
                             peers.iter().for_each(|peer| tell(Event::Late { peer }));

@@ -13,13 +13,10 @@ use crate::causal::log::framed_record;
 use crate::causal::trace::call::Call;
 use crate::causal::trace::node::Nodes;
 use crate::causal::trace::{Op, Replay, Step, Words};
-use crate::causal::{Clock, Dot, Input, Node, State};
+use crate::causal::{BACKLOG, Clock, Dot, Input, Node, State};
 use crate::replay::{self, Answer, Flaw, Interpreter, Replayed};
 
-/// Bytes of a send log beyond which a node acks its messages itself, and owes its state instead (11.5).
-const BACKLOG: usize = 64 << 20;
-
-/// Replays a log as [`trace::replay`](crate::causal::trace::replay) does. It has a history if a member takes a step
+/// Replays a log as [`trace::replay`](crate::causal::trace::replay()) does. It has a history if a member takes a step
 /// in it; findings call it `file`.
 ///
 /// # Errors
