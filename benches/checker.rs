@@ -4,9 +4,6 @@
 //! under fairness as well and keeps every edge for it; Spin judges nothing. `cargo bench --bench checker
 //! -- NAME` measures what has `NAME` in its name, and leaves the goals of the last full run.
 
-#[path = "../tests/common/classics/mod.rs"]
-#[allow(dead_code, reason = "only the large ones are measured")]
-mod classics;
 #[path = "common/mod.rs"]
 #[allow(dead_code, reason = "each bench takes what it needs")]
 mod common;
@@ -22,6 +19,7 @@ mod search;
 #[path = "checker/spaces.rs"]
 mod spaces;
 
+use ::common::classics;
 use concord::goals::Bound::{AtLeast, AtMost};
 use concord::goals::{Bound, Run};
 

@@ -2,12 +2,10 @@
 //!
 //! `cargo run --release --example two_phase -- check --bound managers=10 --memory 1G --checkpoint run`
 
-#[path = "../tests/common/classics/two_phase.rs"]
-mod model;
-
 use std::io;
 use std::process::ExitCode;
 
+use common::classics::two_phase::TwoPhase;
 use concord::models::registry::{System, family};
 use mimalloc::MiMalloc;
 
@@ -20,7 +18,7 @@ const SYSTEM: System = System {
     models: || {
         vec![family(
             "two_phase/commit",
-            |_| model::TwoPhase::new(7),
+            |_| TwoPhase::new(7),
             |_| vec![],
             vec![],
         )]

@@ -4,9 +4,6 @@
 //!
 //! All runs at quick bounds are made once and shared by the tests below.
 
-#[allow(dead_code, reason = "each test takes what it needs")]
-mod common;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
@@ -71,7 +68,7 @@ fn counterexamples() -> impl Iterator<Item = (&'static Checked, &'static Counter
     })
 }
 
-/// What the contract does not exempt from being the same in every run.
+/// Returns `run` without the fields that vary between runs.
 fn fixed(run: &Run) -> Run {
     Run {
         seconds: 0.0,

@@ -25,6 +25,7 @@ pub(crate) fn group<'a>(
 
 /// Runs groups as criterion's own `main` does: with an index of all that was ever measured.
 pub(crate) fn run(groups: fn()) {
+    crate::common::enter_workspace();
     groups();
     Criterion::default().configure_from_args().final_summary();
 }

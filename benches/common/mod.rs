@@ -43,6 +43,12 @@ impl fmt::Display for Measured {
 /// The goals of one bench, as far as they are measured.
 pub(crate) struct Goals(Vec<Goal>);
 
+/// Changes to the workspace root. Cargo starts benches in `benches/`, but a relative `CRITERION_HOME` or
+/// `CARGO_TARGET_DIR` must name the same directory here as in `concord report`.
+pub(crate) fn enter_workspace() {
+    env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).expect("the workspace exists");
+}
+
 /// Runs `measure`, which records each goal once, as often as needed and leaves the results of the
 /// bench of this name where `concord report` finds them. Does nothing unless benches are run (not only
 /// tried out) and asked for everything, or for `goals`: with options of criterion somebody compares
@@ -50,6 +56,7 @@ pub(crate) struct Goals(Vec<Goal>);
 pub(crate) fn measure(bench: &str, measure: impl Fn(&mut Goals)) {
     if is_bench() && arguments().iter().all(|argument| argument == "goals") {
         let goals = repeat(bench, measure);
+        enter_workspace();
         goals::save(&goals::directory(), bench, &goals.0)
             .expect("the target directory is writable");
     }

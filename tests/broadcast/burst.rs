@@ -6,13 +6,12 @@ use std::net::{SocketAddr, TcpListener};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
+use common::process::{again, next_line};
+use common::{seed, soak};
 use concord::adapters::gossip::Gossip;
 use concord::systems::broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, Stop, TOPIC};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-
-use crate::common::{seed, soak};
-use crate::process::{again, next_line};
 
 /// Tells the second process the address of the sender and the size of the burst.
 const BURST: &str = "CONCORD_BURST";

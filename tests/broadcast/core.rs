@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::num::NonZeroU64;
 
+use common::cases;
 use concord::systems::broadcast::{
     Abort, CallId, Choice, Close, Drained, Input, Losses, Output, Overflow, Publication, Reason,
     Receipt, Shutdown, State, Stop, Strategies, Taken, Waiting,
@@ -11,8 +12,6 @@ use concord::systems::broadcast::{
 use concord::systems::machine::Machine;
 use proptest::prelude::*;
 use proptest::sample::select;
-
-use super::common::cases;
 
 fn state<M>(capacity: u64, strategies: Strategies) -> State<M> {
     let capacity = NonZeroU64::new(capacity).expect("tests ask for room");

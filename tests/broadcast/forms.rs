@@ -1,9 +1,9 @@
 //! Files that cannot be used, by their line and field, and forms that do not matter.
 
+use common::members::backwards;
 use serde_json::json;
 
 use super::traces::{SAMPLE, trace, unusable, verdict};
-use crate::members::backwards;
 
 #[test]
 fn each_cut_line_is_unusable() {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
+use common::cases;
 use concord::systems::broadcast::{
     Broadcaster, CallId, Choice, Inbox, Input, NextMessage, Output, PubSub, Reason, Receipt,
     Signal, State, Stop, Strategies, Taken,
@@ -16,8 +17,6 @@ use concord::systems::broadcast::{
 use concord::systems::machine::Machine;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
-
-use super::common::cases;
 
 type Message = u16;
 type Result = std::result::Result<Taken<Message>, Stop>;

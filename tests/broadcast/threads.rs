@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
+use common::soak;
 use concord::systems::broadcast::{Broadcaster, CAPACITY, PubSub, Receipt, Stop, TOPIC, Taken};
 
-use super::common::soak;
 use super::inbox::inbox_of;
 
 /// Unparks the thread that waits for a future.

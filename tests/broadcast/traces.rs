@@ -2,11 +2,10 @@
 
 use std::io::Cursor;
 
+use common::notation;
 use concord::systems::broadcast::trace::replay;
 use concord::systems::replay::Replayed;
 use serde_json::{Value, json};
-
-use super::notation;
 
 pub(crate) const SAMPLE: &str = include_str!("traces/broadcast-sample.jsonl");
 

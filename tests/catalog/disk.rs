@@ -1,13 +1,13 @@
 //! Catalogs on a simulated disk that keeps, drops or tears what was not flushed when it crashes.
 
+use common::simulated::{self, Crashes, Flush};
+use common::{seed, soak};
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::{Error, Level};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::{seed, soak};
 use crate::durability::{CACHE, Ledger, Life};
-use crate::simulated::{self, Crashes, Flush};
 
 #[derive(Default, Debug)]
 struct Figures {

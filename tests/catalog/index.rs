@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use common::{cases, seed, soak};
 use concord::systems::catalog::index::Index;
 use proptest::prelude::*;
 use quickcheck::quickcheck;
 use rand::SeedableRng as _;
 use rand::seq::IndexedRandom as _;
 use rand_chacha::ChaCha8Rng;
-
-use crate::common::{cases, seed, soak};
 
 type Key = Vec<u8>;
 

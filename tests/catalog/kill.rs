@@ -4,14 +4,14 @@ use std::env;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::process::{again, next_line, say};
+use common::{seed, soak};
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::Level;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::{seed, soak};
 use crate::durability::{CACHE, Ledger, Life};
-use crate::process::{again, next_line, say};
 
 /// Kills of one database. What the child tells of it grows with it, and must not take longer than what it does.
 const LIVES: u64 = 8;

@@ -15,10 +15,9 @@ mod scenario;
 
 use std::io::Cursor;
 
+use common::notation;
 use concord::systems::catalog::trace::replay;
 use concord::systems::replay::Replayed;
-
-use super::notation;
 
 const SAMPLE: &str = include_str!("traces/catalog-sample.jsonl");
 

@@ -4,13 +4,13 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::causal::{
     Change, Clock, CrashPoint, Disk, Input, Node, Output, Profile, Record, RecoverError, Settings,
     State, Write,
 };
 use proptest::prelude::*;
 
-use crate::common::cases;
 use crate::driver::{PROFILES, Replica, abc, append, create, delete, opaque, settings, transfer};
 use crate::history::{History, PLAIN, Words, acts};
 

@@ -4,14 +4,13 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use common::{cases, soak};
 use concord::systems::causal::{
     Clock, Deliverability, Dependencies, Duplicates, Found, Message, Node, Pending, Scan,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::{Arbitrary, Gen, TestResult, quickcheck};
-
-use crate::common::{cases, soak};
 
 /// A message of which only sender and stamp count.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

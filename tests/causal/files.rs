@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use common::soak;
 use concord::adapters::causal::{Directory, Durable, Files, Folder, StoreError};
 use concord::systems::causal::{
     Clock, CrashPoint, Disk, FramedRequest, Group, Input, LogName, Name, Output, Profile, Request,
@@ -17,7 +18,6 @@ use concord::systems::causal::{
 use concord::systems::machine::Machine;
 use concord::systems::replay::Outcome;
 
-use crate::common::soak;
 pub(crate) use sim::Sim;
 use sim::{Loss, Operation};
 

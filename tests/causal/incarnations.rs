@@ -1,5 +1,6 @@
 //! Nodes whose directories are lost or set back (6.8).
 
+use common::cases;
 use concord::adapters::causal::{Durable, Relief};
 use concord::models::causal::workload::Cluster;
 use concord::systems::causal::incarnation::{Incarnations, Member, Save, TakeOverError};
@@ -10,7 +11,6 @@ use concord::systems::causal::{
 use concord::systems::machine::Machine as _;
 use proptest::prelude::*;
 
-use crate::common::cases;
 use crate::files::{Sim, settings};
 
 const A: Node = Node(0);

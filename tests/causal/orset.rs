@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use common::cases;
 use concord::models::causal::oracle::{expected, observed};
 use concord::models::causal::workload::{Cluster, Shape, history, reordered};
 use concord::systems::causal::strategy::{
@@ -13,8 +14,6 @@ use concord::systems::causal::{
     framed,
 };
 use proptest::prelude::*;
-
-use crate::common::cases;
 
 const CORRECT: Strategies = Strategies::CORRECT;
 const A: Node = Node(0);

@@ -6,11 +6,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use common::soak;
 use concord::systems::causal::shell::{
     Abandoned, Answer, Owner, Refused, Shell, Strategies, Unanswered, answer,
 };
-
-use super::common::soak;
 
 const CALLERS: u64 = 4;
 

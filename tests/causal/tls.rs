@@ -421,7 +421,7 @@ fn connections_that_come_and_go_leave_no_descriptor() {
     const ROLE: &str = "CONCORD_CAUSAL_DESCRIPTORS";
     const TEST: &str = "tls::connections_that_come_and_go_leave_no_descriptor";
     if std::env::var_os(ROLE).is_none() {
-        let (mut child, _said) = crate::process::again(TEST, ROLE, "1");
+        let (mut child, _said) = common::process::again(TEST, ROLE, "1");
         assert!(child.wait().expect("it ends").success());
         return;
     }

@@ -4,12 +4,12 @@ use std::fs;
 use std::io::Cursor;
 
 use bytes::Bytes;
+use common::soak;
 use concord::adapters::causal::{Durable, Folder, Relief};
 use concord::systems::causal::trace::together::{self, Rule};
 use concord::systems::causal::{FramedRequest, Input, Node, Output, Request};
 use tempfile::TempDir;
 
-use crate::common::soak;
 use crate::files::settings;
 
 struct Member {

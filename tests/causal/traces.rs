@@ -9,11 +9,10 @@ mod recorder;
 
 use std::io::Cursor;
 
+use common::notation;
 use concord::systems::causal::trace::replay;
 use concord::systems::replay::Replayed;
 use serde_json::{Value, json};
-
-use super::notation;
 
 const SAMPLE: &str = include_str!("traces/causal-sample.jsonl");
 

@@ -4,19 +4,13 @@
 
 mod spin;
 
-#[path = "../common/classics/mod.rs"]
-mod classics;
-#[path = "../common/mod.rs"]
-#[allow(dead_code, reason = "each crate takes what it needs")]
-mod common;
-
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use classics::gossip::{Action, Gossip};
-use classics::grid::Grid;
-use classics::paxos::Paxos;
-use classics::two_phase::TwoPhase;
+use common::classics::gossip::{Action, Gossip};
+use common::classics::grid::Grid;
+use common::classics::paxos::Paxos;
+use common::classics::two_phase::TwoPhase;
 use common::soak;
 use concord::models::checker::{Checkable, Job, Judgement, Limits, Outcome, check, peer};
 use concord::stateright::{Checker as _, Model};

@@ -1,8 +1,8 @@
 //! Spin shares nothing with concord or stateright but the protocol.
 
-use crate::classics::promela::{INSTALL, Pan};
-use crate::classics::two_phase::TwoPhase;
 use crate::{checked, soak};
+use common::classics::promela::{INSTALL, Pan};
+use common::classics::two_phase::TwoPhase;
 
 #[test]
 fn two_phase_commit_is_as_large_for_spin() {

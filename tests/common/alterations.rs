@@ -3,23 +3,20 @@
 use serde_json::{Map, Value, json};
 
 /// A trace with another text in one line, counted from 1.
-pub(crate) fn with(trace: &str, line: usize, text: &str) -> String {
+pub fn with(trace: &str, line: usize, text: &str) -> String {
     let mut lines: Vec<&str> = trace.lines().collect();
     lines[line - 1] = text;
     lines.join("\n") + "\n"
 }
 
 /// The steps of a trace with their lines.
-pub(crate) fn steps(trace: &str) -> impl Iterator<Item = (usize, Value)> {
+pub fn steps(trace: &str) -> impl Iterator<Item = (usize, Value)> {
     let lines = (1..).zip(trace.lines()).skip(1);
     lines.map(|(line, text)| (line, serde_json::from_str(text).expect("a trace is JSON")))
 }
 
 /// Asserts that each altered result of a trace diverges at its line, and says how many there were.
-pub(crate) fn assert_each_altered_result_diverges(
-    trace: &str,
-    verdict: impl Fn(&str) -> String,
-) -> usize {
+pub fn assert_each_altered_result_diverges(trace: &str, verdict: impl Fn(&str) -> String) -> usize {
     let mut alterations = 0;
     for (line, step) in steps(trace) {
         let expected = format!("diverges {line} {}", step["op"].as_str().expect("an op"));
@@ -39,7 +36,7 @@ pub(crate) fn assert_each_altered_result_diverges(
 
 /// Asserts that each step of a trace is unusable, and by which field, if that is missing or unknown, or if an
 /// argument is `wrong`, which is of no argument's type. The `optional` ones may be missing.
-pub(crate) fn assert_each_malformed_line_is_unusable(
+pub fn assert_each_malformed_line_is_unusable(
     trace: &str,
     wrong: &Value,
     optional: &[&str],
@@ -77,7 +74,7 @@ pub(crate) fn assert_each_malformed_line_is_unusable(
 }
 
 /// Asserts that each line of a trace is unusable if it is cut short.
-pub(crate) fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&str) -> String) {
+pub fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&str) -> String) {
     let last = trace.lines().count();
     for (line, text) in (1..).zip(trace.lines()) {
         // Without any of its text, the last line is a blank one at the end, which says nothing.
@@ -90,7 +87,7 @@ pub(crate) fn assert_each_cut_line_is_unusable(trace: &str, verdict: impl Fn(&st
 }
 
 /// Results that differ from that of a step in one number, string, flag, or by one element.
-pub(crate) fn altered_results(step: &Value) -> Vec<Map<String, Value>> {
+pub fn altered_results(step: &Value) -> Vec<Map<String, Value>> {
     let results = match step["fails"].as_str() {
         Some(code) => vec![
             ("fails", json!(format!("{code}x"))),

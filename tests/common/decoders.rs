@@ -19,42 +19,42 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::{seed, soak};
+use crate::{seed, soak};
 
 /// Decoded, or the code of the error.
-pub(crate) type Outcome = Result<(), &'static str>;
+pub type Outcome = Result<(), &'static str>;
 
 /// A decoder with what it can answer.
-pub(crate) struct Target {
+pub struct Target {
     /// Also of its folder in the corpus.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// Panics if what the decoder says does not hold.
-    pub(crate) judge: fn(&[u8]) -> Outcome,
+    pub judge: fn(&[u8]) -> Outcome,
     /// Every code it can give, in order.
-    pub(crate) codes: &'static [&'static str],
+    pub codes: &'static [&'static str],
     /// Characters of the format.
-    pub(crate) alphabet: &'static [u8],
+    pub alphabet: &'static [u8],
     /// How much slower than others it is: it gets so many times fewer inputs. At least 1.
-    pub(crate) cost: u64,
+    pub cost: u64,
 }
 
 /// The decoders of one system.
-pub(crate) struct Suite {
-    pub(crate) targets: &'static [Target],
+pub struct Suite {
+    pub targets: &'static [Target],
     /// Encodings of values of a target.
-    pub(crate) valid: fn(&str) -> BoxedStrategy<Vec<u8>>,
+    pub valid: fn(&str) -> BoxedStrategy<Vec<u8>>,
     /// Every code of the spec that decoding can give, in order.
-    pub(crate) codes: &'static [&'static str],
+    pub codes: &'static [&'static str],
     /// Answers of targets that are no codes of the spec.
-    pub(crate) answers: &'static [&'static str],
+    pub answers: &'static [&'static str],
     /// Of the corpus.
-    pub(crate) folder: &'static str,
+    pub folder: &'static str,
     /// Valid encodings of a target that are spoilt, in a short run and in a soak.
-    pub(crate) rounds: (u64, u64),
+    pub rounds: (u64, u64),
 }
 
 /// Inputs of one target by a seed: valid encodings, spoilt ones, and arbitrary bytes.
-pub(crate) struct Inputs {
+pub struct Inputs {
     valid: BoxedStrategy<Vec<u8>>,
     runner: TestRunner,
     rng: ChaCha8Rng,
@@ -74,7 +74,7 @@ struct Counts {
 impl Suite {
     /// Names are `valid` or the code of the error, then what the input is about. The corpus shows
     /// every code.
-    pub(crate) fn judge_corpus(&self) {
+    pub fn judge_corpus(&self) {
         if let Ok(name) = std::env::var("CONCORD_FUZZ") {
             let target = self.targets.iter().find(|target| target.name == name);
             let mut raw = Vec::new();
@@ -104,7 +104,7 @@ impl Suite {
 
     /// Half of the inputs are valid encodings that were spoilt, half are arbitrary. At least so many
     /// inputs are judged, in a short run and in a soak, and every code occurs.
-    pub(crate) fn judge_inputs(&self, least: (u64, u64)) {
+    pub fn judge_inputs(&self, least: (u64, u64)) {
         let rounds = soak(self.rounds.0, self.rounds.1);
         let mut total = 0;
         let mut by_code: BTreeMap<&str, u64> = BTreeMap::new();
@@ -147,7 +147,9 @@ impl Suite {
 
     /// Files of the corpus with their names.
     fn corpus(&self, target: &Target) -> Vec<(String, Vec<u8>)> {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(self.folder);
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../..")
+            .join(self.folder);
         let files = fs::read_dir(folder.join(target.name)).expect("each target has a corpus");
         let mut files: Vec<(String, Vec<u8>)> = files
             .map(|file| {
@@ -196,7 +198,7 @@ impl Suite {
 }
 
 impl Inputs {
-    pub(crate) fn new(valid: BoxedStrategy<Vec<u8>>, alphabet: &'static [u8], seed: u64) -> Self {
+    pub fn new(valid: BoxedStrategy<Vec<u8>>, alphabet: &'static [u8], seed: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut strategy_seed = [0; 32];
         rng.fill_bytes(&mut strategy_seed);
@@ -210,13 +212,13 @@ impl Inputs {
     }
 
     /// The encoding of a value.
-    pub(crate) fn valid(&mut self) -> Vec<u8> {
+    pub fn valid(&mut self) -> Vec<u8> {
         let tree = self.valid.new_tree(&mut self.runner);
         tree.expect("nothing is filtered").current()
     }
 
     /// `raw` with one to three changes.
-    pub(crate) fn spoilt(&mut self, raw: &[u8]) -> Vec<u8> {
+    pub fn spoilt(&mut self, raw: &[u8]) -> Vec<u8> {
         let mut raw = raw.to_vec();
         for _ in 0..self.rng.random_range(1..=3) {
             self.change(&mut raw);
@@ -225,7 +227,7 @@ impl Inputs {
     }
 
     /// Up to 64 bytes, in one of 16 cases up to 600: any, or such as the format uses.
-    pub(crate) fn arbitrary(&mut self) -> Vec<u8> {
+    pub fn arbitrary(&mut self) -> Vec<u8> {
         let most = if self.rng.random_ratio(1, 16) {
             600
         } else {

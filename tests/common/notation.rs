@@ -3,11 +3,11 @@
 //! A value that reads as JSON is that, any other is a string; a line that begins with a brace stands
 //! for itself.
 
-use concord::systems::replay::{Outcome, Replayed};
+use concord_systems::replay::{Outcome, Replayed};
 use serde_json::{Map, Value, json};
 
 /// A trace of `system` with these steps.
-pub(crate) fn trace(system: &str, config: &Value, steps: &str) -> String {
+pub fn trace(system: &str, config: &Value, steps: &str) -> String {
     let header = json!({"trace": "concord/1", "system": system, "config": config});
     let steps = steps.lines().map(str::trim).filter(|line| !line.is_empty());
     let steps = steps.map(|line| match line.starts_with('{') {
@@ -44,7 +44,7 @@ fn step(line: &str) -> Value {
 }
 
 /// The verdict in one line: `conforms 3`, `diverges 5 read`, `unusable 4 args.key`.
-pub(crate) fn verdict(replayed: Replayed) -> String {
+pub fn verdict(replayed: Replayed) -> String {
     match replayed.outcome {
         Outcome::Conforms => format!("conforms {}", replayed.steps),
         Outcome::Diverges(divergence) => format!("diverges {} {}", divergence.line, divergence.op),

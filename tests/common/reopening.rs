@@ -4,11 +4,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use concord::adapters::{Database, Error, Schema};
-use concord::systems::merkle::driver::Backend;
+use concord_adapters::{Database, Error, Schema};
+use concord_systems::merkle::driver::Backend;
 
 /// A node's disk.
-pub(crate) struct Reopening<S: Schema> {
+pub struct Reopening<S: Schema> {
     folder: PathBuf,
     name: String,
     lives: u32,
@@ -16,7 +16,7 @@ pub(crate) struct Reopening<S: Schema> {
 }
 
 impl<S: Schema> Reopening<S> {
-    pub(crate) fn new(folder: &Path, name: &str) -> Self {
+    pub fn new(folder: &Path, name: &str) -> Self {
         Self {
             folder: folder.to_owned(),
             name: name.to_owned(),

@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 use crate::process::next_line;
 
 /// Nothing takes this long unless it never ends.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(240);
+pub const PATIENCE: Duration = Duration::from_secs(240);
 
 /// A node that runs. It is killed when it is dropped.
-pub(crate) struct Node {
+pub struct Node {
     name: &'static str,
     child: Child,
     input: Option<ChildStdin>,
@@ -27,7 +27,7 @@ pub(crate) struct Node {
 
 impl Node {
     /// Runs `concord` with the arguments of `command`; what it complains about is appended to a file.
-    pub(crate) fn start(name: &'static str, mut command: Command, complaints: PathBuf) -> Self {
+    pub fn start(name: &'static str, mut command: Command, complaints: PathBuf) -> Self {
         let stderr = File::options().create(true).append(true).open(&complaints);
         command
             .stdin(Stdio::piped())
@@ -53,17 +53,17 @@ impl Node {
         }
     }
 
-    pub(crate) fn name(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         self.name
     }
 
     /// Its id in the system.
-    pub(crate) fn id(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         self.child.id()
     }
 
     /// What the node says once it listens.
-    pub(crate) fn ready(&mut self) -> Value {
+    pub fn ready(&mut self) -> Value {
         let mut line = self.hear();
         let ready = line["ready"].take();
         assert!(
@@ -75,12 +75,12 @@ impl Node {
     }
 
     /// Asks for an operation without waiting for the answer.
-    pub(crate) fn tell(&mut self, op: &str, args: &Value) {
+    pub fn tell(&mut self, op: &str, args: &Value) {
         self.say(&json!({"op": op, "args": args}).to_string());
     }
 
     /// Writes a line to its input.
-    pub(crate) fn say(&mut self, line: &str) {
+    pub fn say(&mut self, line: &str) {
         let input = self
             .input
             .as_mut()
@@ -90,12 +90,12 @@ impl Node {
     }
 
     /// The next line that it says.
-    pub(crate) fn hear(&mut self) -> Value {
+    pub fn hear(&mut self) -> Value {
         serde_json::from_str(&self.hear_line()).expect("every line is JSON")
     }
 
     /// The next line that it says, as text without its end.
-    pub(crate) fn hear_line(&mut self) -> String {
+    pub fn hear_line(&mut self) -> String {
         match self.lines.recv_timeout(PATIENCE) {
             Ok(line) => line.trim_end().to_owned(),
             Err(RecvTimeoutError::Timeout) => {
@@ -108,7 +108,7 @@ impl Node {
     }
 
     /// What an operation returns that cannot fail.
-    pub(crate) fn ask(&mut self, op: &str, args: &Value) -> Value {
+    pub fn ask(&mut self, op: &str, args: &Value) -> Value {
         self.tell(op, args);
         let mut answer = self.hear();
         assert!(answer.get("returns").is_some(), "{op} {args}: {answer}");
@@ -116,7 +116,7 @@ impl Node {
     }
 
     /// Kills it: what it had said by then.
-    pub(crate) fn kill(mut self) -> Vec<Value> {
+    pub fn kill(mut self) -> Vec<Value> {
         self.child.kill().expect("it is ours");
         self.child.wait().expect("it is ours");
         let lines = self.lines.iter();
@@ -126,14 +126,14 @@ impl Node {
     }
 
     /// Ends its input and waits until it has shut down.
-    pub(crate) fn close(mut self) {
+    pub fn close(mut self) {
         drop(self.input.take());
         self.ended();
     }
 
     /// Has it shut down by a signal, as `kill` names it.
     #[cfg(unix)]
-    pub(crate) fn signal(mut self, signal: &str) {
+    pub fn signal(mut self, signal: &str) {
         let id = self.child.id().to_string();
         let sent = Command::new("kill").args([signal, &id]).status();
         assert!(sent.expect("the command exists").success());
@@ -141,7 +141,7 @@ impl Node {
     }
 
     /// Waits until it has ended by itself, with this exit code and this reason.
-    pub(crate) fn ends_with(mut self, code: i32, reason: &str) {
+    pub fn ends_with(mut self, code: i32, reason: &str) {
         let complaints = self.ended_with(code);
         assert!(complaints.contains(reason), "{reason}: {complaints}");
     }
@@ -174,7 +174,7 @@ impl Drop for Node {
 }
 
 /// The metrics of a node that said where it serves them, when it was ready.
-pub(crate) fn scrape(ready: &Value) -> String {
+pub fn scrape(ready: &Value) -> String {
     let address = ready["metrics"].as_str().expect("it serves metrics");
     let mut stream = TcpStream::connect(address).expect("it listens");
     let request = "GET /metrics HTTP/1.0\r\n\r\n";
@@ -186,7 +186,7 @@ pub(crate) fn scrape(ready: &Value) -> String {
 }
 
 /// Waits for something that happens; until then `happened` says what there is instead.
-pub(crate) fn until<T>(mut happened: impl FnMut() -> Result<T, String>) -> T {
+pub fn until<T>(mut happened: impl FnMut() -> Result<T, String>) -> T {
     let begun = Instant::now();
     loop {
         match happened() {

@@ -5,13 +5,13 @@ use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-use concord::adapters::StorageBackend;
+use concord_adapters::StorageBackend;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 /// What becomes of a flush.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(crate) enum Flush {
+pub enum Flush {
     Kept,
     /// The disk lies: a mutant.
     Ignored,
@@ -19,7 +19,7 @@ pub(crate) enum Flush {
 
 /// A disk shared by the database and the test.
 #[derive(Clone, Debug)]
-pub(crate) struct Simulated(Arc<Mutex<Platter>>);
+pub struct Simulated(Arc<Mutex<Platter>>);
 
 #[derive(Debug)]
 struct Platter {
@@ -41,7 +41,7 @@ enum Pending {
 }
 
 impl Simulated {
-    pub(crate) fn new(content: Vec<u8>, left: u64, flush: Flush) -> Self {
+    pub fn new(content: Vec<u8>, left: u64, flush: Flush) -> Self {
         Self(Arc::new(Mutex::new(Platter {
             flush,
             flushed: content.clone(),
@@ -55,26 +55,26 @@ impl Simulated {
         f(&mut self.0.lock().expect("no panic while it is held"))
     }
 
-    pub(crate) fn crash(&self) {
+    pub fn crash(&self) {
         self.crash_after(0);
     }
 
     /// Nothing works any more after so many operations.
-    pub(crate) fn crash_after(&self, operations: u64) {
+    pub fn crash_after(&self, operations: u64) {
         self.with(|platter| platter.left = operations);
     }
 
     /// What was flushed.
-    pub(crate) fn flushed(&self) -> Vec<u8> {
+    pub fn flushed(&self) -> Vec<u8> {
         self.with(|platter| platter.flushed.clone())
     }
 
-    pub(crate) fn has_crashed(&self) -> bool {
+    pub fn has_crashed(&self) -> bool {
         self.with(|platter| platter.left == 0)
     }
 
     /// What is on the disk after the crash: of every pending change all, nothing or a part.
-    pub(crate) fn survivor(&self, rng: &mut ChaCha8Rng) -> Vec<u8> {
+    pub fn survivor(&self, rng: &mut ChaCha8Rng) -> Vec<u8> {
         self.with(|platter| {
             let mut content = platter.flushed.clone();
             let kept = [0.0, 0.5, 0.9, 1.0][rng.random_range(0..4)];
@@ -181,14 +181,14 @@ impl StorageBackend for Simulated {
 
 /// How the lives on a disk ended.
 #[derive(Default, Debug)]
-pub(crate) struct Crashes {
-    pub(crate) crashes: u64,
-    pub(crate) while_opening: u64,
+pub struct Crashes {
+    pub crashes: u64,
+    pub while_opening: u64,
 }
 
 /// Four lives of a process on one disk, each ended by a crash of the machine after a number of operations
 /// of the disk; then what opens at the end. Says what is wrong, if anything.
-pub(crate) fn lives<T, E: Display>(
+pub fn lives<T, E: Display>(
     rng: &mut ChaCha8Rng,
     flush: Flush,
     operations: Range<u64>,

@@ -11,15 +11,14 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use common::served::{Node, scrape, until};
+use common::{seed, soak};
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::common::{seed, soak};
-use crate::served::{Node, scrape, until};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 

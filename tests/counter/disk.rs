@@ -1,5 +1,7 @@
 //! The database on a simulated disk that keeps, drops or tears what was not flushed when it crashes.
 
+use common::simulated::{self, Crashes, Flush};
+use common::{seed, soak};
 use concord::adapters::{Counter, Database, Error, Ids, MerkleTables, Offline};
 use concord::systems::counter::{Direction, Generation};
 use concord::systems::merkle::driver::Backend;
@@ -7,9 +9,7 @@ use concord::systems::merkle::{Disk, Write};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::{seed, soak};
 use crate::durability::{KEYS, Ledger, NODE, sub_counter};
-use crate::simulated::{self, Crashes, Flush};
 
 type Tables = MerkleTables<Ids>;
 

@@ -3,9 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
+use common::served::Node;
 use serde_json::{Value, json};
-
-use crate::served::Node;
 
 /// A node whose files cannot grow beyond 1 MB, as on a full disk.
 fn confined(folder: &Path, arguments: &[&str]) -> Node {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
+use common::process::{again, next_line, say};
+use common::{seed, soak};
 use concord::adapters::{Counter, Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
 use concord::systems::counter::{Direction, Generation};
 use concord::systems::merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::common::{seed, soak};
 use crate::durability::{KEYS, Ledger, NODE, sub_counter};
-use crate::process::{again, next_line, say};
 
 /// Tells the child how many threads share the counter, none if one thread has it to itself, and its
 /// database.

@@ -3,13 +3,12 @@
 use std::sync::Mutex;
 use std::thread;
 
+use common::soak;
 use concord::systems::counter::shell::{Counted, GroupCommit, Live};
 use concord::systems::counter::{DataKey, Direction, Generation, Input, Space, State, Text};
 use concord::systems::machine::Machine as _;
 use concord::systems::merkle::{self, Disk};
 use proptest::prelude::*;
-
-use crate::common::soak;
 
 type Ids = Text<u32>;
 
@@ -102,7 +101,7 @@ impl Core {
 }
 
 proptest! {
-    #![proptest_config(crate::common::cases(200))]
+    #![proptest_config(common::cases(200))]
 
     #[test]
     fn live_counts_agree_with_the_core(ops in prop::collection::vec(op(), 0..60)) {

@@ -1,21 +1,5 @@
 //! The counter as its users meet it.
 
-#[path = "../common/mod.rs"]
-mod common;
-#[path = "../common/notation.rs"]
-#[allow(dead_code, reason = "the counter has a notation of its own for steps")]
-mod notation;
-#[path = "../common/process.rs"]
-mod process;
-#[path = "../common/reopening.rs"]
-mod reopening;
-#[path = "../common/served.rs"]
-#[allow(dead_code, reason = "each system takes what it needs")]
-mod served;
-#[path = "../common/simulated.rs"]
-#[allow(dead_code, reason = "each system takes what it needs")]
-mod simulated;
-
 mod cluster;
 mod disk;
 mod durability;

@@ -4,10 +4,9 @@
 
 use std::process::Command;
 
+use common::served::{Node, until};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::served::{Node, until};
 
 struct Pair {
     folder: TempDir,

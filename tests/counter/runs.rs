@@ -5,6 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use common::simulated::{self, Crashes, Flush};
+use common::{seed, soak};
 use concord::adapters::{Database, Durability, Ids, MerkleTables, Offline, SharedCounter};
 use concord::systems::counter::{Direction, Generation};
 use concord::systems::merkle::driver::Backend;
@@ -14,9 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use redb::backends::InMemoryBackend;
 use redb::{ReadableDatabase, StorageBackend, TableDefinition};
 
-use crate::common::{seed, soak};
 use crate::durability::NODE;
-use crate::simulated::{self, Crashes, Flush};
 
 type Store = Database<MerkleTables<Ids>>;
 type Counter = SharedCounter<Store, Offline>;

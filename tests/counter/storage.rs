@@ -5,15 +5,14 @@ use std::io::Cursor;
 use std::path::Path;
 use std::sync::Arc;
 
+use common::cases;
+use common::reopening::Reopening;
 use concord::adapters::{Error, MerkleTables};
 use concord::systems::counter::trace::{Ids, replay, replay_on};
 use concord::systems::merkle::driver::Backend;
 use concord::systems::merkle::{Block, Disk, Entry, Memory, Write, value};
 use concord::systems::replay::{Outcome, Replayed};
 use proptest::prelude::*;
-
-use crate::common::cases;
-use crate::reopening::Reopening;
 
 type Node = Reopening<MerkleTables<Ids>>;
 

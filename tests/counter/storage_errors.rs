@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use common::{seed, soak};
 use concord::adapters::{Counter, Database, Error, Ids, MerkleTables, Offline};
 use concord::systems::counter::{Generation, trace};
 use concord::systems::merkle::Disk;
@@ -10,8 +11,6 @@ use concord::systems::merkle::driver::Backend;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use tempfile::TempDir;
-
-use crate::common::{seed, soak};
 
 type Tables = MerkleTables<Ids>;
 

@@ -3,10 +3,9 @@
 
 use std::io::Cursor;
 
+use common::notation;
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::{Outcome, Replayed};
-
-use super::notation;
 
 const SAMPLE: &str = include_str!("traces/counter-sample.jsonl");
 

@@ -10,7 +10,6 @@ mod catalog;
 mod causal;
 mod counter;
 mod explore;
-#[path = "../common/orders.rs"]
 mod orders;
 mod pullsync;
 
@@ -19,12 +18,10 @@ mod primitives {
     pub use loom::sync::*;
 }
 
-#[path = "../common/small_streams.rs"]
 mod small_streams;
 
-#[path = "../common/explored_sync.rs"]
+#[path = "explored_sync.rs"]
 #[allow(dead_code, unused_imports, reason = "shells take what they need")]
 mod sync;
 
-#[path = "../common/tasks.rs"]
 mod tasks;

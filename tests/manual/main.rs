@@ -6,10 +6,4 @@
 mod examples;
 mod names;
 mod page;
-#[path = "../common/process.rs"]
-#[allow(dead_code, reason = "examples start no test again")]
-mod process;
-#[path = "../common/served.rs"]
-#[allow(dead_code, reason = "examples take what they need")]
-mod served;
 mod session;

@@ -125,6 +125,8 @@ fn every_dependency_has_its_line() {
         "src/systems/",
         "src/adapters/",
         "models/",
+        "benches/",
+        "tests/common/",
         "tools/instructions/",
         "tools/mutants/",
     ] {

@@ -6,10 +6,10 @@ use std::fs;
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
+use common::served::{Node, until};
 use tempfile::TempDir;
 
 use crate::page::root;
-use crate::served::{Node, until};
 
 /// Files of the repository that examples read.
 const FILES: [&str; 3] = [

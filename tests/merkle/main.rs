@@ -2,20 +2,16 @@
 //!
 //! The oracle knows the blocks of each replica as sets, and follows from them what the store keeps step by step.
 
-#[path = "../common/mod.rs"]
-#[allow(dead_code, reason = "each crate takes what it needs")]
-mod common;
 mod working;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use common::cases;
 use concord::systems::counter::{Direction, Small, SmallAddress, SmallKey};
 use concord::systems::machine::Machine as _;
 use concord::systems::merkle::{Block, Disk, Fetched, Input, Output, Store};
 use proptest::prelude::*;
-
-use common::cases;
 
 type Blocks = BTreeMap<SmallAddress, Arc<Block<Small>>>;
 type Addresses = BTreeSet<SmallAddress>;

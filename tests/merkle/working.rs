@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use common::cases;
 use concord::systems::counter::{Small, SmallAddress};
 use concord::systems::machine::Machine as _;
 use concord::systems::merkle::{Disk, Fetched, Input, Lookups, Output, Records, Store};
@@ -11,7 +12,6 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use crate::common::cases;
 use crate::{Addresses, Blocks, REPLICAS, Step, drawn, steps, writes};
 
 /// A store, and the disk on which it finds what it let go of.

@@ -1,10 +1,9 @@
 //! Bit vectors (5).
 
+use common::cases;
 use concord::systems::pullsync::BitVector;
 use concord::systems::pullsync::bits::{IndexOutOfRange, InvalidLength};
 use proptest::prelude::*;
-
-use crate::common::cases;
 
 fn vector(length: usize) -> BitVector {
     BitVector::new(length).expect("a length that is not 0")

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use common::{cases, soak};
 use concord::systems::pullsync::chunk::{
     self, Kind, SizeError, Soc, SocError, kind, proximity, soc_address,
 };
@@ -14,7 +15,6 @@ use concord::systems::pullsync::{Address, Batches, Real, Space};
 use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 
-use crate::common::{cases, soak};
 use owned::Owner;
 
 fn hex<const N: usize>(text: &str) -> [u8; N] {

@@ -1,5 +1,6 @@
 //! Stores converge, whatever breaks.
 
+use common::cases;
 use concord::systems::pullsync::Mode;
 use concord::systems::pullsync::strategy::{
     Cursor, Eviction, FailedScan, FailedWorker, Partial, Presence, Sealing, Stamps, Strategies,
@@ -8,7 +9,6 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use super::common::cases;
 use super::network::{Act, Network, Verdict, act};
 
 const PAIR: [(u8, u8); 1] = [(0, 1)];

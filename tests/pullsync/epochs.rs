@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use common::cases;
 use concord::systems::pullsync::limits::EPOCHS;
 use concord::systems::pullsync::strategy::Epochs;
 use concord::systems::pullsync::wire::{Kind, Message};
@@ -10,7 +11,6 @@ use concord::systems::pullsync::{
 };
 use proptest::prelude::*;
 
-use super::common::cases;
 use super::wire::peer;
 
 type Net = Small<2>;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::limits::MAX;
 use concord::systems::pullsync::{
     Address, ArgumentError, Batches, Broken, Chunk, Complete, Delivered, Delivery, Exchange,
@@ -13,7 +14,6 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quickcheck::quickcheck;
 
-use crate::common::cases;
 use crate::small::{CORRECT, chunk, delivery, holding, invalid, unstamped};
 
 fn open(from: u64, to: u64) -> Exchange<Small> {

@@ -1,6 +1,7 @@
 //! A node over two spaces: renaming commutes with `step`, and equal inputs have equal outputs.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::machine::Machine as _;
 use concord::systems::pullsync::store::Failing;
 use concord::systems::pullsync::{
@@ -10,7 +11,6 @@ use concord::systems::pullsync::{
 use proptest::prelude::*;
 use serde::Serialize;
 
-use super::common::cases;
 use super::network::{Net, Stream, chunk, settings};
 
 /// The numbers of [`Net`], spread out.

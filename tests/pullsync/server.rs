@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::limits::MAX;
 use concord::systems::pullsync::{
     ArgumentError, Canceled, Disk, Ending, HandlerError, HandlerState, Mode, Opened, PageError,
@@ -11,7 +12,6 @@ use concord::systems::pullsync::{
 use concord::systems::pullsync::{Chunk, IntervalSet};
 use proptest::prelude::*;
 
-use crate::common::cases;
 use crate::small::{CORRECT, chunk, holding};
 
 /// A handler is named by its stream.

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 use std::thread;
 
+use common::soak;
 use concord::systems::pullsync::shell::{self, Action, Event};
 use concord::systems::pullsync::strategy;
 use concord::systems::pullsync::{Message, Mode, Neighbour, Protocol, Reason, Storage};
 
-use crate::common::soak;
 use crate::small_streams::{
     BIN, LIVE, SmallDriver, SmallReader, SmallShell, SmallSpace, SmallWriter, actions, cancel,
     canceler, chunk, give, node, open, range, want,

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use common::cases;
 use concord::adapters::Error;
 use concord::adapters::pullsync::{ChunkStore, Synced};
 use concord::systems::pullsync::limits::{BINS, MAX};
@@ -17,8 +18,6 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use redb::TableHandle as _;
-
-use crate::common::cases;
 
 const OVERLAY: Address = Address([0x5a; 32]);
 

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::limits::{BINS, MAX};
 use concord::systems::pullsync::store::{Failing, Recording, collect, interval_key};
 use concord::systems::pullsync::strategy::Restamped;
@@ -14,7 +15,6 @@ use concord::systems::pullsync::{
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::common::cases;
 use crate::small::{CORRECT, chunk, holding, invalid, unstamped};
 
 fn new_in(bin: u8, bin_id: u64) -> Placed {

@@ -14,11 +14,10 @@ mod values;
 
 use std::io::Cursor;
 
+use common::notation;
 use concord::systems::pullsync::trace::replay;
 use concord::systems::replay::Replayed;
 use serde_json::{Value, json};
-
-use super::notation;
 
 const SAMPLE: &str = include_str!("traces/pullsync-sample.jsonl");
 

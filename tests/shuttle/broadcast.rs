@@ -5,6 +5,7 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use common::soak;
 use shuttle::thread;
 
 pub use concord::systems::broadcast::*;
@@ -17,7 +18,6 @@ pub use shell::{Broadcaster, Inbox, NextMessage, PubSub, Signal};
 #[allow(dead_code, reason = "tests take what they need")]
 pub mod shell;
 
-use crate::common::soak;
 use crate::explore::{explore, fails};
 use crate::tasks::finish;
 

@@ -2,17 +2,17 @@
 
 use std::num::NonZeroUsize;
 
+use common::soak;
 use shuttle::sync::Arc;
 use shuttle::thread::{self, JoinHandle};
 
-use crate::common::soak;
 use crate::explore::{explore, fails};
 
 #[path = "../../src/systems/causal/shell/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "each case takes what it needs")]
 pub(crate) mod shell;
 
-#[path = "../common/small_node.rs"]
+#[path = "../loom/small_node.rs"]
 #[allow(dead_code, reason = "each case takes what it needs")]
 mod small_node;
 

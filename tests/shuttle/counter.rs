@@ -1,11 +1,11 @@
 //! The counter where threads share it, with more threads than loom can take.
 
+use common::soak;
 use shuttle::sync::{Arc, Mutex};
 use shuttle::thread;
 
 pub(crate) use concord::systems::counter::{DataKey, Direction, Totals};
 
-use crate::common::soak;
 use crate::explore::{explore, fails};
 
 #[path = "../../src/systems/counter/shell/mod.rs"]

@@ -4,10 +4,9 @@ use std::any::Any;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
 
+use common::seed;
 use shuttle::scheduler::{PctScheduler, RandomScheduler, Scheduler};
 use shuttle::{Config, Runner};
-
-use crate::common::seed;
 
 /// How many priority changes a schedule of [`PctScheduler`] has: a bug that needs at most so many
 /// ordered steps is found with a known probability.

@@ -7,9 +7,6 @@
 
 mod broadcast;
 mod causal;
-#[path = "../common/mod.rs"]
-#[allow(dead_code, reason = "tests take what they need")]
-mod common;
 mod counter;
 mod explore;
 
@@ -35,10 +32,10 @@ mod primitives {
     }
 }
 
-#[path = "../common/explored_sync.rs"]
+#[path = "../loom/explored_sync.rs"]
 #[allow(dead_code, unused_imports, reason = "shells take what they need")]
 mod sync;
 
-#[path = "../common/tasks.rs"]
+#[path = "../loom/tasks.rs"]
 #[allow(dead_code, reason = "tests take what they need")]
 mod tasks;

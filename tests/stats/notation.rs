@@ -2,11 +2,10 @@
 
 use std::io::Cursor;
 
+use common::notation as steps;
 use concord::systems::replay::{Outcome, Replayed};
 use concord::systems::stats::trace::replay;
 use serde_json::json;
-
-use super::steps;
 
 pub(crate) fn run(trace: &str) -> Replayed {
     replay(Cursor::new(trace)).expect("reading from memory does not fail")

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Cursor;
 use std::path::Path;
 
+use common::reopening::Reopening;
 use concord::adapters::{Database, Error, MerkleTables, StatsTables};
 use concord::systems::merkle::driver::Backend;
 use concord::systems::merkle::{Memory, value};
@@ -12,8 +13,6 @@ use concord::systems::stats::{Change, Disk, Stat, Write};
 use concord::systems::{counter, merkle};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-
-use crate::reopening::Reopening;
 
 type Tables = StatsTables<Ids>;
 

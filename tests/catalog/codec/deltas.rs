@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use common::cases;
 use concord::systems::catalog::codec::{decode_delta, encode_delta, encode_route};
 use concord::systems::catalog::delta::ChangeKind;
 use concord::systems::catalog::strategy::Level;
 use concord::systems::catalog::{Change, Delta, Route};
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::{
     LEVELS, codes, cutting, delta, peer, ranging, route, sample, settings, unchecked, unhex,
 };

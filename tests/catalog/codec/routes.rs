@@ -1,11 +1,11 @@
 //! Route records of both levels.
 
+use common::cases;
 use concord::systems::catalog::Route;
 use concord::systems::catalog::codec::{decode_route, encode_route};
 use concord::systems::catalog::strategy::Level;
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::{
     LEVELS, codes, cutting, key, peer, ranging, route, sample, settings, unchecked, unhex,
 };

@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
+use common::cases;
 use concord::systems::catalog::strategy::Level;
 use concord::systems::catalog::{
     Error, Route, catalog_order, floor, normalise, overlap, validate_each,
 };
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::{codes, peer, ranging, route, unchecked};
 
 /// Routes that differ a little.

@@ -1,5 +1,6 @@
 //! The delta log (13.3, 13.4).
 
+use common::cases;
 use concord::systems::catalog::codec::{decode_delta, encode_delta, encode_number};
 use concord::systems::catalog::durable::{
     Changes, changes_since, delta_floor, delta_mutations, next_route_id,
@@ -11,7 +12,6 @@ use proptest::sample::Index;
 
 use super::draws::{Draw, draw};
 use super::world::{MAX, World, code, level_2, outline, references, routes, stats, text};
-use crate::common::cases;
 
 fn delta(version: u64, changes: Vec<Change>) -> Delta {
     Delta {

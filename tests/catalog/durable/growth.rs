@@ -3,6 +3,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
+use common::cases;
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::codec::encode_route;
 use concord::systems::catalog::task::Call;
@@ -19,7 +20,6 @@ use proptest::test_runner::TestRunner;
 use super::events::{Begun, Event, wild_events};
 use super::watched::{Watch, Watched};
 use super::world::references;
-use crate::common::cases;
 
 /// Counts the pairs that are read.
 #[derive(Default)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use common::cases;
 use concord::systems::catalog::codec::decode_next_route_id;
 use concord::systems::catalog::durable::snapshot;
 use concord::systems::catalog::strategy::{
@@ -19,7 +20,6 @@ use proptest::test_runner::TestRunner;
 
 use super::events::{Event, events};
 use super::world::{level_1, references};
-use crate::common::cases;
 
 /// One commit, as the store shows it.
 struct Commit {

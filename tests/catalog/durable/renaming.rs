@@ -1,6 +1,7 @@
 //! Keys are compared and nothing else: renaming them in their order commutes with `step`.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::catalog::durable::snapshot;
 use concord::systems::catalog::task::{Call, Returned};
 use concord::systems::catalog::{
@@ -11,7 +12,6 @@ use proptest::prelude::*;
 
 use super::events::{Event, wild_events};
 use super::world::references;
-use crate::common::cases;
 
 /// Keeps the order of keys, prefixes, the empty key, and that a zero byte follows a key at once.
 fn key_of(key: &Bytes) -> Bytes {

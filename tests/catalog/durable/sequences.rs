@@ -1,5 +1,6 @@
 //! Sequences of saves and splits, against the oracle.
 
+use common::cases;
 use concord::systems::catalog::durable::{Step, next_route_id, snapshot_at};
 use concord::systems::catalog::{Admission, Error, Level, SavePlan, Settings, Store, keys};
 use proptest::prelude::*;
@@ -7,7 +8,6 @@ use proptest::prelude::*;
 use super::draws::{Draw, Foreign, Table, draw};
 use super::oracle::{Oracle, plain};
 use super::world::{World, references};
-use crate::common::cases;
 
 /// What comes between planning and committing.
 #[derive(Clone, Copy, Debug)]

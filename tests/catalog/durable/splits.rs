@@ -1,5 +1,6 @@
 //! Durable splits (7, 13.8).
 
+use common::cases;
 use concord::systems::catalog::codec::{decode_delta, encode_number};
 use concord::systems::catalog::durable::Step;
 use concord::systems::catalog::strategy::{SplitDelta, StaleAfterSplit};
@@ -8,7 +9,6 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::world::{A, B, MAX, World, code, level_1, level_2, outline, references, routes, text};
-use crate::common::cases;
 
 #[test]
 fn children_inherit_group_and_state_and_name_their_parent() {

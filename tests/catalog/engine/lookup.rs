@@ -1,11 +1,11 @@
 //! What routes a table answers with.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::catalog::{Engine, EngineRoute, Level, Settings};
 use proptest::prelude::*;
 
 use super::{empty, key, listed, owner, register, stats, table};
-use crate::common::cases;
 
 fn intersecting(engine: &Engine, start: &str, end: Option<&str>) -> String {
     let (start, end) = (key(start), end.map(key));

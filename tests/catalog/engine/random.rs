@@ -1,5 +1,6 @@
 //! Random sequences against the oracle: whatever an engine is asked in between, it answers like that.
 
+use common::cases;
 use concord::systems::catalog::delta::ChangeKind;
 use concord::systems::catalog::strategy::{
     DeltaBase, EqualStarts, Guard, HalfLoads, Halves, Overlapping, Ring, SecondLook, Stale,
@@ -11,7 +12,6 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestCaseResult, TestRunner};
 
 use super::oracle::Oracle;
-use crate::common::cases;
 
 type Key = Vec<u8>;
 

@@ -3,7 +3,7 @@
 mod inputs;
 mod targets;
 
-use super::decoders::Suite;
+use common::decoders::Suite;
 
 /// Codes of 3, 4 and 13.2 that decoding can give.
 const CODES: &[&str] = &[

@@ -4,6 +4,7 @@
 use std::io::Cursor;
 
 use bytes::Bytes;
+use common::decoders::{Outcome, Target};
 use concord::systems::catalog::codec::{
     decode_delta, decode_delta_floor, decode_next_route_id, decode_route, decode_version,
     encode_delta, encode_number, encode_route,
@@ -13,7 +14,6 @@ use concord::systems::catalog::{Error, Route, keys, trace};
 use concord::systems::replay::Outcome as Verdict;
 
 use super::super::codec::{cutting, peer, settings};
-use super::super::decoders::{Outcome, Target};
 
 /// Codec bytes, flags, codes, and bytes of small numbers.
 const RECORD: &[u8] = b"\0\0\0\0\0\0\x01\x01\x01\x02\x02\x03\x04a\xff";

@@ -1,12 +1,11 @@
 //! Whatever one thread asks of the shell, the core answers the same.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::catalog::shell::{Accessor, SharedEngine};
 use concord::systems::catalog::{Change, Delta, Engine, Level, Route, Settings};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
-
-use crate::common::cases;
 
 type Key = Vec<u8>;
 

@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use bytes::Bytes;
+use common::soak;
 use concord::systems::catalog::Route;
 use concord::systems::catalog::shell::SharedEngine;
 
 use super::{engine, loads, route, starts};
-use crate::common::soak;
 
 /// Of one version: groups, ids and cuts tell it.
 fn table(version: u64) -> Vec<Route> {

@@ -1,12 +1,12 @@
 //! What only the store on the database promises: durability, and refusal of what it did not write.
 
+use common::simulated::{Flush, Simulated};
 use concord::adapters::Error as FileError;
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Store};
 use redb::TableDefinition;
 
 use super::{CACHE, all, exactly, key, put};
-use crate::simulated::{Flush, Simulated};
 
 const VERSIONS: TableDefinition<'_, (&[u8], u64), &[u8]> = TableDefinition::new("versions");
 

@@ -8,11 +8,10 @@ mod threads;
 mod variants;
 
 use bytes::Bytes;
+use common::simulated::{Flush, Simulated};
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Memory, Mutation, Op, Store};
 use tempfile::TempDir;
-
-use crate::simulated::{Flush, Simulated};
 
 /// Enough for a few pages of the database.
 const CACHE: usize = 1 << 16;

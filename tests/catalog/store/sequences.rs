@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use bytes::Bytes;
+use common::cases;
 use concord::models::catalog::store::oracle::History;
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Mutation, Op, Store};
 use proptest::collection::vec;
@@ -11,7 +12,6 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::{InMemory, OnFile, OnSimulated, Subject};
-use crate::common::cases;
 
 /// Keys of which some are prefixes of others, and some look like another with a timestamp behind it.
 const KEYS: &[&[u8]] = &[

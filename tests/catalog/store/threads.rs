@@ -3,11 +3,11 @@
 use std::thread;
 
 use bytes::Bytes;
+use common::simulated::{Flush, Simulated};
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::{CommitAt, Error, KeyRange, Mutation, Store};
 
 use super::{CACHE, key};
-use crate::simulated::{Flush, Simulated};
 
 fn store() -> MvccStore {
     let disk = Simulated::new(Vec::new(), u64::MAX, Flush::Kept);

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Seek, Write};
 
+use common::alterations::altered_results;
+use common::{seed, soak};
 use concord::systems::catalog::trace::replay;
 use concord::systems::replay::Outcome;
 use rand::{RngExt, SeedableRng};
@@ -12,8 +14,6 @@ use serde_json::{Value, json};
 
 use super::recorder::{Line, Recorder};
 use super::{run, verdict};
-use crate::alterations::altered_results;
-use crate::common::{seed, soak};
 
 /// Levels, and whether admission is strict.
 pub(super) const CONFIGS: [(u8, bool); 4] = [(1, true), (1, false), (2, true), (2, false)];

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-pub(super) use crate::served::{Node, until};
+pub(super) use common::served::{Node, until};
 
 /// The members of each group here.
 pub(super) const NAMES: [&str; 3] = ["a", "b", "c"];

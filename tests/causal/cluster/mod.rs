@@ -13,6 +13,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use bytes::Bytes;
+use common::served::scrape;
+use common::{seed, soak};
 use concord::adapters::causal::{Files, Folder};
 use concord::models::causal::oracle::{Element, Elements, Place, expected};
 use concord::systems::causal::{LogName, Message, Name, Pair, framed};
@@ -26,9 +28,7 @@ use group::{Home, NAMES, Node, concord, converged, listening, text, until};
 use proxy::{Link, Mischief};
 use together::{check_swapped, check_together};
 
-use crate::common::{seed, soak};
 use crate::files::settings;
-use crate::served::scrape;
 
 /// Nodes that meet only through links.
 struct Cluster {

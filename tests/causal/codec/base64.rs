@@ -1,9 +1,8 @@
 //! Base64 against the wording of 3.3.
 
+use common::{cases, soak};
 use concord::systems::causal::base64::{decode, encode, encoded_len};
 use proptest::prelude::*;
-
-use crate::common::{cases, soak};
 
 /// As 3.3 puts it, bit by bit.
 fn by_the_rules(text: &str) -> Option<Vec<u8>> {

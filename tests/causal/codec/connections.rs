@@ -1,10 +1,9 @@
 //! What a connection carries (3.2).
 
+use common::cases;
 use concord::systems::causal::text::{PING, connection_of, line_of};
 use proptest::collection::vec;
 use proptest::prelude::*;
-
-use crate::common::cases;
 
 #[test]
 fn the_first_whole_line_that_is_no_ping_is_the_message() {

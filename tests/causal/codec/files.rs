@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use common::cases;
 use concord::systems::causal::text::Error;
 use concord::systems::causal::{Name, Profile, areas, clock_file, orset_file};
 use proptest::collection::{btree_map, vec};
@@ -9,7 +10,6 @@ use proptest::prelude::*;
 
 use super::clock;
 use super::generated::{anything, field, name};
-use crate::common::cases;
 
 const BOTH: [Profile; 2] = [Profile::Text, Profile::Framed];
 

@@ -1,6 +1,7 @@
 //! What is formatted is read back, and whatever bytes come, parsers answer.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::causal::text::{
     Line, Operation, format_message, format_message_unchecked, line_of, parse_message, parse_op,
 };
@@ -10,7 +11,6 @@ use proptest::prelude::*;
 
 use super::WORDS;
 use super::generated::{any_line, anything, field, line, mutated, noise, operation};
-use crate::common::cases;
 
 proptest! {
     #![proptest_config(cases(256))]

@@ -1,10 +1,9 @@
 //! Frames (4.1).
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::causal::framed::{Reason, first_frame, frame, unframe};
 use proptest::prelude::*;
-
-use super::super::common::cases;
 
 fn read(raw: &[u8]) -> Result<Vec<Bytes>, (Reason, usize)> {
     let bodies = unframe(&Bytes::copy_from_slice(raw));

@@ -1,6 +1,7 @@
 //! Encodings of messages (4.2): the canonical one, and others that decode.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::causal::Name;
 use concord::systems::causal::framed::{
     Append, Create, Delete, Expunge, Msg, Operation, Store, frame,
@@ -8,7 +9,6 @@ use concord::systems::causal::framed::{
 use proptest::prelude::*;
 use prost::Message;
 
-use super::super::common::cases;
 use super::{msg, peer};
 
 fn decoded(raw: &[u8]) -> Msg {

@@ -1,13 +1,13 @@
 //! What carries a bulk and its confirmation (4.2, section 10).
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::causal::framed::{
     decode_bulk, decode_confirmation, encode_bulk, encode_confirmation,
 };
 use proptest::prelude::*;
 use prost::Message;
 
-use super::super::common::cases;
 use super::peer;
 
 proptest! {

@@ -3,7 +3,7 @@
 mod inputs;
 mod targets;
 
-use super::decoders::Suite;
+use common::decoders::Suite;
 
 /// Codes of 3.1, 3.3, 4.1, 4.2 and 5 that decoding can give.
 const CODES: &[&str] = &[

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use common::decoders::{Outcome, Target};
 use concord::systems::causal::framed::{self, Msg, Reason};
 use concord::systems::causal::text::{self, Operation};
 use concord::systems::causal::{Name, Profile, areas, base64, clock_file, orset_file};
 use prost::Message;
 
-use super::super::decoders::{Outcome, Target};
 use super::super::framed::peer;
 
 const OPERATION: &[u8] = b"||;;==ATQgaGk=/+!ut\r\n\xc3\xa9";

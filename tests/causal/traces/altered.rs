@@ -1,13 +1,13 @@
 //! The sample conforms, and each of its lines matters.
 
-use serde_json::json;
-
-use super::{SAMPLE, verdict};
-use crate::alterations::{
+use common::alterations::{
     assert_each_altered_result_diverges, assert_each_cut_line_is_unusable,
     assert_each_malformed_line_is_unusable,
 };
-use crate::members::backwards;
+use common::members::backwards;
+use serde_json::json;
+
+use super::{SAMPLE, verdict};
 
 #[test]
 fn the_sample_conforms() {

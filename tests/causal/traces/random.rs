@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use common::alterations::altered_results;
+use common::cases;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -10,8 +12,6 @@ use serde_json::{Value, json};
 
 use super::recorder::{Line, Recorder};
 use super::verdict;
-use crate::alterations::altered_results;
-use crate::common::cases;
 
 /// What is done, and bytes that settle the rest.
 #[derive(Clone, Copy, Debug)]

@@ -1,16 +1,16 @@
 //! A grow-only counter that three nodes gossip: each raises its own entry of a vector and sends the
 //! vector to others, who keep the larger of each entry.
 
-use concord::models::checker::{self, Bounds, Checkable, Claim, Fairness};
+use concord_models::checker::{self, Bounds, Checkable, Claim, Fairness};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
 const NODES: usize = 3;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Gossip {
+pub struct Gossip {
     /// How far each node counts.
-    pub(crate) most: u8,
+    pub most: u8,
 }
 
 /// The vector of each node.
@@ -18,7 +18,7 @@ type State = [[u8; NODES]; NODES];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Action {
+pub enum Action {
     Count { node: usize },
     Gossip { from: usize, to: usize },
 }

@@ -1,25 +1,25 @@
 //! A walk to the right and up on a square grid: many layers with few states in each, where a search
 //! by layers has least to do at once.
 
-use concord::models::checker::{self, Bounds, Checkable, Claim};
+use concord_models::checker::{self, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property};
 
 #[derive(Clone, Debug)]
-pub(crate) struct Grid {
+pub struct Grid {
     /// Points along each side.
-    pub(crate) side: u32,
+    pub side: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Point {
+pub struct Point {
     x: u32,
     y: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Action {
+pub enum Action {
     Right,
     Up,
 }

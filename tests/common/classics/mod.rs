@@ -1,8 +1,8 @@
 //! Models that checkers are commonly shown with: small to state, of known size, and none of them made
 //! for this one.
 
-pub(crate) mod gossip;
-pub(crate) mod grid;
-pub(crate) mod paxos;
-pub(crate) mod promela;
-pub(crate) mod two_phase;
+pub mod gossip;
+pub mod grid;
+pub mod paxos;
+pub mod promela;
+pub mod two_phase;

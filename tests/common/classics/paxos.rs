@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord::models::checker::{self, Bounds, Checkable, Claim};
+use concord_models::checker::{self, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize, Serializer};
 use stateright::actor::register::{RegisterActor, RegisterMsg};
 use stateright::actor::{
@@ -27,7 +27,7 @@ type Ballot = (u32, Id);
 
 /// A write: its value, and the request that it answers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct Write {
+pub struct Write {
     client: Id,
     request: u64,
     value: char,
@@ -39,7 +39,7 @@ type Vote = (Ballot, Write);
 /// What servers say to each other.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Internal {
+pub enum Internal {
     Prepare(Ballot),
     Promise(Ballot, Option<Vote>),
     Accept(Vote),
@@ -51,7 +51,7 @@ type Message = RegisterMsg<u64, char, Internal>;
 
 /// What a server knows.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct Knowledge {
+pub struct Knowledge {
     /// The latest round it takes part in.
     ballot: Ballot,
     vote: Option<Vote>,
@@ -63,7 +63,7 @@ pub(crate) struct Knowledge {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Server;
+pub struct Server;
 
 impl Server {
     fn others(own: Id) -> Vec<Id> {
@@ -178,14 +178,14 @@ type System = ActorModel<RegisterActor<Server>, (), History>;
 
 /// The actor system as a model that makes claims.
 #[derive(Clone)]
-pub(crate) struct Paxos {
+pub struct Paxos {
     clients: usize,
     system: System,
 }
 
 /// The state of the actor system, whose equality is total though its history does not say so.
 #[derive(Clone, Debug, PartialEq, Hash)]
-pub(crate) struct State(ActorModelState<RegisterActor<Server>, History>);
+pub struct State(ActorModelState<RegisterActor<Server>, History>);
 
 impl Eq for State {}
 
@@ -201,14 +201,14 @@ impl Serialize for State {
 
 /// A message is delivered: all that happens on a network without losses among actors without timers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Deliver {
+pub struct Deliver {
     from: Id,
     to: Id,
     message: Message,
 }
 
 impl Paxos {
-    pub(crate) fn new(clients: usize) -> Self {
+    pub fn new(clients: usize) -> Self {
         let client = RegisterActor::Client {
             put_count: 1,
             server_count: SERVERS,

@@ -8,14 +8,14 @@ use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
 
 /// How to get what [`Pan::of_two_phase`] may miss.
-pub(crate) const INSTALL: &str = "Spin is not installed: `apt-get install spin`";
+pub const INSTALL: &str = "Spin is not installed: `apt-get install spin`";
 
 /// The verifier that Spin writes for one model, compiled.
-pub(crate) struct Pan(TempDir);
+pub struct Pan(TempDir);
 
 impl Pan {
     /// Without reductions, so that it stores every state that can be reached. None without Spin.
-    pub(crate) fn of_two_phase(managers: u32) -> Option<Self> {
+    pub fn of_two_phase(managers: u32) -> Option<Self> {
         let directory = TempDir::new().expect("there is room for temporary files");
         let path = directory.path();
         std::fs::write(path.join("model.pml"), two_phase(managers)).expect("it is writable");
@@ -34,7 +34,7 @@ impl Pan {
     }
 
     /// Searches, and gives the number of states it stored.
-    pub(crate) fn states(&self) -> usize {
+    pub fn states(&self) -> usize {
         let program = self.0.path().join("pan");
         // States in which nothing can happen are no errors, and paths may be long.
         let output = run(self.0.path(), program, &["-E", "-m1000000"]);

@@ -3,12 +3,12 @@
 //!
 //! A state is one word, so that next to nothing is spent on the model and the search shows.
 
-use concord::models::checker::{self, Bound, Bounds, Checkable, Claim};
+use concord_models::checker::{self, Bound, Bounds, Checkable, Claim};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property, Representative};
 
 #[derive(Clone, Debug)]
-pub(crate) struct TwoPhase {
+pub struct TwoPhase {
     managers: u32,
     uses_symmetry: bool,
 }
@@ -16,7 +16,7 @@ pub(crate) struct TwoPhase {
 /// Four bits for each manager from the lowest on: its phase, [`SAID`] and [`HEARD`]. The decision of
 /// the coordinator stands above them; it is also the message that tells it, which stays in reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
-pub(crate) struct State(u64);
+pub struct State(u64);
 
 const BITS: u32 = 4;
 const PHASE: u64 = 0b0011;
@@ -37,7 +37,7 @@ const MOST_MANAGERS: u32 = 15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Action {
+pub enum Action {
     Commit,
     Abort,
     HearPrepared(u32),
@@ -48,7 +48,7 @@ pub(crate) enum Action {
 }
 
 impl TwoPhase {
-    pub(crate) fn new(managers: u32) -> Self {
+    pub fn new(managers: u32) -> Self {
         assert!((1..=MOST_MANAGERS).contains(&managers));
         TwoPhase {
             managers,

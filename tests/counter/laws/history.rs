@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use common::{seed, soak};
 use concord::models::counter::workload::{BumpFault, Operation, Shape, Trouble, trace, workload};
 use concord::systems::counter::{
     Difference, Direction, Failure, Isolation, PublishFailure, Space, Strategies, Text,
@@ -11,8 +12,6 @@ use concord::systems::counter::{
 use concord::systems::merkle::{self, Disk, Merge};
 use concord::systems::replay::Outcome;
 use proptest::prelude::*;
-
-use crate::common::{seed, soak};
 
 use super::cluster::{Cluster, Named, Observed, Performed};
 use super::oracle::{Oracle, SubCounter};

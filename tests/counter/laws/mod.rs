@@ -11,9 +11,8 @@ mod keys;
 mod oracle;
 mod renaming;
 
+use common::cases;
 use concord::models::counter::workload::Shape;
-
-use crate::common::cases;
 
 /// Small enough that nodes meet, large enough that they have something to tell.
 fn shape(operations: usize, faults: bool) -> Shape {

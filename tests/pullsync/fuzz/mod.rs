@@ -3,7 +3,7 @@
 mod inputs;
 mod targets;
 
-use super::decoders::Suite;
+use common::decoders::Suite;
 
 /// Codes of 2, 4, 5, 6 and 7 that decoding can give.
 const CODES: &[&str] = &[

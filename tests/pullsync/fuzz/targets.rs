@@ -2,13 +2,13 @@
 //! decoded again.
 
 use bytes::Bytes;
+use common::decoders::{Outcome, Target};
 use concord::systems::pullsync::chunk::{self, SizeError, Soc, SocError, soc_address};
 use concord::systems::pullsync::interval::{ParseError, faulty};
 use concord::systems::pullsync::strategy::Intervals;
 use concord::systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
 use concord::systems::pullsync::{BitVector, IntervalSet};
 
-use super::super::decoders::{Outcome, Target};
 use super::super::wire::peer;
 
 /// Tags, numbers and ends of varints.

@@ -2,11 +2,11 @@
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+use common::cases;
 use concord::systems::pullsync::IntervalSet;
 use proptest::prelude::*;
 
 use super::ranges;
-use crate::common::cases;
 
 const SIZE: usize = 12_000;
 

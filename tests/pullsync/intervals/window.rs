@@ -1,12 +1,12 @@
 //! Random sequences against bits: numbers around 0, the middle and the largest one stand for one bit
 //! each, and what lies between these windows for one bit as well.
 
+use common::cases;
 use concord::systems::pullsync::IntervalSet;
 use concord::systems::pullsync::interval::Gap;
 use proptest::prelude::*;
 
 use super::ranges;
-use crate::common::cases;
 
 const WIDTH: u64 = 12;
 const SPANS: usize = 3 * WIDTH as usize + 2;

@@ -9,6 +9,8 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::served::{Node, scrape, until};
+use common::{seed, soak};
 use concord::adapters::causal::write_certificates;
 use concord::adapters::pullsync::ChunkStore;
 use concord::systems::pullsync::limits::{BINS, MAX};
@@ -18,8 +20,6 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::common::{seed, soak};
-use crate::served::{Node, scrape, until};
 use proxy::Proxy;
 
 const SOURCE: Address = Address([0x00; 32]);

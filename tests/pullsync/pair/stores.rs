@@ -2,12 +2,12 @@
 
 use std::fs;
 
+use common::served::{Node, until};
 use concord::systems::pullsync::limits::{BINS, MAX};
 use concord::systems::pullsync::{Address, Storage as _};
 use serde_json::{Value, json};
 
 use super::{BATCH, Home, PULLER, SOURCE, generate, number};
-use crate::served::{Node, until};
 
 fn holds(node: &mut Node, count: u64) {
     until(|| {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use common::alterations::altered_results;
+use common::{seed, soak};
 use concord::systems::replay::Outcome;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -9,8 +11,6 @@ use serde_json::{Value, json};
 
 use super::recorder::{Line, Recorder};
 use super::{run, verdict};
-use crate::alterations::altered_results;
-use crate::common::{seed, soak};
 
 fn record(seed: u64, steps: usize) -> Vec<Line> {
     let (mut recorder, mut lines) = Recorder::new(ChaCha8Rng::seed_from_u64(seed));

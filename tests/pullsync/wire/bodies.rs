@@ -1,10 +1,10 @@
 //! Encodings of messages: the one that is written, and others that decode.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::wire::{Kind, Message};
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::{any_message, peer};
 
 proptest! {

@@ -1,11 +1,11 @@
 //! Frames: rules 1 to 5 and their order, and input that arrives in pieces.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::limits::MAX_MESSAGE;
 use concord::systems::pullsync::wire::{FrameError, Kind, Message, Reader, frame};
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::any_message;
 
 /// One frame and the bytes behind it, as `frame_read` of 12.3 reads them.

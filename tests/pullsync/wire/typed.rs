@@ -1,11 +1,11 @@
 //! Addresses told apart.
 
 use bytes::Bytes;
+use common::cases;
 use concord::systems::pullsync::wire::{InconsistentHashLength, Message, protocol_id};
 use concord::systems::pullsync::{self as core, Address, Delivery, Protocol};
 use proptest::prelude::*;
 
-use super::super::common::cases;
 use super::any_message;
 
 proptest! {

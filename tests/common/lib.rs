@@ -1,11 +1,21 @@
-//! What the long tests share.
+//! Helpers and models shared by the integration tests.
+
+pub mod alterations;
+pub mod classics;
+pub mod decoders;
+pub mod members;
+pub mod notation;
+pub mod process;
+pub mod reopening;
+pub mod served;
+pub mod simulated;
 
 use std::env;
 
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
 /// How often a long test repeats: `long` with `CONCORD_SOAK=1`, else `short`.
-pub(crate) fn soak(short: u64, long: u64) -> u64 {
+pub fn soak(short: u64, long: u64) -> u64 {
     if env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1") {
         long
     } else {
@@ -14,13 +24,13 @@ pub(crate) fn soak(short: u64, long: u64) -> u64 {
 }
 
 /// The seed from which a long test draws: `CONCORD_SEED`, else always the same.
-pub(crate) fn seed() -> u64 {
+pub fn seed() -> u64 {
     let seed = env::var("CONCORD_SEED").ok();
     seed.map_or(1, |seed| seed.parse().expect("CONCORD_SEED is a number"))
 }
 
 /// So many cases from [`seed`], a hundred times as many in a soak.
-pub(crate) fn cases(short: u32) -> Config {
+pub fn cases(short: u32) -> Config {
     let cases = soak(short.into(), 100 * u64::from(short));
     Config {
         cases: u32::try_from(cases).expect("a soak of fewer than four thousand million cases"),
