@@ -1,0 +1,163 @@
+"""Describes the command line and its JSON output as a set of facts, one per line."""
+
+import json
+import re
+import socket
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from rustdoc import Json
+
+ROOT = Path(__file__).resolve().parents[2]
+Programs = dict[str, Path]
+
+JSON_TYPES = {
+    type(None): "null",
+    bool: "boolean",
+    int: "integer",
+    float: "number",
+    str: "string",
+    list: "array",
+    dict: "object",
+}
+# The keys below these fields are defined by the model, not by the document's format.
+MODEL_DATA = {"action", "after", "args", "before", "change", "start", "state"}
+
+
+def run(
+    programs: Programs, words: list[str], directory: Path = ROOT, stdin: str = ""
+) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [programs[words[0]], *words[1:]],
+        cwd=directory,
+        # The environment would affect colors, line wrapping and CI annotations.
+        env={"COLUMNS": "10000"},
+        input=stdin,
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
+
+
+def help_facts(programs: Programs, command: str) -> Iterator[str]:
+    """Lists the arguments of a command and of its subcommands."""
+    result = run(programs, [*command.split(), "-h"])
+    result.check_returncode()
+    usage, *sections = re.split(r"\n\n(?=\S)", result.stdout.partition("Usage: ")[2])
+    yield f"{command}: accepted"
+    required = [flag or "ARGUMENT" for flag in re.findall(r"(?:(--\S+) )?<[^>]*>", usage)]
+    yield f"{command}: requires {' '.join(sorted(required)) or 'nothing'}"
+    position = 0
+    for section in sections:
+        for entry in re.split(r"\n(?:  (?=\S)| {6}(?=--))", section)[1:]:
+            syntax, text = re.split(r"\s{2,}", entry)[0], " ".join(entry.split())
+            values = re.findall(r"[^, ]+", "".join(re.findall(r"\[possible values: (.*?)\]", text)))
+            if section.startswith("Commands:"):
+                if syntax != "help":
+                    yield from help_facts(programs, f"{command} {syntax}")
+            elif syntax.startswith(("<", "[")):
+                position += 1
+                yield f"{command}: argument {position}"
+                if syntax.endswith("..."):
+                    yield f"{command}: argument {position} repeats"
+                yield from (f"{command}: argument {position} may be {value}" for value in values)
+            elif syntax.startswith("-"):
+                aliases = "".join(re.findall(r"\[alias(?:es)?:(.*?)\]", text))
+                for flag in re.findall(r"(?<!\S)-[\w-]+", syntax + aliases):
+                    yield f"{command} {flag}: {'takes a value' if '<' in syntax else 'accepted'}"
+                    yield from (f"{command} {flag}={value}: accepted" for value in values)
+
+
+def is_hidden_argument(programs: Programs, fact: str) -> bool:
+    """Returns whether an argument that the help omits still parses, for example as an alias."""
+    command, _, expected = fact.partition(": ")
+    if expected not in ("accepted", "takes a value"):
+        return False
+    result = run(programs, [*command.split(), "--help"])
+    return (
+        result.returncode == 0 if expected == "accepted" else "value is required" in result.stderr
+    )
+
+
+def fields(value: Json, path: str) -> Iterator[str]:
+    """Lists the name and type of every field of a JSON value."""
+    yield f"{path}: {JSON_TYPES[type(value)]}"
+    if path.rpartition(".")[2] in MODEL_DATA:
+        return
+    if isinstance(value, dict):
+        for key, child in value.items():
+            yield from fields(child, f"{path}.{key}")
+    elif isinstance(value, list):
+        for child in value:
+            yield from fields(child, f"{path}[]")
+
+
+def documents(text: str) -> Iterator[Json]:
+    while text := text.lstrip():
+        document, end = json.JSONDecoder().raw_decode(text)
+        yield document
+        text = text[end:]
+
+
+def scenario_facts(programs: Programs, directory: Path, peer: str) -> Iterator[str]:
+    """Runs scenarios.txt, and lists exit codes and the fields of all printed or saved JSON."""
+    for name in ("examples", "tests"):
+        (directory / name).symlink_to(ROOT / name)
+    script = (ROOT / "tests/api/scenarios.txt").read_text()
+    for command, lines in re.findall(r"^\$ (.*)\n((?:\{.*\n)*)", script, re.MULTILINE):
+        command, _, label = command.partition(" # ")
+        words = command.replace("$PEER", peer).split()
+        # Without the final newline, a cut-off last line is a truncated trace.
+        result = run(programs, words, directory, lines if lines.endswith("}\n") else lines.rstrip())
+        yield f"{command}{label and f' ({label})'}: exits with {result.returncode}"
+        if not result.stdout.startswith("{"):
+            continue
+        _, subcommand, *rest = words
+        names = ["start", *re.findall(r'^\{"op":"(\w+)"', lines, re.MULTILINE)]
+        for index, document in enumerate(documents(result.stdout)):
+            name = f"{subcommand} node {names[index]}" if rest[0] == "node" else subcommand
+            yield from fields(document, f"json {name} ")
+            if "schema" in document:
+                yield f"json {name}: has schema {document['schema']}"
+    for file in [*directory.glob("saved/**/*.json"), ROOT / "reports/state-space.json"]:
+        document = json.loads(file.read_text())
+        yield from fields(document, f"file {document.get('schema', file.name)} ")
+
+
+def schema_facts(schema: Json, path: str) -> Iterator[str]:
+    """Lists what a JSON Schema promises, which includes fields that no scenario produces."""
+    if not isinstance(schema, dict):
+        return
+    for keyword, value in schema.items():
+        match keyword:
+            case "properties" | "$defs":
+                for name, child in value.items():
+                    if not child:
+                        yield f"{path}.{name}: any value"
+                    yield from schema_facts(child, f"{path}.{name}")
+            case "items" | "additionalProperties":
+                yield from schema_facts(value, f"{path}[]")
+            case "if" | "then" | "else":
+                yield from schema_facts(value, f"{path}({keyword})")
+            case "allOf" | "anyOf" | "oneOf":
+                for child in value:
+                    yield from schema_facts(child, path)
+            case "required" | "enum":
+                yield from (f"{path}: {keyword} {json.dumps(entry)}" for entry in value)
+            case "type" | "const" | "$ref":
+                yield f"{path}: {keyword} {json.dumps(value)}"
+
+
+def facts(programs: Programs) -> set[str]:
+    found = {fact for name in programs for fact in help_facts(programs, name)}
+    with tempfile.TemporaryDirectory() as directory, socket.socket() as peer:
+        peer.bind(("127.0.0.1", 0))
+        found.update(
+            scenario_facts(programs, Path(directory), f"127.0.0.1:{peer.getsockname()[1]}")
+        )
+    for file in ROOT.glob("docs/schemas/*.json"):
+        found.update(schema_facts(json.loads(file.read_text()), f"schema {file.stem} "))
+    return found

@@ -1,0 +1,53 @@
+//! Compiles only while the public API of the last release is intact.
+//!
+//! An error in this crate is a breaking change. See `docs/internals/compatibility.md`.
+
+#![allow(warnings, clippy::all, reason = "generated code that never runs")]
+#![deny(ambiguous_glob_imports)]
+
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+/// Asserts the type behind a reference. The tuple prevents coercion.
+macro_rules! is {
+    ($reference:ident: $type:ty) => {{
+        let tuple = ($reference,);
+        let _: (&$type,) = tuple;
+    }};
+}
+
+/// Asserts that two modules export the same items: otherwise the glob imports are ambiguous.
+macro_rules! same {
+    ($($left:ident)::+ = $($right:ident)::+; $($name:ident $(= $original:ident)?),+) => {
+        const _: () = {
+            mod pair {
+                mod left { pub use ::$($left)::+::{$($name),+}; }
+                mod right { pub use ::$($right)::+::{$($($original as)? $name),+}; }
+                use self::{left::*, right::*};
+                use self::{$($name as _),+};
+            }
+        };
+    };
+}
+
+/// Appears in public signatures, but has no public path.
+type Routing = <concord::systems::catalog::shell::Seen<'static> as Parameter>::Type;
+
+trait Parameter {
+    type Type;
+}
+
+impl<T> Parameter for concord::systems::catalog::shell::Found<&T> {
+    type Type = T;
+}
+
+#[rustfmt::skip]
+#[path = "baseline/library.rs"]
+mod library;
+
+const _: () = {
+    use concord::cli::exit::*;
+    assert!(HOLDS == 0 && VIOLATED == 1 && USAGE == 2 && INCONCLUSIVE == 3);
+    assert!(INTERNAL == 70 && INTERRUPTED == 130);
+};

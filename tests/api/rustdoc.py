@@ -1,0 +1,255 @@
+"""Reads rustdoc's JSON output and prints its types as Rust source."""
+
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+Json = Any
+ItemPath = tuple[str, ...]
+Key = tuple[str, ItemPath]
+
+FORMAT_VERSION = 57
+PRELUDE = {
+    *("AsRef", "Box", "Clone", "Copy", "Default", "Eq", "Fn", "FnMut", "FnOnce", "From", "Into"),
+    *("IntoIterator", "Iterator", "Option", "Ord", "PartialEq", "PartialOrd", "Send", "Sized"),
+    *("String", "Sync", "Unpin", "Vec"),
+    # Imported by lib.rs.
+    *("Debug", "Hash", "RefUnwindSafe", "UnwindSafe"),
+}
+# Rustdoc records where a foreign item is defined, which is often a private module. Items are
+# assumed to be exported from `std::<module>` or from their crate's root, except below these paths.
+EXPORTED_FROM = {
+    "alloc::collections::btree::map": "std::collections::btree_map",
+    "core::sync::atomic": "std::sync::atomic",
+    "petgraph": "concord::petgraph::graph",
+    "rustls_pki_types::pem": "rustls::pki_types::pem",
+    "rustls_pki_types::server_name": "rustls::pki_types",
+    "serde_core::de": "serde::de",
+    "serde_core::ser": "serde",
+    "tokio::io": "tokio::io",
+    "tokio::net": "tokio::net",
+}
+# Types that appear in public signatures but have no public path. lib.rs defines an alias for each.
+UNEXPORTED = {"concord_systems::catalog::shell::routing::Routing"}
+
+
+class Unsupported(Exception):
+    """The API contains something that the generated code cannot express."""
+
+
+def tagged(value: Json) -> tuple[str, Json]:
+    """Splits a serialized enum into its variant and content."""
+    return (value, None) if isinstance(value, str) else next(iter(value.items()))
+
+
+def is_hidden(item: Json) -> bool:
+    return {"other": "#[doc(hidden)]"} in item["attrs"]
+
+
+def angled(parts: Iterable[str]) -> str:
+    text = ", ".join(parts)
+    return f"<{text}>" if text else ""
+
+
+def key_of(crate: Json, item_id: int | str) -> Key:
+    """Identifies an item across crates, whose numeric ids are unrelated."""
+    summary = crate["paths"][str(item_id)]
+    return summary["kind"], tuple(summary["path"])
+
+
+class Api:
+    """The public items of several crates, with re-exports resolved."""
+
+    def __init__(self, crates: dict[str, Json]) -> None:
+        if any(crate["format_version"] != FORMAT_VERSION for crate in crates.values()):
+            raise Unsupported(f"expected version {FORMAT_VERSION} of rustdoc's JSON format")
+        self.crates = crates
+        self.items = {
+            key_of(crate, item_id): (crate, item)
+            for crate in crates.values()
+            for item_id, item in crate["index"].items()
+            if item_id in crate["paths"] and item["crate_id"] == 0
+        }
+        # Every public path of an item, shortest first.
+        self.paths: dict[Key, list[ItemPath]] = {}
+        queue: deque[tuple[ItemPath, Key]] = deque(((n,), ("module", (n,))) for n in crates)
+        while queue:
+            parent, module = queue.popleft()
+            for name, key in self.exports(module):
+                self.paths.setdefault(key, []).append((*parent, name))
+                if key[0] == "module" and key in self.items:
+                    queue.append(((*parent, name), key))
+
+    def exports(self, module: Key) -> Iterable[tuple[str, Key]]:
+        crate, parent = self.items[module]
+        for item_id in parent["inner"]["module"]["items"]:
+            item = crate["index"][str(item_id)]
+            if is_hidden(item) or item["visibility"] != "public":
+                continue
+            target = item["inner"].get("use", item)
+            key = key_of(crate, target["id"])
+            if target.get("is_glob"):
+                yield from self.exports(key)
+            elif key[1][0] not in self.crates or not is_hidden(self.items[key][1]):
+                yield target["name"], key
+
+
+@dataclass(frozen=True)
+class Printer:
+    """Prints the types of one crate for use in one generated module."""
+
+    api: Api
+    crate: Json
+    imported: dict[Key, str]
+    # Replacements for `Self`, `Self::Name` and the elided lifetime `'_`.
+    substitutions: dict[str, str] = field(default_factory=dict)
+
+    def substituting(self, more: dict[str, str]) -> "Printer":
+        return replace(self, substitutions=self.substitutions | more)
+
+    def items(self, ids: Iterable[int]) -> list[Json]:
+        return [self.crate["index"][str(item_id)] for item_id in ids]
+
+    def name(self, item_id: int) -> str:
+        key = key_of(self.crate, item_id)
+        if key in self.imported:
+            return self.imported[key]
+        crate, *modules, name = key[1]
+        defined = "::".join(key[1])
+        if defined in UNEXPORTED:
+            return f"crate::{name}"
+        if crate in self.api.crates:
+            if key not in self.api.paths:
+                raise Unsupported(f"{defined} has no public path")
+            return "::".join(self.api.paths[key][0])
+        for prefix, module in EXPORTED_FROM.items():
+            if defined.startswith(f"{prefix}::"):
+                return f"{module}::{name}"
+        if crate not in ("core", "alloc", "std"):
+            return f"{crate}::{name}"
+        if name in PRELUDE and name not in self.imported.values():
+            return name
+        return f"std::{modules[0]}::{name}"
+
+    def path(self, path: Json, constraints: Iterable[str] = ()) -> str:
+        kind, args = tagged(path["args"] or {"angle_bracketed": {"args": [], "constraints": []}})
+        if kind == "parenthesized":
+            return self.name(path["id"]) + self.callable(args["inputs"], args["output"])
+        parts = [self.type(arg) for arg in args["args"]]
+        for constraint in args["constraints"]:
+            kind, value = tagged(constraint["binding"])
+            text = f" = {self.type(value)}" if kind == "equality" else f": {self.bounds(value)}"
+            parts.append(constraint["name"] + text)
+        return self.name(path["id"]) + angled([*parts, *constraints])
+
+    def callable(self, inputs: list[Json], output: Json) -> str:
+        # Function types have their own scope for lifetime elision.
+        inner = self.substituting({"'_": "'_"})
+        return f"({', '.join(map(inner.type, inputs))}){inner.returns(output)}"
+
+    def returns(self, output: Json) -> str:
+        return f" -> {self.type(output)}" if output else ""
+
+    def binder(self, owner: Json) -> str:
+        names = angled(param["name"] for param in owner["generic_params"])
+        return f"for{names} " if names else ""
+
+    def bounds(self, bounds: list[Json]) -> str:
+        return " + ".join(map(self.type, bounds))
+
+    def pointee(self, node: Json) -> str:
+        text = self.type(node)
+        return f"({text})" if text.startswith(("dyn ", "impl ")) else text
+
+    def type(self, node: Json) -> str:
+        """Prints a type, a generic argument or a bound."""
+        kind, value = tagged(node)
+        match kind:
+            case "type":
+                return self.type(value)
+            case "generic" | "lifetime" | "outlives" | "param":
+                return self.substitutions.get(value, str(value))
+            case "primitive":
+                return "!" if value == "never" else str(value)
+            case "const":
+                return str(value["expr"])
+            case "resolved_path":
+                return self.path(value)
+            case "tuple":
+                return f"({', '.join(map(self.type, value))}{',' * (len(value) == 1)})"
+            case "slice":
+                return f"[{self.type(value)}]"
+            case "array":
+                return f"[{self.type(value['type'])}; {value['len']}]"
+            case "borrowed_ref":
+                lifetime = self.type({"lifetime": value["lifetime"] or "'_"})
+                prefix = "&" if lifetime == "'_" else f"&{lifetime} "
+                return prefix + "mut " * bool(value["is_mutable"]) + self.pointee(value["type"])
+            case "function_pointer":
+                inputs = [ty for _, ty in value["sig"]["inputs"]]
+                return f"{self.binder(value)}fn{self.callable(inputs, value['sig']['output'])}"
+            case "impl_trait":
+                return f"impl {self.bounds(value)}"
+            case "dyn_trait":
+                lifetime_bound = [{"outlives": value["lifetime"]}] if value["lifetime"] else []
+                traits = [{"trait_bound": trait} for trait in value["traits"]]
+                return f"dyn {self.bounds(traits + lifetime_bound)}"
+            case "trait_bound":
+                modifier = "?" if value.get("modifier") == "maybe" else ""
+                return self.binder(value) + modifier + self.path(value["trait"])
+            case "use":
+                return f"use<{', '.join(map(self.type, value))}>"
+            case "qualified_path" if not value["args"]:
+                short = f"{value['self_type'].get('generic')}::{value['name']}"
+                if short in self.substitutions:
+                    return self.substitutions[short]
+                owner = self.type(value["self_type"])
+                if not value["trait"]["path"] and not short.startswith("Self::"):
+                    return f"{owner}::{value['name']}"
+                return f"<{owner} as {self.path(value['trait'])}>::{value['name']}"
+        raise Unsupported(f"type {node}")
+
+    def generics(self, generics: Json) -> "Generics":
+        params, predicates = [], []
+        for param in generics["params"]:
+            name, (kind, value) = param["name"], tagged(param["kind"])
+            if value.get("is_synthetic"):  # Printed in place, as `impl Trait`.
+                continue
+            params.append(f"const {name}: {self.type(value['type'])}" if kind == "const" else name)
+            predicates += [f"{name}: {self.type(bound)}" for bound in value.get("bounds", [])]
+            predicates += [f"{name}: {lifetime}" for lifetime in value.get("outlives", [])]
+        for kind, value in map(tagged, generics["where_predicates"]):
+            if kind != "bound_predicate":
+                raise Unsupported(f"predicate {value}")
+            subject = self.binder(value) + self.type(value["type"])
+            predicates += [f"{subject}: {self.type(bound)}" for bound in value["bounds"]]
+        return Generics(tuple(params), tuple(predicates))
+
+
+@dataclass(frozen=True)
+class Generics:
+    """Generic parameters, with all their bounds as `where` predicates."""
+
+    params: tuple[str, ...] = ()
+    predicates: tuple[str, ...] = ()
+
+    def __add__(self, other: "Generics") -> "Generics":
+        params = sorted(dict.fromkeys(self.params + other.params), key=lambda p: p[0] != "'")
+        return Generics(tuple(params), tuple(dict.fromkeys(self.predicates + other.predicates)))
+
+    @property
+    def names(self) -> list[str]:
+        return [param.removeprefix("const ").partition(":")[0] for param in self.params]
+
+    @property
+    def turbofish(self) -> str:
+        names = angled(name for name in self.names if name[0] != "'")
+        return f"::{names}" if names else ""
+
+    @property
+    def where(self) -> str:
+        return f" where {', '.join(self.predicates)}" if self.predicates else ""
+
+    def function(self, name: str, signature: str, body: str) -> str:
+        return f"fn {name}{angled(self.params)}{signature}{self.where} {{ {body} }}"
