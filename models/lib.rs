@@ -1,11 +1,4 @@
-//! The models of each system, and the checker that judges them.
-//!
-//! - [`Check`]: any `stateright::Model`, checked with one expression.
-//! - [`checker`]: what a model claims ([`checker::Checkable`]), the breadth-first search that covers
-//!   its states, liveness under fairness, verdicts and counterexamples.
-//! - [`conformance`]: logs of a real system against a model, and test cases from it.
-//! - [`laws`]: what merging, delivery and codecs must obey, for types here and elsewhere.
-//! - [`registry`]: every system, model and variant by name; what commands, reports and tests iterate.
+//! Models of the six systems. The checker's modules are re-exported from `concord-checker`.
 //!
 //! Deliberately absent: messages, states and transitions of any system. Those live in
 //! `concord-systems`, and a model instantiates them.
@@ -20,23 +13,14 @@
 pub mod broadcast;
 pub mod catalog;
 pub mod causal;
-pub mod check;
-pub mod checker;
-pub mod cluster;
-pub mod conformance;
 pub mod counter;
-pub mod laws;
 mod merkle;
+mod predicates;
 pub mod pullsync;
-pub mod readable;
-pub mod registry;
 pub mod scale;
 pub mod stats;
 
-pub use check::{Check, Checked, model};
-pub use checker::{Disk, Verdict};
-pub use petgraph;
-pub use stateright;
+pub use concord_checker::*;
 
 use registry::System;
 

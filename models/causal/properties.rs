@@ -4,7 +4,8 @@ use concord_systems::causal::strategy::Stamping;
 use concord_systems::causal::{Disk, Halt, Profile, Record, State};
 
 use crate::checker::{Fairness, Stated};
-use crate::cluster::{self, Crashed, all_equal, crashed};
+use crate::cluster;
+use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
 
 use super::history::{Id, is_actionable};
 use super::protocol::Causal;
@@ -157,7 +158,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .stated("A log ends in the midst of a record.")
             .when(crashes),
     ];
-    properties.extend(cluster.crashes_reached(
+    properties.extend(crashes_reached(
+        cluster,
         CRASHED,
         "A crash struck at this point (6.5) with work in flight.",
     ));

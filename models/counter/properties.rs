@@ -4,8 +4,9 @@ use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallKey,
 use concord_systems::merkle::Disk;
 
 use crate::checker::{Fairness, Predicate, Stated};
-use crate::cluster::{self, Crashed, Faults, Publications, all_equal, crashed};
+use crate::cluster::{self, Faults, Publications};
 use crate::merkle;
+use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
 
 use super::grouped;
 use super::oracle;
@@ -213,9 +214,11 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 .when(fetches(node)),
         );
     }
-    properties.extend(
-        cluster.crashes_reached(CRASHED, "A crash struck at this write with work in flight."),
-    );
+    properties.extend(crashes_reached(
+        cluster,
+        CRASHED,
+        "A crash struck at this write with work in flight.",
+    ));
     properties
 }
 

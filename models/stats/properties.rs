@@ -3,8 +3,9 @@
 use concord_systems::stats::{Disk, Op, Small, SmallKey, Stat, State};
 
 use crate::checker::{Fairness, Stated};
-use crate::cluster::{self, Crashed, all_equal, crashed};
+use crate::cluster;
 use crate::merkle;
+use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
 
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, oracle};
@@ -146,9 +147,11 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             .stated("A like was taken back.")
             .when(takes_back),
     ];
-    properties.extend(
-        cluster.crashes_reached(CRASHED, "A crash struck at this write with work in flight."),
-    );
+    properties.extend(crashes_reached(
+        cluster,
+        CRASHED,
+        "A crash struck at this write with work in flight.",
+    ));
     properties
 }
 

@@ -12,7 +12,8 @@ pub mod map;
 pub mod merkle;
 mod proto;
 pub mod pullsync;
-pub mod replay;
 mod simd;
 pub mod stats;
 pub mod sync;
+
+pub use concord_trace as replay;

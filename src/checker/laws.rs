@@ -8,7 +8,7 @@
 //!
 //! ```
 //! use std::collections::BTreeSet;
-//! use concord_models::laws::{delivered, every_order, merges, round_trips};
+//! use concord_checker::laws::{delivered, every_order, merges, round_trips};
 //!
 //! #[derive(Clone, PartialEq, Debug, Default)]
 //! struct Tags(BTreeSet<String>);
@@ -35,13 +35,13 @@
 //! let decode = |text: &String| Ok::<_, String>(tags(&text.split(',').collect::<Vec<_>>()));
 //! round_trips(&tags(&["a", "b"]), encode, decode)?;
 //! assert!(round_trips(&tags(&["a,b"]), encode, decode).is_err());
-//! # Ok::<(), concord_models::laws::Broken>(())
+//! # Ok::<(), concord_checker::laws::Broken>(())
 //! ```
 //!
 //! A merge that forgets is caught, and the message says by what:
 //!
 //! ```
-//! use concord_models::laws::merges;
+//! use concord_checker::laws::merges;
 //!
 //! // The last writer wins, and both replicas take themselves for the last.
 //! let broken = merges(&[1, 2], |a, b| *a = *b).unwrap_err();
@@ -153,7 +153,7 @@ pub fn idempotent<T: Clone + PartialEq + Debug>(
 ///
 /// ```
 /// use std::collections::BTreeSet;
-/// use concord_models::laws::{merge_keeps, merges};
+/// use concord_checker::laws::{merge_keeps, merges};
 ///
 /// let sets = [BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
 /// let common = |a: &mut BTreeSet<u8>, b: &BTreeSet<u8>| a.retain(|item| b.contains(item));
@@ -313,12 +313,12 @@ fn nth_order(mut number: u64, updates: usize) -> Vec<usize> {
 /// sample for where [`every_order`] is too much. The same seed gives the same orders.
 ///
 /// ```
-/// use concord_models::laws::{delivered, some_orders};
+/// use concord_checker::laws::{delivered, some_orders};
 ///
 /// let updates: Vec<u8> = (0..66).collect();
 /// let max = |most: &mut u8, update: &u8| *most = (*most).max(*update);
 /// delivered(&0, &updates, some_orders(updates.len(), 7).take(100), max)?;
-/// # Ok::<(), concord_models::laws::Broken>(())
+/// # Ok::<(), concord_checker::laws::Broken>(())
 /// ```
 pub fn some_orders(updates: usize, seed: u64) -> impl Iterator<Item = Vec<usize>> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);

@@ -32,15 +32,15 @@ const FOREIGN: &[(&[u8], &str)] = &[
 ];
 
 /// What a log says.
-pub(super) struct Text<'a> {
-    pub(super) reader: Box<dyn BufRead + 'a>,
+pub(crate) struct Text<'a> {
+    pub(crate) reader: Box<dyn BufRead + 'a>,
     /// Why it is no text that can be read, and what to save instead; `reader` then gives the file as it is.
-    pub(super) refusal: Option<&'static str>,
+    pub(crate) refusal: Option<&'static str>,
 }
 
 impl<'a> Text<'a> {
     /// Looks at how `source` begins.
-    pub(super) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+    pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
         Self::within(Box::new(source), false)
     }
 

@@ -10,7 +10,7 @@ use super::text::Text;
 /// Most bytes of a line, in UTF-8 and without its end.
 pub const LONGEST_LINE: usize = 64 << 20;
 
-pub(super) struct Lines<'a> {
+pub(crate) struct Lines<'a> {
     text: Text<'a>,
     line: Vec<u8>,
     /// Whether the last line ended in CR: an LF right behind it ends no other one.
@@ -19,7 +19,7 @@ pub(super) struct Lines<'a> {
 
 /// What ended a line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum End {
+pub(crate) enum End {
     /// Its line end.
     Line,
     /// The end of the file.
@@ -31,7 +31,7 @@ pub(super) enum End {
 }
 
 impl<'a> Lines<'a> {
-    pub(super) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+    pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
         Ok(Self {
             text: Text::open(source)?,
             line: Vec::new(),
@@ -40,17 +40,17 @@ impl<'a> Lines<'a> {
     }
 
     /// Why the file is no text, and what to save instead.
-    pub(super) fn refusal(&self) -> Option<&'static str> {
+    pub(crate) fn refusal(&self) -> Option<&'static str> {
         self.text.refusal
     }
 
     /// The line that was read last, without its end. Of zeros between other bytes it keeps at least one.
-    pub(super) fn line(&self) -> &[u8] {
+    pub(crate) fn line(&self) -> &[u8] {
         &self.line
     }
 
     /// Reads the next line. Behind the last one there are empty ones that end with the file.
-    pub(super) fn read(&mut self) -> io::Result<End> {
+    pub(crate) fn read(&mut self) -> io::Result<End> {
         self.line.clear();
         // Whether zeros follow what was read. They are not kept: a file may have gigabytes of them.
         let mut has_zeros = false;

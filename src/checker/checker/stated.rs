@@ -7,7 +7,7 @@ use super::Claim;
 /// A claim and its documentation, said in one place.
 ///
 /// ```
-/// # use concord_models::checker::Claim;
+/// # use concord_checker::checker::Claim;
 /// # use stateright::{Model, Property};
 /// # struct Count;
 /// # impl Model for Count {

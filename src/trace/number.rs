@@ -3,10 +3,10 @@
 use serde_json::{Number, Value};
 
 /// From here on, one floating-point number stands for several whole ones.
-pub(super) const INEXACT: f64 = 9_007_199_254_740_992.0;
+pub(crate) const INEXACT: f64 = 9_007_199_254_740_992.0;
 
 /// The whole number that this is, be it written `1`, `1.0` or `1e0`.
-pub(super) fn whole(number: &Number) -> Option<i128> {
+pub(crate) fn whole(number: &Number) -> Option<i128> {
     if let Some(number) = number.as_u64() {
         return Some(number.into());
     }
@@ -19,7 +19,7 @@ pub(super) fn whole(number: &Number) -> Option<i128> {
 }
 
 /// Whether two JSON values say the same.
-pub(super) fn same(one: &Value, other: &Value) -> bool {
+pub(crate) fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) => {
             one == other || whole(one).is_some_and(|one| whole(other) == Some(one))

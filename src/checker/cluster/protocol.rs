@@ -21,8 +21,8 @@ use crate::readable;
 /// the highest number that it hears of, with everything that this trait asks for:
 ///
 /// ```
-/// use concord_models::checker::{self, Claim, Fairness, Job, Judgement, Limits};
-/// use concord_models::cluster::{
+/// use concord_checker::checker::{self, Claim, Fairness, Job, Judgement, Limits};
+/// use concord_checker::cluster::{
 ///     ClientProgram, Cluster, ClusterBounds, Effect, Event, Faults, Protocol, Seen, State,
 /// };
 ///
@@ -410,8 +410,9 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 }
 
-/// What may change in a value: not its own copy of the disk, nor fields that say how it was set up.
-pub(crate) fn changing(value: &impl Debug) -> Value {
+/// Returns the default readable form of a node's memory or history. Omits the fields `disk`, `settings`,
+/// `strategies`, `how`, `overlay`, `profile` and `layout`, which repeat the disk or never change.
+pub fn changing(value: &impl Debug) -> Value {
     const FIXED: [&str; 7] = [
         "disk",
         "settings",

@@ -2,8 +2,6 @@
 //!
 //! [`Predicate`]: crate::checker::Predicate
 
-use crate::checker::{Claim, Predicate, Stated};
-
 use super::Cluster;
 use super::bounds::Faults;
 use super::protocol::Protocol;
@@ -77,45 +75,9 @@ impl<P: Protocol> Cluster<P> {
         state.struck() & self.struck_bit(name) != 0
     }
 
-    /// A `sometimes` for each of these crash points that the bounds make possible.
-    pub(crate) fn crashes_reached(
-        &self,
-        crashes: &[Crashed<P>],
-        statement: &'static str,
-    ) -> Vec<Stated<Self>> {
-        let possible = self.declared_crash_points();
-        let crashes = crashes
-            .iter()
-            .filter(|(point, ..)| possible.contains(point));
-        crashes
-            .map(|(_, claim, struck)| Claim::sometimes(claim, *struck).stated(statement))
-            .collect()
-    }
-
     /// The bit of [`State::struck`] for a crash point.
     pub(super) fn struck_bit(&self, name: &str) -> u32 {
         let index = self.crash_points.iter().position(|point| *point == name);
         index.map_or(1 << 31, |index| 1 << index)
     }
-}
-
-/// A crash point, the claim that it struck, and its predicate.
-pub(crate) type Crashed<P> = (&'static str, &'static str, Predicate<Cluster<P>>);
-
-/// One [`Crashed`] for each crash point `crash_POINT`, whose claim is `crashed_PREFIXPOINT`.
-macro_rules! crashed {
-    ($prefix:literal, $($point:literal),+ $(,)?) => {
-        &[$((
-            concat!("crash_", $point),
-            concat!("crashed_", $prefix, $point),
-            |cluster, state| cluster.struck(state, concat!("crash_", $point)),
-        )),+]
-    };
-}
-pub(crate) use crashed;
-
-/// Whether no two of the items differ.
-pub(crate) fn all_equal<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
-    let first = items.next();
-    first.is_none_or(|first| items.all(|item| item == first))
 }

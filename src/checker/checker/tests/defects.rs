@@ -3,32 +3,10 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use concord_systems::counter::Commit;
-
 use super::super::defects::{Defect, with};
 use super::super::{Checkable, Verdict, peer};
 use super::{gossip, run, threads, two_phase};
-use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
-use crate::counter::{self, Call, Counter};
-
-/// A cluster, whose steps are looked up.
-fn cluster() -> impl Checkable {
-    let clients = vec![ClientProgram {
-        node: 0,
-        calls: vec![Call::Increment(0)],
-    }];
-    let bounds = ClusterBounds::<Counter> {
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients,
-        faults: Faults {
-            crashes: 1,
-            ..Faults::default()
-        },
-        ..ClusterBounds::default()
-    };
-    counter::cluster(Commit::EachBump, bounds)
-}
+use crate::cluster::tests::restarting as cluster;
 
 /// A model whose states are values.
 fn values() -> impl Checkable {

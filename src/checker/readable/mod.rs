@@ -21,7 +21,7 @@ pub(crate) const NAME: &str = "is";
 /// What the alternate [`Debug`] text of a value says, by its parts.
 ///
 /// ```
-/// use concord_models::readable::{changes, of};
+/// use concord_checker::readable::{changes, of};
 ///
 /// #[derive(Debug)]
 /// struct Node {
@@ -42,7 +42,7 @@ pub fn of(value: &impl Debug) -> Value {
 /// lists, and what has a name is an object with it under `is`.
 ///
 /// ```
-/// use concord_models::readable::data;
+/// use concord_checker::readable::data;
 /// use serde_json::json;
 ///
 /// let value = (Ok::<_, ()>(Some("a, \"b\"\u{1}")), None::<u8>, 'c', u64::MAX);

@@ -9,7 +9,7 @@ use std::iter;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use concord_systems::replay::{JsonLines, read_torn_text};
+use concord_trace::{JsonLines, read_torn_text};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -42,7 +42,7 @@ impl<'a> Exact<'a, '_> {
 }
 
 /// The member `name` of `object`, which must be an object.
-pub(super) fn object<'a>(
+pub(crate) fn object<'a>(
     object: &'a Map<String, Value>,
     name: &str,
     path: &str,

@@ -8,7 +8,7 @@ mod tests;
 
 use std::io::{self, BufRead, Seek};
 
-use concord_systems::replay::Replayed;
+use concord_trace::Replayed;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -53,6 +53,28 @@ fn toy(protocol: Register, bounds: ClusterBounds<Register>) -> Toy {
     Cluster::new(protocol, bounds, claims)
 }
 
+/// A correct cluster whose liveness property holds only under fairness.
+pub(crate) fn restarting() -> impl Checkable {
+    let faults = Faults {
+        crashes: 1,
+        ..Faults::default()
+    };
+    Cluster::new(Register::CORRECT, bounds(&[1], faults), |model| {
+        let fairness = Fairness {
+            weak: &["start"],
+            strong: &[],
+        };
+        let mut claims = claims(model);
+        claims.push(Claim::leads_to(
+            "restarts",
+            |_, _| true,
+            Cluster::all_running,
+            fairness,
+        ));
+        claims
+    })
+}
+
 /// Two running nodes; the first client sets `values` on node a.
 fn bounds(values: &[u8], faults: Faults) -> ClusterBounds<Register> {
     ClusterBounds {

@@ -17,24 +17,24 @@ const DEEPEST: usize = 127;
 const BLANK: &str = "blank line, expected a JSON object";
 
 /// The objects of a log, one a line.
-pub(super) struct Objects<'a> {
+pub(crate) struct Objects<'a> {
     lines: Lines<'a>,
     line: u64,
 }
 
-pub(super) struct Parsed {
-    pub(super) line: u64,
-    pub(super) object: Result<Map<String, Value>, Flaw>,
+pub(crate) struct Parsed {
+    pub(crate) line: u64,
+    pub(crate) object: Result<Map<String, Value>, Flaw>,
 }
 
 impl<'a> Objects<'a> {
-    pub(super) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+    pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
         let lines = Lines::open(source)?;
         Ok(Self { lines, line: 0 })
     }
 
     /// The next line; none at the end. Nothing is read after a line that cannot be used.
-    pub(super) fn next(&mut self) -> io::Result<Option<Parsed>> {
+    pub(crate) fn next(&mut self) -> io::Result<Option<Parsed>> {
         if let Some(refusal) = self.lines.refusal() {
             let object = Err(Flaw::of_line(refusal));
             return Ok(Some(Parsed { line: 1, object }));
@@ -203,7 +203,7 @@ fn column(line: &[u8], end: usize) -> usize {
 }
 
 /// What a JSON value is, in words.
-pub(super) fn kind(value: &Value) -> &'static str {
+pub(crate) fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
@@ -215,7 +215,7 @@ pub(super) fn kind(value: &Value) -> &'static str {
 }
 
 /// Checks the header but for its configuration.
-pub(super) fn header<V: Vocabulary>(object: &Map<String, Value>) -> Result<(), Flaw> {
+pub(crate) fn header<V: Vocabulary>(object: &Map<String, Value>) -> Result<(), Flaw> {
     exactly(object, "trace", VERSION)?;
     exactly(object, "system", V::SYSTEM)
 }
@@ -228,7 +228,7 @@ fn exactly(object: &Map<String, Value>, field: &str, wanted: &str) -> Result<(),
     }
 }
 
-pub(super) fn op(object: &Map<String, Value>) -> Result<String, Flaw> {
+pub(crate) fn op(object: &Map<String, Value>) -> Result<String, Flaw> {
     match object.get("op") {
         Some(Value::String(op)) => Ok(op.clone()),
         Some(other) => {
@@ -240,7 +240,7 @@ pub(super) fn op(object: &Map<String, Value>) -> Result<String, Flaw> {
 }
 
 /// The result that the trace tells: exactly one of `returns` and `fails`.
-pub(super) fn expected(object: &mut Map<String, Value>) -> Result<Value, Flaw> {
+pub(crate) fn expected(object: &mut Map<String, Value>) -> Result<Value, Flaw> {
     match (object.remove("returns"), object.remove("fails")) {
         (Some(value), None) => Ok(json!({ "returns": value })),
         (None, Some(Value::String(code))) => Ok(json!({ "fails": code })),

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::str::FromStr;
 
-use concord_systems::replay::read_text;
+use concord_trace::read_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use toml::Spanned;

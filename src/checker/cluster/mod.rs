@@ -34,15 +34,13 @@ mod structural;
 mod symmetry;
 mod tabled;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod transition;
 
 pub use actions::{Action, ActionOf, letter};
 pub use bounds::{ClientProgram, ClusterBounds, Faults, Links, Order, Publications, Timers};
 pub use network::{Network, Packet};
-pub(crate) use predicates::{Crashed, all_equal, crashed};
-pub(crate) use protocol::changing;
-pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, token};
+pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, token};
 pub use replica::{Outbox, Replica, Replicas, replicas};
 pub use state::{Client, Counts, Host, Running, State};
 

@@ -1,8 +1,8 @@
 //! Any [`stateright::Model`], checked with one expression.
 //!
 //! ```
-//! use concord_models::check::Check;
-//! use concord_models::stateright::{Model, Property};
+//! use concord_checker::check::Check;
+//! use concord_checker::stateright::{Model, Property};
 //!
 //! struct BinaryClock;
 //!
@@ -395,9 +395,9 @@ impl<M: Model + 'static> Check<M> {
     /// the limits, [`Check::max_states`] applies: of more states, the nearest are given.
     ///
     /// ```
-    /// use concord_models::check::Check;
-    /// use concord_models::petgraph::algo::kosaraju_scc;
-    /// # use concord_models::stateright::Model;
+    /// use concord_checker::check::Check;
+    /// use concord_checker::petgraph::algo::kosaraju_scc;
+    /// # use concord_checker::stateright::Model;
     /// # struct Walk;
     /// # impl Model for Walk {
     /// #     type State = u8;

@@ -1,0 +1,21 @@
+//! A model checker for safety and liveness properties of any [`stateright::Model`].
+//!
+//! - [`Check`]: the entry point. States properties, fairness and limits, and runs the search.
+//! - [`cluster`]: a model of message-passing nodes with a network, disks, clients and faults.
+//! - [`checker`]: reports, counterexamples, and the [`Checkable`](checker::Checkable) trait.
+//! - [`conformance`]: validates logs against a model, and generates test cases from it.
+//! - [`laws`]: algebraic laws of merging, delivery and codecs.
+//! - [`registry`]: models and their variants by name, for the command.
+
+pub mod check;
+pub mod checker;
+pub mod cluster;
+pub mod conformance;
+pub mod laws;
+pub mod readable;
+pub mod registry;
+
+pub use check::{Check, Checked, model};
+pub use checker::{Disk, Verdict};
+pub use petgraph;
+pub use stateright;
