@@ -266,7 +266,7 @@ impl Fields for Store {
 /// An entry of the clock; what it lacks is empty or 0.
 fn entry(field: &Field<'_>) -> Result<(Name, u32), Error> {
     let (mut name, mut value) = (Name::default(), 0);
-    let mut reader = field.message()?;
+    let mut reader = field.reader()?;
     while let Some(field) = reader.next()? {
         match field.number {
             1 => name = field.string()?,

@@ -20,14 +20,7 @@ pub fn encode_bulk(data: &[u8]) -> Bytes {
 /// # Errors
 /// `invalid_protobuf`.
 pub fn decode_bulk(raw: &Bytes) -> Result<Bytes, Error> {
-    let mut data = Bytes::new();
-    let mut reader = Reader::new(raw);
-    while let Some(field) = reader.next()? {
-        if field.number == 1 {
-            data = field.bytes()?;
-        }
-    }
-    Ok(data)
+    Ok(last_bytes(raw, 1)?.unwrap_or_default())
 }
 
 /// `BinMsgs` that carries a greeting and no data (6.8).
@@ -42,7 +35,7 @@ pub fn encode_greeting(greeting: &[u8]) -> Bytes {
 /// # Errors
 /// `invalid_protobuf`.
 pub fn decode_greeting(raw: &Bytes) -> Result<Option<Bytes>, Error> {
-    second(raw)
+    last_bytes(raw, 2)
 }
 
 /// `Conf` of status 0 that carries the answer to a greeting (6.8).
@@ -55,15 +48,15 @@ pub fn encode_welcome(welcome: &[u8]) -> Bytes {
 /// # Errors
 /// `invalid_protobuf`.
 pub fn decode_welcome(raw: &Bytes) -> Result<Option<Bytes>, Error> {
-    second(raw)
+    last_bytes(raw, 2)
 }
 
-/// Field 2, the last one if there are several.
-fn second(raw: &Bytes) -> Result<Option<Bytes>, Error> {
+/// Returns the last occurrence of a bytes field.
+fn last_bytes(raw: &Bytes, number: u64) -> Result<Option<Bytes>, Error> {
     let mut found = None;
     let mut reader = Reader::new(raw);
     while let Some(field) = reader.next()? {
-        if field.number == 2 {
+        if field.number == number {
             found = Some(field.bytes()?);
         }
     }

@@ -43,7 +43,7 @@ fn decode(body: &Bytes) -> Option<Epoch> {
     let mut fields = Fields::new(body);
     while let Some(field) = fields.next().ok()? {
         match field.number {
-            1 => epoch.id = field.number().ok()?,
+            1 => epoch.id = field.uint64().ok()?,
             2 => field.numbers_into(&mut epoch.cursors).ok()?,
             _ => {}
         }
