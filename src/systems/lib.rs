@@ -6,6 +6,7 @@
 pub mod broadcast;
 pub mod catalog;
 pub mod causal;
+mod choices;
 pub mod counter;
 pub mod machine;
 pub mod map;

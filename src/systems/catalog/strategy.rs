@@ -3,6 +3,8 @@
 
 use serde::Serialize;
 
+use crate::choices::choices;
+
 /// What one catalog, its nodes and its store are set to. [`Settings::strict`] is what users run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Settings {
@@ -112,23 +114,14 @@ pub struct Strategies {
     pub rollback: Rollback,
 }
 
-/// Which sections apply.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Level {
-    /// Sections 2 to 12.
-    One,
-    /// As changed by section 13.
-    Two,
-}
-
-macro_rules! choices {
-    ($($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident),+ $(,)? })+) => {
-        $($(#[$doc])* #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-        pub enum $name { $($(#[$vdoc])* $variant),+ })+
-    };
-}
-
 choices! {
+    /// Which sections apply.
+    Level {
+        /// Sections 2 to 12.
+        One,
+        /// As changed by section 13.
+        Two,
+    }
     /// Which tables saves admit (6).
     Admission {
         /// Those without overlap and without retired ids.

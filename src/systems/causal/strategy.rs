@@ -3,6 +3,8 @@
 
 use serde::Serialize;
 
+use crate::choices::choices;
+
 /// The choices of one node. [`Strategies::CORRECT`] is what the spec demands and what users run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
@@ -50,13 +52,6 @@ pub struct Strategies {
     pub absent: Absent,
     /// D33.
     pub membership: Membership,
-}
-
-macro_rules! choices {
-    ($($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident),+ $(,)? })+) => {
-        $($(#[$doc])* #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-        pub enum $name { $($(#[$vdoc])* $variant),+ })+
-    };
 }
 
 choices! {

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use crate::choices::choices;
+
 /// The choices of one replica. [`Strategies::UPSTREAM`] is upstream, [`Strategies::CORRECT`] what
 /// users should run.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -22,71 +24,60 @@ pub struct Strategies {
     pub height: Height,
 }
 
-/// How steps 3 to 5 of a local write reach the disk.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum LocalWrite {
-    /// One after the other: a crash between them orphans the block (C-2).
-    Stepwise,
-    /// As one atomic write.
-    Atomic,
-    /// Likewise, but the heads on which it stands stay heads. A defect of our own.
-    BesideHeads,
-}
-
-/// When the root of a walk becomes a head.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum WalkRoot {
-    /// Once a path down from it meets something known: never, if an ancestor is missing (C-4).
-    OnContact,
-    /// Before the walk, so that repair finds what is missing below it.
-    First,
-    /// Likewise, but the heads that the walk meets stay heads. A defect of our own.
-    BesideHeads,
-}
-
-/// What a crash in the middle of an exchange leaves behind.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Interruption {
-    /// Nothing: dirty is set only at the end of a walk (C-5).
-    Unmarked,
-    /// The dirty flag, set before the first write of the exchange and cleared at its end.
-    MarkedDirty,
-}
-
-/// Whether a replica without heads gives up fetching an announced block.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum FirstFetch {
-    /// It waits without limit, and everything behind it waits as well (C-14).
-    Endless,
-    /// As any other fetch.
-    Limited,
-}
-
-/// What becomes of a parent that arrives unreadable.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Unreadable {
-    /// It stays reserved until restart and is never asked for again (C-15).
-    Reserved,
-    /// It counts as missing.
-    Missing,
-}
-
-/// How two writes to one key are merged.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Merge {
-    /// The higher block wins, at equal height the greater value (CTR-16).
-    HighestWins,
-    /// The block that arrives last wins. A defect of our own: not a function of the set of blocks.
-    LatestWins,
-}
-
-/// The height of a local write.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Height {
-    /// One above the highest head (CTR-17 step 1).
-    AboveHighest,
-    /// One above the lowest head. A defect of our own: an older write may then win over a newer one.
-    AboveLowest,
+choices! {
+    /// How steps 3 to 5 of a local write reach the disk.
+    LocalWrite {
+        /// One after the other: a crash between them orphans the block (C-2).
+        Stepwise,
+        /// As one atomic write.
+        Atomic,
+        /// Likewise, but the heads on which it stands stay heads. A defect of our own.
+        BesideHeads,
+    }
+    /// When the root of a walk becomes a head.
+    WalkRoot {
+        /// Once a path down from it meets something known: never, if an ancestor is missing (C-4).
+        OnContact,
+        /// Before the walk, so that repair finds what is missing below it.
+        First,
+        /// Likewise, but the heads that the walk meets stay heads. A defect of our own.
+        BesideHeads,
+    }
+    /// What a crash in the middle of an exchange leaves behind.
+    Interruption {
+        /// Nothing: dirty is set only at the end of a walk (C-5).
+        Unmarked,
+        /// The dirty flag, set before the first write of the exchange and cleared at its end.
+        MarkedDirty,
+    }
+    /// Whether a replica without heads gives up fetching an announced block.
+    FirstFetch {
+        /// It waits without limit, and everything behind it waits as well (C-14).
+        Endless,
+        /// As any other fetch.
+        Limited,
+    }
+    /// What becomes of a parent that arrives unreadable.
+    Unreadable {
+        /// It stays reserved until restart and is never asked for again (C-15).
+        Reserved,
+        /// It counts as missing.
+        Missing,
+    }
+    /// How two writes to one key are merged.
+    Merge {
+        /// The higher block wins, at equal height the greater value (CTR-16).
+        HighestWins,
+        /// The block that arrives last wins. A defect of our own: not a function of the set of blocks.
+        LatestWins,
+    }
+    /// The height of a local write.
+    Height {
+        /// One above the highest head (CTR-17 step 1).
+        AboveHighest,
+        /// One above the lowest head. A defect of our own: an older write may then win over a newer one.
+        AboveLowest,
+    }
 }
 
 impl Strategies {

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use crate::choices::choices;
+
 /// The choices of one side's frames.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
@@ -15,40 +17,35 @@ pub struct Strategies {
     pub body: Body,
 }
 
-/// A stream that ends right behind the length of a frame.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum FrameEnd {
-    /// It was cut (6, rule 4).
-    Cut,
-    /// It came to its end (D9).
-    Clean,
-}
-
-/// A body that no reader accepts.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Oversized {
-    /// It is not written (6).
-    Refused,
-    /// It is written (D10).
-    Written,
-}
-
-/// What arrives together with the range of a request.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Leftover {
-    /// It is read next (6).
-    Kept,
-    /// It is lost, as the reader is replaced (D12).
-    Lost,
-}
-
-/// A body that arrives in several pieces.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
-pub enum Body {
-    /// It is waited for (6, rule 4).
-    Whole,
-    /// What is there of it is taken, and zeros for the rest, as by a read whose count nobody looks at.
-    OneRead,
+choices! {
+    /// A stream that ends right behind the length of a frame.
+    FrameEnd {
+        /// It was cut (6, rule 4).
+        Cut,
+        /// It came to its end (D9).
+        Clean,
+    }
+    /// A body that no reader accepts.
+    Oversized {
+        /// It is not written (6).
+        Refused,
+        /// It is written (D10).
+        Written,
+    }
+    /// What arrives together with the range of a request.
+    Leftover {
+        /// It is read next (6).
+        Kept,
+        /// It is lost, as the reader is replaced (D12).
+        Lost,
+    }
+    /// A body that arrives in several pieces.
+    Body {
+        /// It is waited for (6, rule 4).
+        Whole,
+        /// What is there of it is taken, and zeros for the rest, as by a read whose count nobody looks at.
+        OneRead,
+    }
 }
 
 impl Strategies {
