@@ -12,11 +12,11 @@ mod error;
 pub mod gossip;
 mod lines;
 mod merkle;
+mod net;
 pub mod peers;
 pub mod pullsync;
-mod sockets;
 mod stats;
-mod tls;
+mod threads;
 
 pub use counter::{
     Address, Applied, CallError, CommitError, Counter, Durability, Ids, Network, Offline,

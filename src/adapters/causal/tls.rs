@@ -9,9 +9,9 @@ use concord_systems::causal::incarnation::{Greeting, Welcome};
 use concord_systems::causal::{Group, framed};
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
-use crate::tls::{failed, names_of_peer, part};
+use crate::net::tls::{failed, names_of_peer, part};
 
-pub use crate::tls::{ConnectionError, Identity, IdentityError, Timeouts};
+pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Timeouts};
 
 /// Largest body of a frame on a connection, in bytes: that of the original.
 pub const MAX_BODY: usize = 268_437_504;
@@ -33,8 +33,8 @@ impl Identity {
         timeouts: Timeouts,
         admit: impl FnOnce(&TcpStream) -> io::Result<P>,
     ) -> Result<(Outgoing, P), ConnectionError> {
-        let (stream, place) = self.connect(address, name, timeouts, admit)?;
-        Ok((Outgoing(stream), place))
+        let (stream, permit) = self.connect(address, name, timeouts, admit)?;
+        Ok((Outgoing(stream), permit))
     }
 
     /// Welcomes a peer on a connection that was accepted.

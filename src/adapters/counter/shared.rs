@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader, Writer};
@@ -30,6 +30,7 @@ use crate::database::Database;
 use crate::database::schema::Flaw;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
+use crate::threads::locked;
 
 /// What a crash may cost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -424,6 +425,7 @@ where
         }
     }
 
+    /// Ignores poisoning: a thread that panics leaves the core at the end of a step.
     fn locked(&self) -> MutexGuard<'_, Core<B, N>> {
         locked(&self.core)
     }
@@ -477,9 +479,4 @@ where
             committed.map_err(|error| CommitError(Arc::new(error)))
         }),
     )
-}
-
-/// A thread that panicked leaves the core at the end of some step, which is sound.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

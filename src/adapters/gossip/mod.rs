@@ -59,8 +59,9 @@ use concord_systems::broadcast::PubSub;
 use thiserror::Error;
 use zeromq::ZmqError;
 
-use crate::peers::{locked, spawn};
-use crate::sockets::{Place, Sockets, Stop, reachable};
+use crate::net::listener::{Listener, Service};
+use crate::net::sockets::{Permit, Sockets};
+use crate::threads::{Stop, join_all, locked, spawn};
 use subscribers::{Subscribers, prepare};
 
 /// How often a node says that it is there, to subscribers that listen for it.
@@ -113,7 +114,7 @@ pub enum GossipError {
 /// may be called by a handler, nor inside an asynchronous task.
 pub struct Gossip {
     shared: Arc<Shared>,
-    address: SocketAddr,
+    listener: Listener,
     patience: Duration,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -121,7 +122,6 @@ pub struct Gossip {
 struct Shared {
     peers: Box<[SocketAddr]>,
     subscribers: Arc<Subscribers>,
-    incoming: Arc<Sockets>,
     outgoing: Arc<Sockets>,
     stop: Stop,
 }
@@ -157,23 +157,21 @@ impl Gossip {
         let shared = Arc::new(Shared {
             peers: peers.into(),
             subscribers: Arc::default(),
-            incoming: Sockets::new(usize::MAX),
             outgoing: Sockets::new(usize::MAX),
             stop: Stop::default(),
         });
-        let accepting = Arc::clone(&shared);
-        let acceptor = spawn("gossip", move || accepting.accept(&listener));
+        let listener = Listener::start(listener, usize::MAX, shared.clone());
         Ok(Self {
             shared,
-            address,
+            listener: listener.map_err(failed(address.to_string()))?,
             patience,
-            threads: Mutex::new(vec![acceptor.map_err(failed(address.to_string()))?]),
+            threads: Mutex::default(),
         })
     }
 
     /// Where others subscribe.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.listener.address
     }
 
     /// Waits until at least `count` others have subscribed to `topic`; false if that took longer
@@ -196,17 +194,9 @@ impl Gossip {
         shared.stop.set();
         shared.subscribers.close();
         shared.outgoing.close();
-        let threads = std::mem::take(&mut *locked(&self.threads));
-        // A connection wakes the acceptor.
-        while threads.first().is_some_and(|thread| !thread.is_finished()) {
-            let _ = TcpStream::connect_timeout(&reachable(self.address), Duration::from_secs(1));
-            sleep(Duration::from_millis(1));
-        }
-        for thread in threads {
-            // One that panicked has nothing left to be told.
-            let _ = thread.join();
-        }
-        shared.incoming.wait_until_empty();
+        // Subscribers are not disconnected, so that their queues can drain.
+        self.listener.join();
+        join_all(&self.threads);
     }
 }
 
@@ -273,29 +263,34 @@ fn closed(topic: &str) -> GossipError {
 /// Takes the messages of a subscription.
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
-/// A connection to a publisher, with its place among the open ones.
-type Publisher = (TcpStream, Place);
+/// A connection to a publisher and its permit.
+type Publisher = (TcpStream, Permit);
 
-impl Shared {
-    /// Lets subscribers in until the transport is closed, whatever fails meanwhile.
-    fn accept(&self, listener: &TcpListener) {
-        while !self.stop.is_set() {
-            let served = listener.accept().and_then(|(socket, _)| {
-                prepare(&socket, STALL)?;
-                let place = self.incoming.admit(&socket)?;
-                let subscribers = Arc::clone(&self.subscribers);
-                spawn("publication", move || {
-                    // One that breaks off subscribes again.
-                    let _ = subscribers.serve(socket);
-                    drop(place);
-                })
-            });
-            if served.is_err() {
-                self.stop.pause(PAUSES[0]);
-            }
-        }
+impl Service for Shared {
+    fn stop(&self) -> &Stop {
+        &self.stop
     }
 
+    fn admit(&self, sockets: &Arc<Sockets>, socket: &TcpStream) -> io::Result<Permit> {
+        prepare(socket, STALL)?;
+        sockets.admit(socket)
+    }
+
+    fn serve(&self, socket: TcpStream, _: SocketAddr) {
+        // A subscriber whose connection fails subscribes again.
+        let _ = self.subscribers.serve(socket);
+    }
+
+    fn rejected(&self, _: SocketAddr, _: io::Error) {
+        self.stop.pause(PAUSES[0]);
+    }
+
+    fn accept_failed(&self, _: &io::Error) {
+        self.stop.pause(PAUSES[0]);
+    }
+}
+
+impl Shared {
     /// Subscribes at a peer, which may take so long to be there.
     fn reach(&self, peer: SocketAddr, topic: &str, patience: Duration) -> io::Result<Publisher> {
         let deadline = Instant::now() + patience;
@@ -315,21 +310,21 @@ impl Shared {
     fn subscribe(&self, peer: SocketAddr, topic: &str, left: Duration) -> io::Result<Publisher> {
         let mut socket = TcpStream::connect_timeout(&peer, left)?;
         prepare(&socket, left)?;
-        let place = self.outgoing.admit(&socket)?;
+        let permit = self.outgoing.admit(&socket)?;
         zmtp::shake_hands(&mut socket, "SUB", ["PUB", "XPUB"])?;
         let topics = [topic, ALIVE].map(|topic| [b"\x01", topic.as_bytes()].concat());
         let subscriptions = topics.map(|topic| zmtp::message(&[&topic]));
         socket.write_all(&subscriptions.concat())?;
         // Until it says that it is there, it may be a publisher that never does.
         socket.set_read_timeout(None)?;
-        Ok((socket, place))
+        Ok((socket, permit))
     }
 
     /// Passes messages on, from one connection after the other, until the transport is closed.
     fn listen(&self, peer: SocketAddr, topic: &str, first: Publisher, handler: &Handler) {
         let mut publisher = Some(first);
         while !self.stop.is_set() {
-            if let Some((socket, _place)) = publisher.take() {
+            if let Some((socket, _permit)) = publisher.take() {
                 // It ends with an error, whatever that is.
                 let _ = pass_on(&socket, topic, handler);
             }

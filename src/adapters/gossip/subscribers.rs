@@ -7,7 +7,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::{ALIVE, HEARTBEAT, STALL, zmtp};
-use crate::peers::{locked, spawn};
+use crate::threads::{locked, spawn};
 
 /// Bytes that may wait for a subscriber before publications wait for it.
 const ROOM: usize = 4 << 20;

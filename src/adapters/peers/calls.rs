@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
 use std::sync::Mutex;
 
+use super::Shared;
 use super::link::{Hello, Link};
 use super::listeners::Next;
-use super::{Shared, locked};
-use crate::sockets::Place;
-use crate::tls::ConnectionError;
+use crate::net::sockets::Permit;
+use crate::net::tls::ConnectionError;
+use crate::threads::locked;
 
 /// First byte of an answer.
 const FOUND: u8 = 1;
@@ -17,7 +18,7 @@ const UNKNOWN: u8 = 0;
 /// Open connections to peers, on which nobody asks now; and who is listened to.
 #[derive(Default)]
 pub(super) struct Calls {
-    idle: Mutex<BTreeMap<String, (Link, Place)>>,
+    idle: Mutex<BTreeMap<String, (Link, Permit)>>,
     heard: Mutex<BTreeSet<String>>,
 }
 
@@ -58,18 +59,18 @@ impl Shared {
     fn ask_on(
         &self,
         peer: &str,
-        (mut link, place): (Link, Place),
+        (mut link, permit): (Link, Permit),
         question: &[u8],
     ) -> Result<Option<Vec<u8>>, ConnectionError> {
         link.write(question)?;
         let mut answer = link.read()?.unwrap_or_default();
         let found = answer.first() == Some(&FOUND);
-        locked(&self.calls.idle).insert(peer.to_owned(), (link, place));
+        locked(&self.calls.idle).insert(peer.to_owned(), (link, permit));
         Ok(found.then(|| answer.split_off(1)))
     }
 
     /// Serves a connection that came in, until it ends.
-    pub(super) fn serve(&self, socket: TcpStream) -> Result<(), ConnectionError> {
+    pub(super) fn dispatch(&self, socket: TcpStream) -> Result<(), ConnectionError> {
         let (link, hello) = self.welcome(socket)?;
         match hello.split_once(' ') {
             Some(("listen", topic)) => self.speak(link, topic),

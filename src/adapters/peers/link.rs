@@ -4,14 +4,15 @@
 //! connection is for; the other says who it is.
 
 use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::net::TcpStream;
 use std::time::Duration;
 
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
 use super::{Shared, admit};
-use crate::sockets::Place;
-use crate::tls::{ConnectionError, connect, failed};
+use crate::net::dialer::{connect_loopback, require_loopback};
+use crate::net::sockets::Permit;
+use crate::net::tls::{ConnectionError, failed};
 
 /// Largest frame, in bytes.
 const MAX_FRAME: usize = 16 << 20;
@@ -152,22 +153,26 @@ impl Shared {
         &self,
         name: &str,
         hello: &Hello<'_>,
-    ) -> Result<(Link, Place), ConnectionError> {
+    ) -> Result<(Link, Permit), ConnectionError> {
         let peer = &self.peers[name];
         let timeouts = self.limits.timeouts;
-        let (mut link, place) = match &self.identity {
+        let (mut link, permit) = match &self.identity {
             Some(identity) => {
                 let admit = |socket: &TcpStream| admit(&self.outgoing, socket);
-                let (stream, place) =
+                let (stream, permit) =
                     identity.connect(&peer.address, &peer.server_name, timeouts, admit)?;
-                (Link::Client(Box::new(stream)), place)
+                (Link::Client(Box::new(stream)), permit)
             }
             None => {
-                let stream = connect_here(&peer.address, timeouts.connect)?;
-                let place = prepare(&stream, timeouts.progress)
+                let stream =
+                    connect_loopback(&peer.address, timeouts.connect).map_err(|source| {
+                        let address = peer.address.clone();
+                        ConnectionError::Connect { address, source }
+                    })?;
+                let permit = prepare(&stream, timeouts.progress)
                     .and_then(|()| admit(&self.outgoing, &stream))
                     .map_err(failed("connecting"))?;
-                (Link::Plain(stream), place)
+                (Link::Plain(stream), permit)
             }
         };
         link.write(hello.text().as_bytes())?;
@@ -178,7 +183,7 @@ impl Shared {
                 expected: "the one under which it is known here",
             });
         }
-        Ok((link, place))
+        Ok((link, permit))
     }
 
     /// Takes a connection in, and learns what it is for.
@@ -197,32 +202,8 @@ impl Shared {
     }
 }
 
-/// Connects to an address of this machine, and to none elsewhere.
-fn connect_here(address: &str, patience: Duration) -> Result<TcpStream, ConnectionError> {
-    let refused = |source| {
-        let address = address.to_owned();
-        ConnectionError::Connect { address, source }
-    };
-    let found: Vec<_> = address.to_socket_addrs().map_err(refused)?.collect();
-    match found.iter().find(|at| !is_here(at)) {
-        Some(_) => Err(refused(elsewhere())),
-        None => connect(&found[..], patience).map_err(refused),
-    }
-}
-
-pub(super) fn is_here(address: &SocketAddr) -> bool {
-    address.ip().to_canonical().is_loopback()
-}
-
-fn elsewhere() -> io::Error {
-    let why = "without certificates only loopback addresses are spoken to";
-    io::Error::new(io::ErrorKind::PermissionDenied, why)
-}
-
 fn prepare(socket: &TcpStream, patience: Duration) -> io::Result<()> {
-    if !is_here(&socket.peer_addr()?) {
-        return Err(elsewhere());
-    }
+    require_loopback(&socket.peer_addr()?)?;
     socket.set_nodelay(true)?;
     socket.set_read_timeout(Some(patience))?;
     socket.set_write_timeout(Some(patience))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use super::locked;
+use crate::threads::locked;
 
 pub(super) struct Listeners {
     /// Most messages that wait for one of them.

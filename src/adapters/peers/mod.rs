@@ -16,20 +16,24 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs as _};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use concord_systems::broadcast::PubSub;
 use socket2::SockRef;
 use thiserror::Error;
 
-pub use crate::tls::{ConnectionError, Identity, IdentityError, Peer, Timeouts};
+pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Peer, Timeouts};
 
-use crate::sockets::{Place, Sockets, Stop, notice_loss, reachable};
+use crate::net::dialer::exposed;
+use crate::net::listener::{Listener, Service};
+use crate::net::sockets::{Permit, Sockets, enable_keepalive};
+use crate::net::tls::failed;
+use crate::threads::{Stop, join_all, locked, spawn};
 use calls::Calls;
-use link::{Hello, is_here};
+use link::Hello;
 use listeners::Listeners;
 
 /// How a node is connected.
@@ -135,7 +139,7 @@ type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 /// The connections of a node, until [`Peers::stop`].
 pub struct Peers {
     shared: Arc<Shared>,
-    address: SocketAddr,
+    listener: Listener,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -148,7 +152,6 @@ struct Shared {
     tell: Box<Tell>,
     listeners: Listeners,
     calls: Calls,
-    incoming: Arc<Sockets>,
     outgoing: Arc<Sockets>,
     stop: Stop,
 }
@@ -186,23 +189,21 @@ impl Peers {
             tell: Box::new(tell),
             listeners: Listeners::new(config.limits.queue),
             calls: Calls::default(),
-            incoming: Sockets::new(config.limits.connections),
             outgoing: Sockets::new(usize::MAX),
             limits: config.limits,
             stop: Stop::default(),
         });
-        let (accepting, listener) = (Arc::clone(&shared), config.listener);
-        let acceptor = spawn("acceptor", move || accept(&accepting, &listener));
+        let listener = Listener::start(config.listener, config.limits.connections, shared.clone());
         Ok(Self {
             shared,
-            address,
-            threads: Mutex::new(vec![acceptor.map_err(PeersError::Listen)?]),
+            listener: listener.map_err(PeersError::Listen)?,
+            threads: Mutex::default(),
         })
     }
 
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.listener.address
     }
 
     /// The names of the others.
@@ -238,22 +239,10 @@ impl Peers {
         let shared = &self.shared;
         shared.stop.set();
         shared.listeners.close();
-        shared.incoming.close();
+        self.listener.disconnect();
         shared.outgoing.close();
-        let threads = std::mem::take(&mut *locked(&self.threads));
-        // A connection wakes the acceptor; it may fail as long as there is no descriptor left.
-        while threads
-            .first()
-            .is_some_and(|acceptor| !acceptor.is_finished())
-        {
-            let _ = TcpStream::connect_timeout(&reachable(self.address), Duration::from_secs(1));
-            thread::sleep(Duration::from_millis(1));
-        }
-        for thread in threads {
-            // One that panicked has nothing left to be told.
-            let _ = thread.join();
-        }
-        shared.incoming.wait_until_empty();
+        self.listener.join();
+        join_all(&self.threads);
     }
 }
 
@@ -310,7 +299,7 @@ impl Shared {
         handler: &Handler,
         reached: impl FnOnce(),
     ) -> Result<Infallible, ConnectionError> {
-        let (mut link, _place) = self.dial(peer, &Hello::Listen(topic))?;
+        let (mut link, _permit) = self.dial(peer, &Hello::Listen(topic))?;
         link.limit(3 * self.limits.heartbeat)?;
         reached();
         (self.tell)(Event::Reached { peer });
@@ -323,81 +312,43 @@ impl Shared {
     }
 }
 
-/// An address that is not one of this machine alone, if there is any.
-pub(crate) fn exposed<'a>(
-    listens: SocketAddr,
-    peers: impl Iterator<Item = &'a str>,
-) -> Option<String> {
-    if !is_here(&listens) {
-        return Some(listens.to_string());
+impl Service for Shared {
+    fn stop(&self) -> &Stop {
+        &self.stop
     }
-    // A name without an address may get one later: it is looked at again when it is dialled.
-    let elsewhere = |address: &&str| {
-        let found = address.to_socket_addrs();
-        found.is_ok_and(|mut found| !found.all(|at| is_here(&at)))
-    };
-    let mut peers = peers;
-    peers.find(elsewhere).map(str::to_owned)
-}
 
-/// Accepts connections until the node stops, whatever fails meanwhile.
-fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
-    while !shared.stop.is_set() {
-        match listener.accept() {
-            Ok((socket, from)) => {
-                let serving = Arc::clone(shared);
-                let tell = |error: &ConnectionError| {
-                    if !shared.stop.is_set() {
-                        (shared.tell)(Event::Incoming { from, error });
-                    }
-                };
-                let served = admit(&shared.incoming, &socket).and_then(|place| {
-                    spawn("server", move || {
-                        if let (Err(error), false) = (serving.serve(socket), serving.stop.is_set())
-                        {
-                            (serving.tell)(Event::Incoming {
-                                from,
-                                error: &error,
-                            });
-                        }
-                        // It goes last: who waits for it knows that nothing runs any more.
-                        drop(serving);
-                        drop(place);
-                    })
-                });
-                if let Err(error) = served {
-                    tell(&crate::tls::failed("accepting a connection")(error));
-                }
-            }
-            Err(error) => {
-                (shared.tell)(Event::Accept(&error));
-                shared.stop.pause(shared.limits.pause);
-            }
+    fn admit(&self, sockets: &Arc<Sockets>, socket: &TcpStream) -> io::Result<Permit> {
+        admit(sockets, socket)
+    }
+
+    fn serve(&self, socket: TcpStream, from: SocketAddr) {
+        if let (Err(error), false) = (&self.dispatch(socket), self.stop.is_set()) {
+            (self.tell)(Event::Incoming { from, error });
         }
+    }
+
+    fn rejected(&self, from: SocketAddr, error: io::Error) {
+        let error = &failed("accepting a connection")(error);
+        (self.tell)(Event::Incoming { from, error });
+    }
+
+    fn accept_failed(&self, error: &io::Error) {
+        (self.tell)(Event::Accept(error));
+        self.stop.pause(self.limits.pause);
     }
 }
 
 /// Takes a connection in. Who only speaks on it would not notice for many minutes that the peer vanished.
-fn admit(sockets: &Arc<Sockets>, socket: &TcpStream) -> io::Result<Place> {
-    notice_loss(&SockRef::from(socket))?;
+fn admit(sockets: &Arc<Sockets>, socket: &TcpStream) -> io::Result<Permit> {
+    enable_keepalive(&SockRef::from(socket))?;
     sockets.admit(socket)
-}
-
-/// A thread with a name.
-pub(crate) fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
-    thread::Builder::new().name(name.to_owned()).spawn(run)
-}
-
-/// What is locked is whole between any two statements, also after a panic.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl fmt::Debug for Peers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Peers");
         fields
-            .field("address", &self.address)
+            .field("address", &self.listener.address)
             .finish_non_exhaustive()
     }
 }
@@ -413,20 +364,7 @@ mod tests {
         let socket = TcpStream::connect(address).expect("it listens");
         let is_noticed = || SockRef::from(&socket).keepalive().expect("readable");
         assert!(!is_noticed());
-        let _place = admit(&Sockets::new(1), &socket).expect("there is room");
+        let _permit = admit(&Sockets::new(1), &socket).expect("there is room");
         assert!(is_noticed());
-    }
-
-    /// Addresses are only looked at here.
-    #[test]
-    fn what_others_may_reach_is_named() {
-        let exposed = |listens: &str, peers: &[&str]| {
-            super::exposed(listens.parse().expect("an address"), peers.iter().copied())
-        };
-        assert_eq!(exposed("127.0.0.1:1", &["127.0.0.2:1", "[::1]:1"]), None);
-        assert_eq!(exposed("[::1]:1", &["[::ffff:127.0.0.1]:1"]), None);
-        assert_eq!(exposed("0.0.0.0:1", &[]).as_deref(), Some("0.0.0.0:1"));
-        let peers = ["127.0.0.1:1", "192.0.2.1:1"];
-        assert_eq!(exposed("127.0.0.1:1", &peers).as_deref(), Some(peers[1]));
     }
 }

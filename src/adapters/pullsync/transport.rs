@@ -38,8 +38,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::compat::{Compat, FuturesAsyncReadCompatExt, TokioAsyncReadCompatExt};
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 
-use crate::sockets::notice_loss;
-use crate::tls::{Identity, Peer};
+use crate::net::sockets::enable_keepalive;
+use crate::net::tls::{Identity, Peer};
 
 /// What a greeting begins with.
 const GREETING: &[u8] = b"/concord/pullsync/1\n";
@@ -290,7 +290,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
 fn prepare(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
-    notice_loss(&SockRef::from(socket))
+    enable_keepalive(&SockRef::from(socket))
 }
 
 /// Connects to the first of these addresses that answers. They are tried in turn, each for its share of the

@@ -14,11 +14,11 @@ mod sender;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,9 +36,11 @@ use super::directory::Folder;
 use super::durable::{Durable, Relief};
 use super::error::StoreError;
 use super::tls::{ConnectionError, Identity, MAX_BODY, Timeouts, bound};
-use crate::sockets::{Sockets, Stop, reachable};
+use crate::net::listener::Listener;
+use crate::net::sockets::Sockets;
+use crate::threads::{self, Stop};
 
-pub use crate::tls::Peer;
+pub use crate::net::tls::Peer;
 
 /// Requests that may wait for the owner.
 const MAX_REQUESTS: NonZeroUsize = NonZeroUsize::new(64).expect("64 is not 0");
@@ -185,9 +187,8 @@ pub enum RequestError {
 /// A running node. [`Node::shutdown`] stops it in order; without, it runs until the process ends.
 pub struct Node {
     shared: Arc<Shared>,
-    address: SocketAddr,
+    listener: Listener,
     owner: JoinHandle<Result<(), StoreError>>,
-    acceptor: JoinHandle<()>,
     others: Vec<JoinHandle<()>>,
 }
 
@@ -198,7 +199,6 @@ struct Shared {
     identity: Identity,
     limits: Limits,
     shell: Shell<Ask>,
-    incoming: Arc<Sockets>,
     outgoing: Arc<Sockets>,
     stop: Stop,
     tell: Box<Tell>,
@@ -252,7 +252,8 @@ impl Node {
             }
         }
         let listener = config.listener;
-        let address = listener.local_addr().map_err(NodeError::Listen)?;
+        // Reject an unusable listener before touching any file.
+        listener.local_addr().map_err(NodeError::Listen)?;
         let directory = Folder::open(&config.directory)?;
         let settings = config.settings;
         let durable = Durable::open(directory, Arc::clone(&settings), config.trace.as_deref())?;
@@ -262,7 +263,6 @@ impl Node {
             settings,
             peers: config.peers,
             identity: config.identity,
-            incoming: Sockets::new(config.limits.connections),
             outgoing: Sockets::new(usize::MAX),
             limits: config.limits,
             shell,
@@ -285,21 +285,20 @@ impl Node {
             }
             ended
         })?;
-        let acceptor = Arc::clone(&shared);
-        let acceptor = spawn("acceptor", move || receiver::accept(&acceptor, &listener));
-        let acceptor = acceptor.inspect_err(|_| shared.shell.close())?;
+        let listener = Listener::start(listener, config.limits.connections, shared.clone())
+            .map_err(NodeError::Thread)
+            .inspect_err(|_| shared.shell.close())?;
         Ok(Self {
             shared,
-            address,
+            listener,
             owner,
-            acceptor,
             others,
         })
     }
 
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        self.listener.address
     }
 
     /// A handle for requests, for any thread.
@@ -316,14 +315,9 @@ impl Node {
     pub fn shutdown(self) -> Result<(), NodeError> {
         let shared = &self.shared;
         shared.stop.set();
-        shared.incoming.close();
+        self.listener.disconnect();
         shared.outgoing.close();
-        // A connection wakes the acceptor; it may fail as long as there is no descriptor left.
-        while !self.acceptor.is_finished() {
-            let _ = TcpStream::connect_timeout(&reachable(self.address), Duration::from_secs(1));
-            thread::sleep(Duration::from_millis(1));
-        }
-        shared.incoming.wait_until_empty();
+        self.listener.join();
         shared.shell.close();
         let ended = self.owner.join();
         for other in self.others {
@@ -418,8 +412,7 @@ fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> Result<JoinHandle<T>, NodeError> {
-    let thread = thread::Builder::new().name(name.to_owned());
-    thread.spawn(run).map_err(NodeError::Thread)
+    threads::spawn(name, run).map_err(NodeError::Thread)
 }
 
 /// The owner of the core: takes one request after the other, until the node is closed.
@@ -547,7 +540,7 @@ impl fmt::Debug for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("Node");
         fields
-            .field("address", &self.address)
+            .field("address", &self.listener.address)
             .finish_non_exhaustive()
     }
 }

@@ -1,14 +1,14 @@
 //! Connections that come in.
 
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
-use std::thread;
+use std::net::{SocketAddr, TcpStream};
 
 use concord_systems::causal::{Name, Output, framed};
 
 use super::super::tls::{ConnectionError, Said, bound};
 use super::{Ask, Event, Shared};
+use crate::net::listener::Service;
+use crate::threads::Stop;
 
 /// Status of a transfer that is stored durably.
 const STORED: u32 = 0;
@@ -16,39 +16,26 @@ const STORED: u32 = 0;
 /// Status of a transfer that was refused; nothing of it is stored.
 const REFUSED: u32 = 1;
 
-/// Accepts connections until the node stops, whatever fails meanwhile (D21).
-pub(super) fn accept(shared: &Arc<Shared>, listener: &TcpListener) {
-    while !shared.stop.is_set() {
-        match listener.accept() {
-            Ok((socket, from)) => {
-                if let (Err(error), false) = (take(shared, socket, from), shared.stop.is_set()) {
-                    let error = &error;
-                    (shared.tell)(Event::Incoming { from, error });
-                }
-            }
-            Err(error) => {
-                (shared.tell)(Event::Accept(&error));
-                shared.stop.pause(shared.limits.pause);
-            }
+impl Service for Shared {
+    fn stop(&self) -> &Stop {
+        &self.stop
+    }
+
+    fn serve(&self, socket: TcpStream, from: SocketAddr) {
+        if let (Err(error), false) = (&receive(self, socket, from), self.stop.is_set()) {
+            (self.tell)(Event::Incoming { from, error });
         }
     }
-}
 
-/// Gives a connection a thread of its own, or closes it.
-fn take(shared: &Arc<Shared>, socket: TcpStream, from: SocketAddr) -> io::Result<()> {
-    let place = shared.incoming.admit(&socket)?;
-    let shared = Arc::clone(shared);
-    let thread = thread::Builder::new().name(String::from("receiver"));
-    thread.spawn(move || {
-        let received = receive(&shared, socket, from);
-        if let (Err(error), false) = (&received, shared.stop.is_set()) {
-            (shared.tell)(Event::Incoming { from, error });
-        }
-        // It goes last: who waits for it knows that nothing runs any more.
-        drop(shared);
-        drop(place);
-    })?;
-    Ok(())
+    fn rejected(&self, from: SocketAddr, error: io::Error) {
+        let error = &error;
+        (self.tell)(Event::Incoming { from, error });
+    }
+
+    fn accept_failed(&self, error: &io::Error) {
+        (self.tell)(Event::Accept(error));
+        self.stop.pause(self.limits.pause);
+    }
 }
 
 /// Stores one bulk after the other and confirms each once it is durable (6.3).

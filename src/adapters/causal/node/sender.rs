@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use super::super::tls::{ConnectionError, Outgoing, bound};
 use super::{Ask, Event, Shared};
-use crate::sockets::Place;
+use crate::net::sockets::Permit;
 
 /// Why a peer does not have everything.
 #[derive(Debug, Error)]
@@ -77,7 +77,7 @@ struct Connection {
     outgoing: Outgoing,
     used: Instant,
     /// Given up after the connection.
-    _place: Place,
+    _permit: Permit,
 }
 
 impl Link<'_> {
@@ -132,7 +132,7 @@ impl Link<'_> {
         shell.ask(|answer| Ask::Disconnected(self.peer, answer))?;
         let peer = &self.shared.peers[self.name];
         let admit = |socket: &_| self.shared.outgoing.admit(socket);
-        let (outgoing, place) =
+        let (outgoing, permit) =
             self.shared
                 .identity
                 .dial(&peer.address, &peer.server_name, timeouts, admit)?;
@@ -142,7 +142,7 @@ impl Link<'_> {
         Ok(Connection {
             outgoing,
             used: Instant::now(),
-            _place: place,
+            _permit: permit,
         })
     }
 

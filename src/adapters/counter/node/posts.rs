@@ -20,8 +20,8 @@ use thiserror::Error;
 use super::requests::{Recorded, RequestError};
 use crate::counter::network::Ids;
 use crate::error::Error;
-use crate::peers::locked;
 use crate::stats::{load_local, write_local};
+use crate::threads::locked;
 
 /// Why something done to a post was not counted.
 #[derive(Debug, Error)]

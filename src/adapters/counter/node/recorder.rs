@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::counter::network::Ids;
 use crate::counter::shared::Durability;
 use crate::lines::after_last_line;
-use crate::peers::locked;
+use crate::threads::locked;
 
 /// Writes the trace of a node.
 #[derive(Debug)]

@@ -7,8 +7,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{Event, Shared, streams};
+use crate::net::tls::Peer;
 use crate::pullsync::transport::{Connection, Side, TransportError, connect};
-use crate::tls::Peer;
 
 /// Accepts connections until the node stops, whatever fails meanwhile.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {

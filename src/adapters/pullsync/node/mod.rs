@@ -24,7 +24,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use concord_systems::pullsync::shell::{Shell, Undone};
@@ -41,11 +41,12 @@ use tokio_util::task::TaskTracker;
 use super::store::ChunkStore;
 use super::transport::{Bounds, TransportError};
 use crate::error::Error;
-use crate::peers::exposed;
+use crate::net::dialer::exposed;
+use crate::threads::locked;
 use streams::Messages;
 use topology::Topology;
 
-pub use crate::tls::Identity;
+pub use crate::net::tls::Identity;
 
 pub use pulling::{Intervals, Peer, Status, Tally};
 
@@ -372,7 +373,7 @@ impl Shared {
     }
 
     fn tally(&self) -> MutexGuard<'_, Tally> {
-        self.tally.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.tally)
     }
 }
 

@@ -1,6 +1,6 @@
 //! What the core asks for beside its streams, trying again, and what came of it all.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use concord_systems::pullsync::shell::{Driver, Event as Task};
 use concord_systems::pullsync::{
@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::{Event, Shared, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::transport::Stream;
+use crate::threads::locked;
 
 /// What became of exchanges since the node was started.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
@@ -156,10 +157,7 @@ impl Shared {
         }
         drop(tally);
         if !exchanged.rejected.is_empty() {
-            let rejected = self.rejected.lock();
-            let is_first = rejected
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert(exchanged.peer);
+            let is_first = locked(&self.rejected).insert(exchanged.peer);
             if is_first {
                 let peer = exchanged.peer;
                 (self.tell)(Event::Rejected { peer });

@@ -1,13 +1,14 @@
 //! Who is connected.
 
 use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::MutexGuard;
 
 use concord_systems::pullsync::chunk::proximity;
 use concord_systems::pullsync::{Address, Neighbour, Real};
 
 use super::Shared;
 use crate::pullsync::transport::Opener;
+use crate::threads::locked;
 
 /// The depth, and the connections to each peer, oldest first. A peer may have several: both sides may
 /// have dialled, and an old one may not have been found to be lost yet.
@@ -94,6 +95,6 @@ impl Shared {
     }
 
     pub(super) fn topology(&self) -> MutexGuard<'_, Topology> {
-        self.topology.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.topology)
     }
 }

@@ -5,7 +5,7 @@
 //! root signs for members of the group only.
 
 use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,6 +20,8 @@ use rustls::{
 };
 use thiserror::Error;
 use x509_parser::extensions::GeneralName;
+
+use super::dialer::connect;
 
 /// How a peer is reached.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -110,7 +112,7 @@ pub enum ConnectionError {
         source: io::Error,
     },
     /// A name that no certificate can have.
-    #[error("{name:?} is no name of a server: {source}")]
+    #[error("invalid server name {name:?}: {source}")]
     ServerName {
         name: String,
         source: InvalidDnsNameError,
@@ -261,11 +263,11 @@ impl Identity {
             let address = address.to_owned();
             ConnectionError::Connect { address, source }
         })?;
-        let place = admit(&socket).map_err(failed("connecting"))?;
+        let permit = admit(&socket).map_err(failed("connecting"))?;
         let connection = ClientConnection::new(Arc::clone(&self.client), server_name);
         let connection =
             connection.map_err(|error| failed("handshake")(io::Error::other(error)))?;
-        Ok((shake_hands(connection, socket, timeouts)?, place))
+        Ok((shake_hands(connection, socket, timeouts)?, permit))
     }
 
     /// Lets a peer in on a connection that was accepted, if it has a certificate under the root and
@@ -317,18 +319,6 @@ pub(crate) fn failed(task: &'static str) -> impl FnOnce(io::Error) -> Connection
         };
         ConnectionError::Io { task, source }
     }
-}
-
-/// Connects to the first address that answers.
-pub(crate) fn connect(address: impl ToSocketAddrs, timeout: Duration) -> io::Result<TcpStream> {
-    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for address in address.to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, timeout) {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
 }
 
 /// Completes the handshake within one deadline; afterwards each read and write has its own.

@@ -1,0 +1,129 @@
+//! Tracks open sockets for connection limits and shutdown, and detects dead peers.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Shutdown, TcpStream};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+use socket2::{SockRef, TcpKeepalive};
+
+use crate::threads::locked;
+
+/// Idle time before the first keepalive probe, and the interval between probes.
+const KEEP_ALIVE: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10));
+
+/// Maximum time that sent data may stay unacknowledged. No probes are sent meanwhile.
+#[cfg(any(target_os = "android", target_os = "linux"))]
+const UNACKNOWLEDGED: Duration = Duration::from_secs(60);
+
+/// A bounded set of open connections.
+#[derive(Debug)]
+pub(crate) struct Sockets {
+    limit: usize,
+    open: Mutex<Open>,
+    /// Notified when a permit is dropped.
+    left: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Open {
+    sockets: BTreeMap<u64, TcpStream>,
+    next: u64,
+    /// Whether new connections are refused.
+    closed: bool,
+}
+
+/// Keeps a connection registered in [`Sockets`] until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    sockets: Arc<Sockets>,
+    number: u64,
+}
+
+impl Sockets {
+    pub(crate) fn new(limit: usize) -> Arc<Self> {
+        Arc::new(Self {
+            limit,
+            open: Mutex::default(),
+            left: Condvar::new(),
+        })
+    }
+
+    /// Registers a connection. Fails if the set is full or closed.
+    pub(crate) fn admit(self: &Arc<Self>, socket: &TcpStream) -> io::Result<Permit> {
+        let socket = socket.try_clone()?;
+        let mut open = locked(&self.open);
+        if open.closed || open.sockets.len() >= self.limit {
+            let why = if open.closed {
+                "the node stops"
+            } else {
+                "too many connections"
+            };
+            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, why));
+        }
+        let number = open.next;
+        open.next += 1;
+        open.sockets.insert(number, socket);
+        Ok(Permit {
+            sockets: Arc::clone(self),
+            number,
+        })
+    }
+
+    /// Shuts down every connection, which wakes blocked reads and writes, and refuses new ones.
+    pub(crate) fn close(&self) {
+        let mut open = locked(&self.open);
+        open.closed = true;
+        for socket in open.sockets.values() {
+            // One that the peer has ended already cannot be shut down.
+            let _ = socket.shutdown(Shutdown::Both);
+        }
+    }
+
+    /// Waits until every permit is dropped.
+    pub(crate) fn wait_until_empty(&self) {
+        let mut open = locked(&self.open);
+        while !open.sockets.is_empty() {
+            open = self.left.wait(open).unwrap_or_else(PoisonError::into_inner);
+        }
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        locked(&self.sockets.open).sockets.remove(&self.number);
+        self.sockets.left.notify_all();
+    }
+}
+
+/// Makes the OS close the connection if the peer disappears, whether or not data is in flight.
+pub(crate) fn enable_keepalive(socket: &SockRef<'_>) -> io::Result<()> {
+    let (silence, pause) = KEEP_ALIVE;
+    let keep_alive = TcpKeepalive::new().with_time(silence).with_interval(pause);
+    socket.set_tcp_keepalive(&keep_alive)?;
+    // Elsewhere the system has a limit of its own, of some minutes.
+    #[cfg(any(target_os = "android", target_os = "linux"))]
+    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    #[cfg(any(target_os = "android", target_os = "linux"))]
+    fn a_peer_that_vanishes_is_noticed_also_while_data_wait_for_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("it is bound");
+        let socket = TcpStream::connect(address).expect("it listens");
+        let socket = SockRef::from(&socket);
+        enable_keepalive(&socket).expect("the system can");
+        assert!(socket.keepalive().expect("readable"));
+        let limit = socket.tcp_user_timeout().expect("readable");
+        assert_eq!(limit, Some(UNACKNOWLEDGED));
+    }
+}
