@@ -240,6 +240,11 @@ impl Node {
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, NodeError> {
+        Self::start_dyn(config, Box::new(tell))
+    }
+
+    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    fn start_dyn(config: Config, tell: Box<Tell>) -> Result<Self, NodeError> {
         config.check_peers()?;
         let settings = &config.settings;
         let me = settings.group.name(settings.me);
@@ -267,7 +272,7 @@ impl Node {
             limits: config.limits,
             shell,
             stop: Stop::default(),
-            tell: Box::new(tell),
+            tell,
         });
         let applier = Arc::clone(&shared);
         let mut others = vec![spawn("applier", move || applier.apply())?];

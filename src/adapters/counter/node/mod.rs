@@ -242,8 +242,12 @@ impl Node {
         options: Options,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, NodeError> {
+        Self::start_dyn(config, options, Arc::new(tell))
+    }
+
+    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    fn start_dyn(config: Config, options: Options, tell: Arc<Tell>) -> Result<Self, NodeError> {
         let limits = config.limits;
-        let tell: Arc<Tell> = Arc::new(tell);
         let served = Blocks::default();
         let connecting = peers::Config {
             name: config.name.clone(),

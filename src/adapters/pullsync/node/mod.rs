@@ -224,6 +224,15 @@ impl Node {
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
     ) -> Result<Self, NodeError> {
+        Self::start_dyn(identity, config, Box::new(tell))
+    }
+
+    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    fn start_dyn(
+        identity: Option<Identity>,
+        config: Config,
+        tell: Box<Tell>,
+    ) -> Result<Self, NodeError> {
         let limits = config.limits;
         let address = config.listener.local_addr()?;
         if identity.is_none()
@@ -267,7 +276,7 @@ impl Node {
             messages: Messages::default(),
             stop: CancellationToken::new(),
             connections: TaskTracker::new(),
-            tell: Box::new(tell),
+            tell,
         });
         let entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(config.listener)?;
