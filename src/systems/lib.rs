@@ -7,6 +7,7 @@ pub mod broadcast;
 pub mod catalog;
 pub mod causal;
 mod choices;
+mod compat;
 pub mod counter;
 pub mod machine;
 pub mod map;

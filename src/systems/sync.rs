@@ -200,9 +200,8 @@ impl<T> Published<T> {
 #[derive(Debug)]
 pub struct Loaded<T>(arc_swap::Guard<Arc<T>>);
 
-/// Earlier name of [`Loaded`].
-#[deprecated(note = "use `Loaded`")]
-pub type Held<T> = Loaded<T>;
+#[allow(deprecated, reason = "keeps the old path")]
+pub use crate::compat::Held;
 
 impl<T> Deref for Loaded<T> {
     type Target = T;

@@ -23,12 +23,6 @@ impl Settings {
         Self::correct(level, admission)
     }
 
-    /// Earlier name of [`Settings::correct`].
-    #[deprecated(note = "use `correct`")]
-    pub const fn reference(level: Level, admission: Admission) -> Self {
-        Self::correct(level, admission)
-    }
-
     /// Without any defect.
     pub const fn correct(level: Level, admission: Admission) -> Self {
         Self {
@@ -429,10 +423,6 @@ impl Strategies {
         clean_up: CleanUp::Unbounded,
         ..Self::CORRECT
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

@@ -287,10 +287,6 @@ impl Strategies {
         membership: Membership::Unchecked,
         ..Self::CORRECT
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

@@ -102,14 +102,6 @@ impl Strategies {
         merge: Merge::HighestWins,
         height: Height::AboveHighest,
     };
-
-    /// Earlier name of [`Strategies::UPSTREAM`].
-    #[deprecated(note = "use `UPSTREAM`")]
-    pub const REFERENCE: Self = Self::UPSTREAM;
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REMEDIED: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

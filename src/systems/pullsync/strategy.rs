@@ -450,10 +450,6 @@ impl Intervals {
         zero_end: ZeroEnd::Unbounded,
         parse: Parse::Piecewise,
     };
-
-    /// Earlier name of [`Intervals::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Intervals {
@@ -540,10 +536,6 @@ impl Strategies {
         keys_of_bins: KeysOfBins::Prefix,
         ..Self::CORRECT
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

@@ -212,14 +212,6 @@ impl Strategies {
         subtraction: Subtraction::StopsAtZero,
         store: merkle::Strategies::UPSTREAM,
     };
-
-    /// Earlier name of [`Strategies::UPSTREAM`].
-    #[deprecated(note = "use `UPSTREAM`")]
-    pub const REFERENCE: Self = Self::UPSTREAM;
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REMEDIED: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

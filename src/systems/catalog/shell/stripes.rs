@@ -26,10 +26,6 @@ impl Strategies {
         counting: Counting::Add,
         collect: Collect::Double,
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

@@ -20,12 +20,3 @@ pub(super) fn newest_unexpired(versions: &[Version], ts: u64) -> Option<&Version
     let mut newest_first = versions.iter().rev();
     newest_first.find(|version| !version.is_expired(ts))
 }
-
-impl Memory {
-    /// Earlier name of [`lose_watermark`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `store::faulty::lose_watermark`; no correct store does this")]
-    pub fn lose_watermark(&mut self, to: u64) {
-        lose_watermark(self, to);
-    }
-}

@@ -25,6 +25,9 @@ use code::Code;
 use node::{Call, Nodes};
 use store::Shared;
 
+#[allow(deprecated, reason = "keeps the old path")]
+pub use crate::compat::replay_on;
+
 /// Replays a trace on the correct code. Memory grows with what the store, its checkpoints, the engines and
 /// the plans hold, not with the length of the trace.
 ///
@@ -32,16 +35,6 @@ use store::Shared;
 /// Only those of reading `source`.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     faulty::replay(source, Strategies::CORRECT)
-}
-
-/// Earlier name of [`faulty::replay()`].
-///
-/// # Errors
-/// Only those of reading `source`.
-#[doc(hidden)]
-#[deprecated(note = "use `replay`")]
-pub fn replay_on(source: impl BufRead + Seek, strategies: Strategies) -> io::Result<Replayed> {
-    faulty::replay(source, strategies)
 }
 
 /// The header's configuration (15.1).

@@ -50,10 +50,6 @@ impl Strategies {
         handover: Handover::Queued,
         closing: Closing::Wakes,
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

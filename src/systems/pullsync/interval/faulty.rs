@@ -153,39 +153,3 @@ impl Form {
         }
     }
 }
-
-impl IntervalSet {
-    /// Earlier name of [`add`].
-    ///
-    /// # Errors
-    /// As [`Self::add`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `add`")]
-    pub fn add_by(&mut self, from: u64, to: u64, how: Intervals) -> Result<(), InvalidRange> {
-        add(self, from, to, how)
-    }
-
-    /// Earlier name of [`merge`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `merge`")]
-    pub fn merge_by(&mut self, other: &Self, how: Intervals) {
-        merge(self, other, how);
-    }
-
-    /// Earlier name of [`next`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `next`")]
-    pub fn next_by(&self, ceiling: Option<u64>, how: Intervals) -> Gap {
-        next(self, ceiling, how)
-    }
-
-    /// Earlier name of [`decode_into`].
-    ///
-    /// # Errors
-    /// As [`Self::decode`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `decode`")]
-    pub fn decode_into(&mut self, text: &[u8], how: Intervals) -> Result<(), ParseError> {
-        decode_into(self, text, how)
-    }
-}

@@ -82,10 +82,6 @@ impl Strategies {
         waiting: Waiting::OneStep,
         stopping: Stopping::Both,
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {

@@ -57,22 +57,3 @@ fn fill(buffer: &mut BytesMut) {
         }
     }
 }
-
-impl Reader {
-    /// Earlier name of [`next`].
-    ///
-    /// # Errors
-    /// Those of [`Reader::next`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `next`")]
-    pub fn next_by(&mut self, kind: Kind, how: &Strategies) -> Result<Option<Message>, FrameError> {
-        next(self, kind, how)
-    }
-
-    /// Earlier name of [`end`].
-    #[doc(hidden)]
-    #[deprecated(note = "use `end`")]
-    pub fn end_by(&self, how: &Strategies) -> FrameError {
-        end(self, how)
-    }
-}

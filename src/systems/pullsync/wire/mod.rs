@@ -12,7 +12,8 @@ pub use frame::{FrameError, Reader, frame};
 pub use message::{InconsistentHashLength, Kind, Malformed, Message};
 pub use strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
-use bytes::Bytes;
+#[allow(deprecated, reason = "keeps the old path")]
+pub use crate::compat::frame_by;
 
 use super::message::Protocol;
 
@@ -23,14 +24,4 @@ pub const fn protocol_id(protocol: Protocol) -> &'static str {
         Protocol::Cursors => "/penguin/pullsync/1.0.0/cursors",
         Protocol::Cancel => "/penguin/pullsync/1.0.0/cancel",
     }
-}
-
-/// Earlier name of [`faulty::frame()`].
-///
-/// # Errors
-/// `message_too_large`, unless such are written.
-#[doc(hidden)]
-#[deprecated(note = "use `frame`")]
-pub fn frame_by(message: &Message, how: &Strategies) -> Result<Bytes, FrameError> {
-    faulty::frame(message, how)
 }

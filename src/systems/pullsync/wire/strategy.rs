@@ -64,10 +64,6 @@ impl Strategies {
         leftover: Leftover::Lost,
         body: Body::Whole,
     };
-
-    /// Earlier name of [`Strategies::CORRECT`].
-    #[deprecated(note = "use `CORRECT`")]
-    pub const REFERENCE: Self = Self::CORRECT;
 }
 
 impl Default for Strategies {
