@@ -2,7 +2,7 @@
 //! replicated systems. This crate re-exports the parts, and [`cli`] is the `concord` command over
 //! them.
 
-pub mod cli;
+mod commands;
 mod criterion_home;
 pub mod goals;
 
@@ -14,6 +14,13 @@ pub use concord_models::checker::{Disk, Process, Verdict};
 pub use concord_models::conformance::{Log, Mapping};
 pub use concord_models::{petgraph, stateright};
 pub use concord_systems as systems;
+
+/// The `concord` command, over the built-in systems or your own models.
+pub mod cli {
+    pub use concord_cli::{Console, command, command_with, exit};
+
+    pub use crate::commands::{main, run};
+}
 
 /// The programs of the manual.
 #[cfg(doctest)]

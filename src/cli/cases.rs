@@ -6,19 +6,19 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum, value_parser};
+use concord_checker::conformance::{self, Cover, Specification};
+use concord_checker::registry::System;
 
-use super::check::saved;
-use super::specification::{Chosen, table};
-use super::text::counted;
-use super::{Console, exit};
-use crate::models::conformance::{self, Cover, Specification};
-use crate::models::registry::System;
+use crate::check::saved;
+use crate::specification::{Chosen, table};
+use crate::text::counted;
+use crate::{Console, exit};
 
 /// Writes schedules as JSON Lines: action by action, with the state that each should lead to.
 ///
 /// What they cover is told on standard error. The exit code is 3 if a limit ended the search of the model.
 #[derive(Args)]
-pub(super) struct Cases {
+pub struct Cases {
     #[command(flatten)]
     model: Chosen,
 
@@ -59,7 +59,7 @@ enum Covered {
 }
 
 impl Cases {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         self.model.with(systems, console, |specification, console| {
             self.write(specification, console)
         })

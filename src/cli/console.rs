@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, IsTerminal, Read, Write};
-use std::process;
+use std::process::{self, ExitCode};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,9 +10,9 @@ use anstream::AutoStream;
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde::Serialize;
 
-use super::exit;
-use super::signals::on_signal;
-use super::text::{RED, YELLOW};
+use crate::exit;
+use crate::signals::on_signal;
+use crate::text::{RED, YELLOW};
 
 /// The streams of a command. What is written has colours: a stream that must not show them strips
 /// them, as `anstream` does.
@@ -35,39 +35,41 @@ pub struct Console<'a> {
 /// Results could not be written: no fault of the arguments.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write the results")]
-pub(super) struct Unwritten(#[from] io::Error);
+pub struct Unwritten(#[from] io::Error);
 
+// Like `internal`, these methods are not part of the public API.
+#[doc(hidden)]
 impl Console<'_> {
     /// Writes results.
-    pub(super) fn print(&mut self, text: impl Display) -> Result<(), Unwritten> {
+    pub fn print(&mut self, text: impl Display) -> Result<(), Unwritten> {
         self.output.write_all(text.to_string().as_bytes())?;
         Ok(self.output.flush()?)
     }
 
     /// Writes a JSON document as people read it.
-    pub(super) fn print_document(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
+    pub fn print_document(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(document)?;
         Ok(self.print(text + "\n")?)
     }
 
     /// Writes a JSON document on one line.
-    pub(super) fn print_line(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
+    pub fn print_line(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string(document)?;
         Ok(self.print(text + "\n")?)
     }
 
     /// Tells something beside the results.
-    pub(super) fn note(&mut self, message: impl Display) {
+    pub fn note(&mut self, message: impl Display) {
         self.diagnose(format_args!("{YELLOW}note{YELLOW:#}: {message}"));
     }
 
     /// Tells what went wrong.
-    pub(super) fn error(&mut self, message: impl Display) {
+    pub fn error(&mut self, message: impl Display) {
         self.diagnose(format_args!("{RED}error{RED:#}: {message}"));
     }
 
     /// Tells the service that runs this process something in its own form, on a line of its own.
-    pub(super) fn command(&mut self, command: impl Display) {
+    pub(crate) fn command(&mut self, command: impl Display) {
         self.diagnose(command);
     }
 
@@ -77,7 +79,7 @@ impl Console<'_> {
     }
 
     /// Shows what clap says, be it help or an error, and gives its exit code.
-    pub(super) fn usage(&mut self, error: &clap::Error) -> u8 {
+    pub fn usage(&mut self, error: &clap::Error) -> u8 {
         let text = error.render().ansi().to_string();
         let stream = match error.use_stderr() {
             true => &mut self.errors,
@@ -92,7 +94,7 @@ impl Console<'_> {
     }
 
     /// From now on, the first signal sets [`Console::interrupt`]; the second ends the process.
-    pub(super) fn catch_signals(&self) -> anyhow::Result<()> {
+    pub fn catch_signals(&self) -> anyhow::Result<()> {
         if !self.owns_process {
             return Ok(());
         }
@@ -105,7 +107,7 @@ impl Console<'_> {
     }
 
     /// A bar for progress; hidden where nobody would see it.
-    pub(super) fn bar(&self) -> ProgressBar {
+    pub(crate) fn bar(&self) -> ProgressBar {
         let target = match self.owns_process {
             true => ProgressDrawTarget::stderr(),
             false => ProgressDrawTarget::hidden(),
@@ -114,37 +116,21 @@ impl Console<'_> {
     }
 }
 
-/// The streams of this process.
-pub(super) struct Streams {
-    input: io::Stdin,
-    output: Tolerant<AutoStream<io::Stdout>>,
-    errors: AutoStream<io::Stderr>,
-}
-
-impl Streams {
-    pub(super) fn of_process() -> Self {
-        Streams {
-            input: io::stdin(),
-            output: Tolerant {
-                inner: AutoStream::auto(io::stdout()),
-                is_closed: false,
-            },
-            errors: AutoStream::auto(io::stderr()),
-        }
-    }
-
-    pub(super) fn console(&mut self) -> Console<'_> {
-        let is_terminal = io::stdout().is_terminal();
-        let size = terminal_size::terminal_size_of(io::stdout()).filter(|_| is_terminal);
-        Console {
-            input: &mut self.input,
-            output: &mut self.output,
-            errors: &mut self.errors,
-            width: size.map(|(width, _)| width.0.into()),
-            interrupt: Arc::default(),
-            owns_process: true,
-        }
-    }
+/// Runs `command` on the standard streams of this process.
+pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> ExitCode {
+    let is_terminal = io::stdout().is_terminal();
+    let size = terminal_size::terminal_size_of(io::stdout()).filter(|_| is_terminal);
+    ExitCode::from(command(&mut Console {
+        input: &mut io::stdin(),
+        output: &mut Tolerant {
+            inner: AutoStream::auto(io::stdout()),
+            is_closed: false,
+        },
+        errors: &mut AutoStream::auto(io::stderr()),
+        width: size.map(|(width, _)| width.0.into()),
+        interrupt: Arc::default(),
+        owns_process: true,
+    }))
 }
 
 /// A stream whose reader may go away, as in `concord list | head`. The command goes on without one,

@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
+use concord_checker::checker::{CORRECT, Kind, Limits, Run, Verdict};
+use concord_checker::registry::System;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
-use super::names::{Selected, select_one};
-use super::options::{BudgetName, cores, parse_seconds};
-use super::page::{self, Shown};
-use super::text::BOLD;
-use super::{Console, exit};
-use crate::models::checker::{CORRECT, Kind, Limits, Run, Verdict};
-use crate::models::registry::System;
+use crate::names::{Selected, select_one};
+use crate::options::{BudgetName, cores, parse_seconds};
+use crate::page::{self, Shown};
+use crate::text::BOLD;
+use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -31,7 +31,7 @@ Ends when it is interrupted.";
 /// Opens a model in the browser: counterexamples as sequence diagrams, and every step by hand.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Explore {
+pub struct Explore {
     /// A model or variant, or a system with one model.
     #[arg(value_name = "NAME")]
     name: String,
@@ -86,7 +86,7 @@ struct Taken {
 }
 
 impl Explore {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let (subject, variant) = select_one(systems, &self.name)?;
         let faults = subject.faults().iter().map(|fault| Some(fault.name));
         let variants = [None].into_iter().chain(faults).collect();

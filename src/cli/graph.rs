@@ -8,12 +8,12 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
+use concord_checker::checker::{CORRECT, Saved, Sequence};
+use concord_checker::registry::System;
 
-use super::names::select_one;
-use super::options::BudgetName;
-use super::{Console, exit};
-use crate::models::checker::{CORRECT, Saved, Sequence};
-use crate::models::registry::System;
+use crate::names::select_one;
+use crate::options::BudgetName;
+use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -27,7 +27,7 @@ same two states share one arrow.";
 /// Draws the states of a model with the steps between them, or a counterexample as a sequence diagram.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Graph {
+pub struct Graph {
     /// A model or variant, a system with one model, or a file that `concord check --out` wrote.
     #[arg(value_name = "NAME")]
     name: String,
@@ -62,7 +62,7 @@ enum Drawn {
 }
 
 impl Graph {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         if Path::new(&self.name).is_file() {
             console.print(self.sequence(systems)?)?;
             return Ok(exit::HOLDS);

@@ -4,15 +4,15 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use clap::Args;
-
-use super::names::{Which, select};
-use super::options::Format;
-use super::text::{self, BOLD, DIM, WIDTH, WRITABLE};
-use super::{Console, exit};
-use crate::models::checker::FairKinds;
-use crate::models::registry::{
+use concord_checker::checker::FairKinds;
+use concord_checker::registry::{
     ListedModel, ListedProperty, Listing, Origin, Status, System, Variant,
 };
+
+use crate::names::{Which, select};
+use crate::options::Format;
+use crate::text::{self, BOLD, DIM, WIDTH, WRITABLE};
+use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -23,7 +23,7 @@ Examples:
 /// Lists the names of all models, or the properties and variants of some.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct List {
+pub struct List {
     /// Systems, models or variants, or patterns such as `counter/*`, that are described.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
@@ -34,7 +34,8 @@ pub(super) struct List {
 }
 
 impl List {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    /// Runs the subcommand.
+    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         if self.names.is_empty() && self.format == Format::Human {
             for subject in systems.iter().flat_map(|system| (system.models)()) {
                 console.print(format_args!("{}\n", subject.name()))?;

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
+use concord_checker::checker::CORRECT;
+use concord_checker::registry::{self, Subject, System, Target, names, resolve};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
-
-use crate::models::checker::CORRECT;
-use crate::models::registry::{self, Subject, System, Target, names, resolve};
 
 /// Most names that are suggested for an unknown one.
 const MOST_SUGGESTIONS: usize = 3;
@@ -15,14 +14,16 @@ const MOST_SUGGESTIONS: usize = 3;
 const SIMILAR: f64 = 0.75;
 
 /// A model with some of its variants; `None` is the correct model.
-pub(super) struct Selected {
-    pub(super) subject: Box<dyn Subject>,
-    pub(super) variants: Vec<Option<&'static str>>,
+#[doc(hidden)]
+pub struct Selected {
+    pub subject: Box<dyn Subject>,
+    pub(crate) variants: Vec<Option<&'static str>>,
 }
 
 /// Which variants of a model are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Which {
+#[doc(hidden)]
+pub enum Which {
     All,
     FaultsOnly,
     CorrectOnly,
@@ -39,11 +40,7 @@ impl Which {
 }
 
 /// What `names` select together, or everything if there are none: each once, in registry order.
-pub(super) fn select(
-    systems: &'static [System],
-    names: &[String],
-    which: Which,
-) -> Result<Vec<Selected>> {
+pub fn select(systems: &'static [System], names: &[String], which: Which) -> Result<Vec<Selected>> {
     let mut wanted = BTreeSet::new();
     for name in names {
         for target in targets(systems, name)? {
@@ -72,7 +69,7 @@ pub(super) fn select(
 }
 
 /// The one model and variant that `name` stands for; of a model's name, the correct model.
-pub(super) fn select_one(
+pub(crate) fn select_one(
     systems: &'static [System],
     name: &str,
 ) -> Result<(Box<dyn Subject>, Option<&'static str>)> {
@@ -89,7 +86,7 @@ pub(super) fn select_one(
 }
 
 /// The system that `name` stands for.
-pub(super) fn system(systems: &'static [System], name: &str) -> Result<&'static System> {
+pub fn system(systems: &'static [System], name: &str) -> Result<&'static System> {
     match systems.iter().find(|system| system.name == name) {
         Some(system) => Ok(system),
         None => {

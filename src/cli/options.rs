@@ -1,24 +1,21 @@
 //! Options that several subcommands take.
 
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
 use std::str::FromStr;
 use std::thread;
 use std::time::Duration;
 
-use clap::{Args as Arguments, ValueEnum};
+use clap::ValueEnum;
+use concord_checker::checker::States;
+use concord_checker::registry::{Budget, Subject};
 use serde::{Deserialize, Serialize};
 
-use crate::adapters::peers::{Identity, IdentityError};
-use crate::models::checker::States;
-use crate::models::registry::{Budget, Subject};
-
-use super::names::Selected;
+use crate::names::Selected;
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Format {
+pub enum Format {
     /// For people.
     #[default]
     Human,
@@ -29,7 +26,7 @@ pub(super) enum Format {
 /// How large a space to explore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum BudgetName {
+pub(crate) enum BudgetName {
     /// Seconds: for every commit.
     #[default]
     Quick,
@@ -38,7 +35,7 @@ pub(super) enum BudgetName {
 }
 
 impl BudgetName {
-    pub(super) fn budget(self) -> Budget {
+    pub(crate) fn budget(self) -> Budget {
         match self {
             BudgetName::Quick => Budget::Quick,
             BudgetName::Full => Budget::Full,
@@ -49,7 +46,7 @@ impl BudgetName {
 /// What is shown of the states of a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum StatesShown {
+pub(crate) enum StatesShown {
     /// What each step changed.
     #[default]
     Changes,
@@ -60,7 +57,7 @@ pub(super) enum StatesShown {
 }
 
 impl StatesShown {
-    pub(super) fn states(self) -> States {
+    pub(crate) fn states(self) -> States {
         match self {
             StatesShown::Changes => States::Changes,
             StatesShown::Full => States::Full,
@@ -71,14 +68,14 @@ impl StatesShown {
 
 /// A bound that is given another number: `calls=4`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct BoundChange {
-    pub(super) name: String,
-    pub(super) to: u64,
+pub(crate) struct BoundChange {
+    pub(crate) name: String,
+    pub(crate) to: u64,
 }
 
 impl BoundChange {
     /// Makes changes of which one model must have all.
-    pub(super) fn apply(changes: &[Self], subject: &mut dyn Subject) -> anyhow::Result<()> {
+    pub(crate) fn apply(changes: &[Self], subject: &mut dyn Subject) -> anyhow::Result<()> {
         changes.iter().try_for_each(|BoundChange { name, to }| {
             subject
                 .set_bound(name, *to)
@@ -104,7 +101,7 @@ impl FromStr for BoundChange {
 
 /// One of several equal parts of what is to be done: `1/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Partition {
+pub(crate) struct Partition {
     /// From 1.
     part: usize,
     of: usize,
@@ -127,7 +124,7 @@ impl FromStr for Partition {
 
 impl Partition {
     /// Leaves every run of this part: parts take turns, since runs that are alike stand together.
-    pub(super) fn take(self, selected: &mut Vec<Selected>) {
+    pub(crate) fn take(self, selected: &mut Vec<Selected>) {
         let mut turns = (1..=self.of).cycle();
         for selected in selected.iter_mut() {
             selected
@@ -139,12 +136,12 @@ impl Partition {
 }
 
 /// As many threads as the machine has cores.
-pub(super) fn cores() -> usize {
+pub fn cores() -> usize {
     thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
 
 /// A number of seconds above zero.
-pub(super) fn parse_seconds(text: &str) -> Result<Duration, String> {
+pub fn parse_seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| "expected a number of seconds")?;
     let duration = Duration::try_from_secs_f64(seconds);
     match duration {
@@ -154,7 +151,7 @@ pub(super) fn parse_seconds(text: &str) -> Result<Duration, String> {
 }
 
 /// A number of bytes above zero, with a decimal (`500M`) or binary (`2GiB`) unit or none.
-pub(super) fn parse_size(text: &str) -> Result<usize, String> {
+pub fn parse_size(text: &str) -> Result<usize, String> {
     const EXPECTED: &str = "expected bytes above zero, such as 500M or 2GiB";
     let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
     let unit = text[digits.len()..].trim().to_ascii_lowercase();
@@ -175,32 +172,6 @@ pub(super) fn parse_size(text: &str) -> Result<usize, String> {
         Some(0) => Err(EXPECTED.to_owned()),
         Some(bytes) => Ok(bytes),
         None => Err("more bytes than this machine can address".to_owned()),
-    }
-}
-
-/// Certificates of a node that may do without.
-#[derive(Arguments)]
-pub(super) struct Certificates {
-    /// The root that signed every node's certificate, in PEM.
-    #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
-    ca: Option<PathBuf>,
-
-    /// Its own certificate, in PEM.
-    #[arg(long, value_name = "FILE", requires_all = ["ca", "key"])]
-    cert: Option<PathBuf>,
-
-    /// The key of its certificate, in PEM.
-    #[arg(long, value_name = "FILE", requires_all = ["ca", "cert"])]
-    key: Option<PathBuf>,
-}
-
-impl Certificates {
-    /// Who the node is, if it has certificates.
-    pub(super) fn identity(&self) -> Result<Option<Identity>, IdentityError> {
-        match (&self.ca, &self.cert, &self.key) {
-            (Some(ca), Some(cert), Some(key)) => Identity::load(ca, cert, key).map(Some),
-            _ => Ok(None),
-        }
     }
 }
 

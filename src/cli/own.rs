@@ -2,18 +2,17 @@
 
 use std::ffi::OsString;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::{Args, Parser, Subcommand};
+use concord_checker::check::Named;
+use concord_checker::registry::{Subject, System};
 
-use crate::models::check::Named;
-use crate::models::registry::{Subject, System};
-
-use super::{
-    Console, cases, check, conduct, console, explore, graph, list, report, rerun, simulate,
-    validate,
+use crate::{
+    Console, cases, check, console, exit, explore, graph, list, report, rerun, simulate, validate,
 };
 
 /// What the command of this process is over.
@@ -44,20 +43,47 @@ enum Command {
     List(list::List),
     Check(OwnCheck),
     Resume(check::Resume),
-    Simulate(simulate::Simulate),
+    Simulate {
+        #[command(flatten)]
+        walks: simulate::RandomWalks,
+        // Recognized only to explain why they are refused.
+        #[arg(long, hide = true, aliases = ["operations", "loss", "churn", "partitions", "plot"])]
+        replicas: Vec<String>,
+    },
+    #[command(flatten)]
+    Inspect(Inspect),
+    Report(OwnReport),
+}
+
+/// The subcommands that are identical in every program.
+#[derive(Subcommand)]
+#[doc(hidden)]
+pub enum Inspect {
     Validate(validate::Validate),
     Cases(cases::Cases),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
     Graph(graph::Graph),
-    Report(OwnReport),
+}
+
+impl Inspect {
+    /// Runs the subcommand.
+    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> anyhow::Result<u8> {
+        match self {
+            Self::Validate(validate) => validate.run(systems, console),
+            Self::Cases(cases) => cases.run(systems, console),
+            Self::Rerun(rerun) => rerun.run(systems, console),
+            Self::Explore(explore) => explore.run(systems, console),
+            Self::Graph(graph) => graph.run(systems, console),
+        }
+    }
 }
 
 /// Writes one page with properties, variants and counterexamples.
 #[derive(Args)]
 struct OwnReport {
     #[command(flatten)]
-    page: report::html::Page,
+    page: report::Page,
 }
 
 /// Checks models: every property of the correct ones, and that every variant is caught.
@@ -75,6 +101,7 @@ struct OwnCheck {
 /// these models, as the whole of a program's `main`.
 ///
 /// ```no_run
+/// # mod concord { pub use {concord_checker::*, concord_cli::command}; }
 /// # use concord::stateright::Model;
 /// # struct Lock;
 /// # impl Model for Lock {
@@ -89,9 +116,7 @@ struct OwnCheck {
 /// }
 /// ```
 pub fn command(models: impl IntoIterator<Item = Named>) -> ExitCode {
-    let mut streams = console::Streams::of_process();
-    let code = command_with(models, std::env::args_os(), &mut streams.console());
-    ExitCode::from(code)
+    console::with_process_console(|console| command_with(models, std::env::args_os(), console))
 }
 
 /// The same with given arguments, the first of which is the program's name, and streams. Gives the exit
@@ -113,18 +138,41 @@ pub fn command_with(
                 run_check(&check, console)
             }
             Command::Resume(resume) => run_check(&resume.check()?, console),
-            Command::Simulate(simulate) => simulate.run(SYSTEMS, console),
-            Command::Validate(validate) => validate.run(SYSTEMS, console),
-            Command::Cases(cases) => cases.run(SYSTEMS, console),
-            Command::Rerun(rerun) => rerun.run(SYSTEMS, console),
-            Command::Explore(explore) => explore.run(SYSTEMS, console),
-            Command::Graph(graph) => graph.run(SYSTEMS, console),
+            Command::Simulate { walks, replicas } => {
+                let message = "--replicas and its options cannot run the models of this program";
+                ensure!(replicas.is_empty(), message);
+                walks.run(SYSTEMS, console)
+            }
+            Command::Inspect(inspect) => inspect.run(SYSTEMS, console),
             Command::Report(report) => {
                 let written = report.page.write(SYSTEMS, console)?;
                 written.context("name the file of the page: --html FILE")
             }
         }),
         Err(error) => console.usage(&error),
+    }
+}
+
+/// Does the work of a subcommand, and gives the exit code for whatever comes of it.
+pub fn conduct(
+    console: &mut Console<'_>,
+    work: impl FnOnce(&mut Console<'_>) -> anyhow::Result<u8>,
+) -> u8 {
+    // Nothing is used after a panic but the streams, and those only to say so.
+    match catch_unwind(AssertUnwindSafe(|| work(console))) {
+        Ok(Ok(code)) => code,
+        Ok(Err(error)) => {
+            console.error(format_args!("{error:#}"));
+            if error.is::<console::Unwritten>() {
+                exit::INTERNAL
+            } else {
+                exit::USAGE
+            }
+        }
+        Err(_) => {
+            console.error("concord itself failed, the panic is above; please report it");
+            exit::INTERNAL
+        }
     }
 }
 

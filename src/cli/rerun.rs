@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
+use concord_checker::checker::{Reproduction, RerunVerdict, Saved};
+use concord_checker::registry::{Subject, System};
 
-use super::options::{Format, StatesShown};
-use super::text::{BOLD, GREEN, RED, YELLOW, counted, explained_path};
-use super::{Console, exit};
-use crate::models::checker::{Reproduction, RerunVerdict, Saved};
-use crate::models::registry::{Subject, System};
+use crate::options::{Format, StatesShown};
+use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained_path};
+use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -26,7 +26,7 @@ Examples:
 /// The property is judged, not the states: if these have changed since, a note says where.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Rerun {
+pub struct Rerun {
     /// Files that `concord check --out` wrote, or folders of them.
     #[arg(value_name = "COUNTEREXAMPLE", required = true)]
     files: Vec<PathBuf>,
@@ -55,7 +55,7 @@ enum Expected {
 }
 
 impl Rerun {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let files = self.all_files()?;
         let is_shown = files.len() == 1 || self.states.is_some();
         let mut worst = exit::HOLDS;

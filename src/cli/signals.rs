@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 
 /// Calls `handle` on Ctrl-C, on a termination signal, and when the terminal closes: but for that one if whoever
 /// started the process has it ignored, as `nohup` does.
-pub(super) fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<()> {
+pub fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<()> {
     let was_ignored = ignore_hangup();
     ctrlc::set_handler(handle).context("cannot handle signals")?;
     if was_ignored {

@@ -7,18 +7,18 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::{Args, value_parser};
+use concord_checker::checker::Limits;
+use concord_checker::conformance::{Coverage, Share, Specification};
+use concord_checker::readable::{cut, visible};
+use concord_checker::registry::System;
 
-use super::names::select_one;
-use super::options::{BoundChange, BudgetName, parse_seconds, parse_size};
-use super::text::{BOLD, WRITABLE, grouped};
-use super::{Console, exit};
-use crate::models::checker::Limits;
-use crate::models::conformance::{Coverage, Share, Specification};
-use crate::models::readable::{cut, visible};
-use crate::models::registry::System;
+use crate::names::select_one;
+use crate::options::{BoundChange, BudgetName, parse_seconds, parse_size};
+use crate::text::{BOLD, WRITABLE, grouped};
+use crate::{Console, exit};
 
 #[derive(Args)]
-pub(super) struct Chosen {
+pub(crate) struct Chosen {
     /// A model or one of its variants.
     #[arg(value_name = "MODEL")]
     name: String,
@@ -46,7 +46,7 @@ pub(super) struct Chosen {
 
 impl Chosen {
     /// Does the work of a subcommand on the model.
-    pub(super) fn with(
+    pub(crate) fn with(
         &self,
         systems: &'static [System],
         console: &mut Console<'_>,
@@ -80,7 +80,7 @@ impl Chosen {
 }
 
 /// Rounded down, so that 100 % is all.
-pub(super) fn percent(share: &Share) -> String {
+pub(crate) fn percent(share: &Share) -> String {
     match (share.visited * 1000).checked_div(share.all) {
         Some(tenths) => format!("{}.{} %", tenths / 10, tenths % 10),
         None => String::new(),
@@ -88,9 +88,9 @@ pub(super) fn percent(share: &Share) -> String {
 }
 
 /// What is said of a [`Coverage`] that is not complete.
-pub(super) const PARTIAL: &str = "a limit ended a search, so there may be more of everything";
+pub(crate) const PARTIAL: &str = "a limit ended a search, so there may be more of everything";
 
-pub(super) fn table(coverage: &Coverage) -> String {
+pub(crate) fn table(coverage: &Coverage) -> String {
     let mut table = format!(
         "{BOLD}{:<16} {:>9} {:>9} {:>8}  never{BOLD:#}\n",
         "coverage", "visited", "of", "share"

@@ -3,26 +3,29 @@
 use std::fmt::Write as _;
 
 use anstyle::{AnsiColor, Style};
+use concord_checker::checker::{self, Bounds, Counterexample, Explanation, Line, States};
+use concord_checker::readable::{self, visible};
+use concord_checker::registry::{Origin, Status, Variant};
 use serde_json::Value;
 
-use crate::models::checker::{self, Bounds, Counterexample, Explanation, Line, States};
-use crate::models::readable::{self, visible};
-use crate::models::registry::{Origin, Status, Variant};
-
-pub(super) const BOLD: Style = Style::new().bold();
-pub(super) const DIM: Style = Style::new().dimmed();
-pub(super) const GREEN: Style = AnsiColor::Green.on_default().bold();
-pub(super) const RED: Style = AnsiColor::Red.on_default().bold();
-pub(super) const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
+/// Names and headings.
+pub const BOLD: Style = Style::new().bold();
+pub(crate) const DIM: Style = Style::new().dimmed();
+/// Success.
+pub const GREEN: Style = AnsiColor::Green.on_default().bold();
+/// Failure.
+pub const RED: Style = AnsiColor::Red.on_default().bold();
+/// Notes and inconclusive results.
+pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 
 /// Columns to fill where no terminal says how many it has.
-pub(super) const WIDTH: usize = 80;
+pub(crate) const WIDTH: usize = 80;
 
 /// Why formatting into a string is expected to succeed.
-pub(super) const WRITABLE: &str = "a string can be written to";
+pub const WRITABLE: &str = "a string can be written to";
 
 /// `12,345`.
-pub(super) fn grouped(number: u64) -> String {
+pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -35,20 +38,20 @@ pub(super) fn grouped(number: u64) -> String {
 }
 
 /// `1 step`, `7 steps`.
-pub(super) fn counted(number: usize, noun: &str) -> String {
+pub fn counted(number: usize, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{} {noun}{plural}", grouped(number as u64))
 }
 
 /// `0.4 s`, `123 s`.
-pub(super) fn seconds(seconds: f64) -> String {
+pub fn seconds(seconds: f64) -> String {
     let decimals = if seconds < 100.0 { 1 } else { 0 };
     format!("{seconds:.decimals$} s")
 }
 
 /// `crashes=1 replicas=3`, in lines of at most `width` columns that begin with `indent`. What is 0 or
 /// false does not bound anything that happens, and is left out.
-pub(super) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
+pub(crate) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
     let told = bounds
         .iter()
         .filter(|(_, value)| **value != 0 && **value != false);
@@ -57,7 +60,7 @@ pub(super) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
 }
 
 /// The same as lines of their own, if there are any.
-pub(super) fn bounds_below(bounds: &Bounds, width: usize) -> String {
+pub(crate) fn bounds_below(bounds: &Bounds, width: usize) -> String {
     let lines = self::bounds(bounds, "  ", width);
     match lines.trim().is_empty() {
         true => String::new(),
@@ -66,7 +69,7 @@ pub(super) fn bounds_below(bounds: &Bounds, width: usize) -> String {
 }
 
 /// `order=fifo`.
-pub(super) fn bound(name: &str, to: &Value) -> String {
+pub(crate) fn bound(name: &str, to: &Value) -> String {
     match to.as_str() {
         Some(to) => format!("{name}={to}"),
         None => format!("{name}={to}"),
@@ -91,7 +94,7 @@ fn wrapped(words: impl IntoIterator<Item = String>, indent: &str, width: usize) 
 }
 
 /// Where a fault comes from, for reports.
-pub(super) fn origin(fault: &Variant) -> &'static str {
+pub fn origin(fault: &Variant) -> &'static str {
     match (fault.origin, fault.status) {
         (Origin::Mutant, _) => "mutant of our own",
         (Origin::Upstream, Some(Status::Present)) => "known defect, present",
@@ -101,7 +104,7 @@ pub(super) fn origin(fault: &Variant) -> &'static str {
 }
 
 /// The first `most` of `names`, and how many more there are.
-pub(super) fn some<'a>(names: impl IntoIterator<Item = &'a str>, most: usize) -> String {
+pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, most: usize) -> String {
     let names: Vec<_> = names.into_iter().collect();
     let rest = names.len().saturating_sub(most);
     let some = names[..names.len() - rest].join(", ");
@@ -112,7 +115,7 @@ pub(super) fn some<'a>(names: impl IntoIterator<Item = &'a str>, most: usize) ->
 }
 
 /// What a counterexample violates, then its steps, numbered from 1 as everywhere, with what each changed.
-pub(super) fn explained(
+pub(crate) fn explained(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: States,
@@ -122,7 +125,7 @@ pub(super) fn explained(
 }
 
 /// The same of steps that may violate nothing any more.
-pub(super) fn explained_path(
+pub(crate) fn explained_path(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: States,

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use concord_checker::conformance::{Conformance, Log, Mapping, Specification, Validated};
+use concord_checker::registry::System;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use super::check::saved;
-use super::options::Format;
-use super::specification::{Chosen, table};
-use super::{Console, exit, page};
-use crate::models::conformance::{Conformance, Log, Mapping, Specification, Validated};
-use crate::models::registry::System;
+use crate::check::saved;
+use crate::options::Format;
+use crate::specification::{Chosen, table};
+use crate::{Console, exit, page};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -27,7 +27,7 @@ Examples:
 /// Judges whether logs of a system are a behaviour that a model allows.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Validate {
+pub struct Validate {
     #[command(flatten)]
     model: Chosen,
 
@@ -69,7 +69,7 @@ pub(super) struct Validate {
 }
 
 impl Validate {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         self.model.with(systems, console, |specification, console| {
             self.judge(specification, console)
         })

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use concord_checker::checker::{Estimate, Progress};
 use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
 
-use crate::cli::Console;
-use crate::cli::text::grouped;
-use crate::models::checker::{Estimate, Progress};
+use crate::Console;
+use crate::text::grouped;
 
 /// Shows the run that was heard of last.
-pub(in crate::cli) struct Bar(pub(in crate::cli) ProgressBar);
+pub struct Bar(pub ProgressBar);
 
 impl Drop for Bar {
     fn drop(&mut self) {
@@ -18,7 +18,8 @@ impl Drop for Bar {
 }
 
 impl Bar {
-    pub(in crate::cli) fn start(console: &Console<'_>) -> Self {
+    /// Shows a spinner until the bar is dropped.
+    pub fn start(console: &Console<'_>) -> Self {
         let bar = console.bar();
         let style = ProgressStyle::with_template("{spinner} {prefix}  {msg}");
         bar.set_style(style.expect("the template is well-formed"));

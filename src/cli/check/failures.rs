@@ -3,13 +3,14 @@
 use std::fmt::{self, Write as _};
 use std::path::Path;
 
-use super::table::verdict;
-use super::{Check, Made, Told};
-use crate::cli::options::StatesShown;
-use crate::cli::text::{self, BOLD, DIM, RED, WRITABLE, YELLOW, counted, explained};
-use crate::models::checker::{
+use concord_checker::checker::{
     Counterexample, Explanation, Judgement, PropertyVerdict, Run, Stop, Verdict,
 };
+
+use super::table::verdict;
+use super::{Check, Made, Told};
+use crate::options::StatesShown;
+use crate::text::{self, BOLD, DIM, RED, WRITABLE, YELLOW, counted, explained};
 
 /// Most names where there may be many.
 const MOST_NAMES: usize = 6;
@@ -153,7 +154,7 @@ impl Telling<'_> {
 }
 
 /// What is violated and how, and the command that executes it if it was saved in a directory.
-pub(in crate::cli) fn violation(
+pub(crate) fn violation(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: StatesShown,

@@ -6,12 +6,12 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 
 use anyhow::{Context, Result};
+use concord_checker::checker::{self, Judgement, Report, Sequence, States};
 
 use super::failures::{doubt, judged, unexpected, why};
 use super::{Check, Made, summary, table};
-use crate::cli::Console;
-use crate::cli::text::{WRITABLE, grouped};
-use crate::models::checker::{self, Judgement, Report, Sequence, States};
+use crate::Console;
+use crate::text::{WRITABLE, grouped};
 
 /// Most failures that the summary draws.
 const DRAWN: usize = 3;

@@ -5,11 +5,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use concord_checker::checker::{self, Judgement, States};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::failures::{doubt, unexpected, why};
 use super::{Check, Made};
-use crate::models::checker::{self, Judgement, States};
 
 /// Creates the file before anything is searched, so that a wrong name is known at once.
 pub(super) fn create(file: &Path) -> Result<()> {

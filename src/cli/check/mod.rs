@@ -6,9 +6,9 @@ mod github;
 mod junit;
 mod resume;
 mod runner;
-pub(super) mod saved;
+pub(crate) mod saved;
 mod site;
-pub(super) mod summary;
+pub(crate) mod summary;
 mod table;
 
 use std::collections::BTreeMap;
@@ -18,25 +18,25 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
-use serde::{Deserialize, Serialize};
-
-use super::names::{Selected, Which, select};
-use super::options::{
-    BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
-};
-use super::text::counted;
-use super::{Console, exit};
-use crate::models::checker::{
+use concord_checker::checker::{
     Explanation, Judgement, Limits, Outcome, Process, Report, Run, SearchError, Stop, Verdict,
 };
-use crate::models::registry::{Reduction, System};
+use concord_checker::registry::{Reduction, System};
+use serde::{Deserialize, Serialize};
 
-pub(super) use bar::Bar;
-pub(super) use failures::violation;
-pub(super) use resume::Resume;
-pub(super) use runner::{Next, Runner};
-pub(super) use site::Site;
-pub(super) use table::verdict;
+use crate::names::{Selected, Which, select};
+use crate::options::{
+    BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
+};
+use crate::text::counted;
+use crate::{Console, exit};
+
+pub use bar::Bar;
+pub(crate) use failures::violation;
+pub use resume::Resume;
+pub(crate) use runner::{Next, OnOutcome, Runner};
+pub(crate) use site::Site;
+pub use table::verdict;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -56,7 +56,7 @@ models hold and all faults are caught, 1 that something is wrong, 3 that a limit
 /// On a terminal every run has a row. Elsewhere every system has a line, and only what failed is told.
 #[derive(Args, Clone, Serialize, Deserialize)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Check {
+pub struct Check {
     /// Systems, models or variants, or patterns such as `counter/*`; everything if none is given.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
@@ -162,7 +162,7 @@ pub(super) struct Check {
 
     /// An option of the command over a program's own models.
     #[arg(skip)]
-    pub(super) may_stop: bool,
+    pub(crate) may_stop: bool,
 
     /// Whether these arguments come from the checkpoint.
     #[arg(skip)]
@@ -191,7 +191,8 @@ struct Made {
 }
 
 impl Check {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    /// Runs the subcommand.
+    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let mut selected = select(systems, &self.names, self.which())?;
         self.change_bounds(&mut selected, console)?;
         self.reduce(&mut selected)?;
@@ -281,7 +282,7 @@ impl Check {
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
         let mut all = Vec::new();
-        runner.run(console, |console, selected, _, mut outcome| {
+        runner.run(console, &mut |console, selected, _, mut outcome| {
             round(&mut outcome.run);
             if !self.bound.is_empty() {
                 let silent = relax(&mut outcome.run);

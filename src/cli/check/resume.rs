@@ -10,7 +10,7 @@ use clap::Args;
 use tempfile::NamedTempFile;
 
 use super::{Check, saved};
-use crate::cli::options::{Format, parse_seconds, parse_size};
+use crate::options::{Format, parse_seconds, parse_size};
 
 /// The file of a checkpoint that has the arguments of its check.
 const ARGUMENTS: &str = "concord-check.json";
@@ -19,7 +19,7 @@ const ARGUMENTS: &str = "concord-check.json";
 ///
 /// It has the arguments of that check, but for --timeout and what is given here, and ends with the same report.
 #[derive(Args)]
-pub(in crate::cli) struct Resume {
+pub struct Resume {
     /// The directory of the checkpoint.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
@@ -55,7 +55,7 @@ pub(in crate::cli) struct Resume {
 
 impl Resume {
     /// The check to make.
-    pub(in crate::cli) fn check(self) -> Result<Check> {
+    pub fn check(self) -> Result<Check> {
         let check = read(&self.directory)?.with_context(|| {
             let directory = self.directory.display();
             format!("{directory} has no {ARGUMENTS}, expected a directory of `check --checkpoint`")

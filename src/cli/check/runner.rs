@@ -8,15 +8,15 @@ use std::thread;
 use std::time::Instant;
 
 use anyhow::Result;
+use concord_checker::checker::{
+    Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
+};
+use concord_checker::registry::Budget;
 
 use super::bar::Bar;
 use super::site::Site;
-use crate::cli::Console;
-use crate::cli::names::Selected;
-use crate::models::checker::{
-    Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
-};
-use crate::models::registry::Budget;
+use crate::Console;
+use crate::names::Selected;
 
 /// With a time limit, no run has more states at first, so that small models are finished before large ones.
 const FIRST_ROUND: usize = 1 << 12;
@@ -24,7 +24,7 @@ const FIRST_ROUND: usize = 1 << 12;
 const GROWTH: usize = 8;
 
 /// Makes runs; the time limit is for all of them together.
-pub(in crate::cli) struct Runner<'a> {
+pub(crate) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
     site: Site,
@@ -39,10 +39,14 @@ pub(in crate::cli) struct Runner<'a> {
 
 /// Whether runs are still wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cli) enum Next {
+pub(crate) enum Next {
     GoOn,
     Stop,
 }
+
+/// A callback that receives the model, variant and outcome of each run.
+pub(crate) type OnOutcome<'f, 'a, T> =
+    dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, Outcome) -> T + 'f;
 
 /// An outcome, why there is none, or what a run panicked with.
 type Ended = thread::Result<Result<Outcome, SearchError>>;
@@ -55,7 +59,7 @@ enum News {
 
 impl<'a> Runner<'a> {
     /// Time begins to count now.
-    pub(in crate::cli) fn new(
+    pub(crate) fn new(
         budget: Budget,
         limits: Limits,
         site: Site,
@@ -93,21 +97,16 @@ impl<'a> Runner<'a> {
     }
 
     /// Whether there is one run only.
-    pub(in crate::cli) fn is_alone(&self) -> bool {
+    pub(crate) fn is_alone(&self) -> bool {
         self.runs.len() == 1
     }
 
     /// Makes all runs, and shows each outcome to `each` in their order, until one was interrupted or no more are
     /// wanted.
-    pub(in crate::cli) fn run(
+    pub(crate) fn run(
         &self,
         console: &mut Console<'_>,
-        mut each: impl FnMut(
-            &mut Console<'_>,
-            &'a Selected,
-            Option<&'static str>,
-            Outcome,
-        ) -> Result<Next>,
+        each: &mut OnOutcome<'_, 'a, Result<Next>>,
     ) -> Result<()> {
         let bar = Bar::start(console);
         let interrupt = console.interrupt.clone();

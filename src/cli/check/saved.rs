@@ -5,11 +5,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-
-use crate::models::checker::{Explanation, Outcome, Saved};
+use concord_checker::checker::{Explanation, Outcome, Saved};
 
 /// Creates the directory, and a file in it, before anything is searched: a wrong one is known at once.
-pub(in crate::cli) fn create(directory: &Path) -> Result<()> {
+pub(crate) fn create(directory: &Path) -> Result<()> {
     fs::create_dir_all(directory)
         .with_context(|| format!("cannot create the directory {}", directory.display()))?;
     tempfile::tempfile_in(directory)
@@ -18,7 +17,7 @@ pub(in crate::cli) fn create(directory: &Path) -> Result<()> {
 }
 
 /// Saves the counterexamples of a run, and writes the names of their files into it.
-pub(in crate::cli) fn save(
+pub(crate) fn save(
     directory: &Path,
     outcome: &mut Outcome,
     explanations: &BTreeMap<String, Explanation>,
@@ -40,7 +39,7 @@ pub(in crate::cli) fn save(
     Ok(())
 }
 
-pub(in crate::cli) fn write(file: &Path, saved: &Saved) -> Result<()> {
+pub(crate) fn write(file: &Path, saved: &Saved) -> Result<()> {
     let text = serde_json::to_string_pretty(saved)? + "\n";
     fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
 }

@@ -6,15 +6,15 @@ use std::path::Path;
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
+use concord_checker::checker::{Disk, Limits, Observer, Outcome, Process, SearchError};
+use concord_checker::readable::visible;
+use concord_checker::registry::{Budget, Subject};
+use concord_trace::read_text;
 
 use super::Check;
-use crate::cli::Console;
-use crate::models::checker::{Disk, Limits, Observer, Outcome, Process, SearchError};
-use crate::models::readable::visible;
-use crate::models::registry::{Budget, Subject};
-use crate::systems::replay::read_text;
+use crate::Console;
 
-pub(in crate::cli) enum Site {
+pub(crate) enum Site {
     Memory,
     Disk(Disk),
     /// This process among others, or all workers within it.

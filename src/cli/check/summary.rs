@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::cli::names::Selected;
-use crate::cli::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
-use crate::models::checker::{Judgement, Report, Run};
+use concord_checker::checker::{Judgement, Report, Run};
 
 use super::table::verdict;
+use crate::names::Selected;
+use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// Words for what came of runs, in the order in which they are told.
 const WORDS: [&str; 6] = [
@@ -105,7 +105,7 @@ pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle:
 }
 
 /// The verdict, and if everything is told, what it rests on.
-pub(in crate::cli) fn text(report: &Report, all: usize, is_full: bool) -> String {
+pub(crate) fn text(report: &Report, all: usize, is_full: bool) -> String {
     let (word, style, details) = verdict_of(report, all);
     let odds = match is_full {
         true => {

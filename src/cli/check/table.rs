@@ -1,11 +1,12 @@
 //! A table as the runs finish: names first, within 80 columns.
 
-use crate::cli::names::Selected;
-use crate::cli::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
-use crate::models::checker::{Bounds, CORRECT, Judgement, PropertyVerdict, Run, Verdict};
+use concord_checker::checker::{Bounds, CORRECT, Judgement, PropertyVerdict, Run, Verdict};
+
+use crate::names::Selected;
+use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 
 /// The word for what came of a run, and its colour.
-pub(in crate::cli) fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
+pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
         (Judgement::Pass, true) => ("holds", GREEN),

@@ -1,18 +1,18 @@
 //! Verdicts on logs, and what they cover.
 
+use concord_checker::conformance::{Coverage, Validated};
+use concord_checker::readable::visible;
 use maud::{Markup, html};
 
 use super::page;
 use super::paths::counterexample;
-use crate::cli::specification::{PARTIAL, percent};
-use crate::cli::text::grouped;
-use crate::models::conformance::{Coverage, Validated};
-use crate::models::readable::visible;
+use crate::specification::{PARTIAL, percent};
+use crate::text::grouped;
 
 /// Longer paths are not drawn: no browser would show them.
 const MOST_STEPS: usize = 2_000;
 
-pub(in crate::cli) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>) -> String {
+pub(crate) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>) -> String {
     let refusals = runs.iter().filter_map(|run| run.refusal.as_ref());
     let prefixes = refusals.filter_map(|refusal| Some((&refusal.place, refusal.prefix.as_ref()?)));
     let prefixes: Vec<_> = prefixes

@@ -9,13 +9,13 @@ mod paths;
 
 use std::collections::BTreeMap;
 
+use concord_checker::checker::{Explanation, Outcome, Sequence};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::names::Selected;
-use crate::models::checker::{Explanation, Outcome, Sequence};
+use crate::names::Selected;
 
-pub(super) use logs::logs;
-pub(super) use paths::walk;
+pub(crate) use logs::logs;
+pub(crate) use paths::walk;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -25,13 +25,13 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
                       connect-src 'self'; base-uri 'none'; form-action 'none'";
 
 /// A model with its runs.
-pub(super) struct Shown<'a> {
+pub(crate) struct Shown<'a> {
     selected: &'a Selected,
     runs: Vec<Run>,
 }
 
 /// The run of a variant, or of the correct model.
-pub(super) struct Run {
+pub(crate) struct Run {
     variant: Option<&'static str>,
     outcome: Outcome,
     /// By the names of their properties.
@@ -39,18 +39,18 @@ pub(super) struct Run {
 }
 
 impl<'a> Shown<'a> {
-    pub(super) fn new(selected: &'a Selected) -> Self {
+    pub(crate) fn new(selected: &'a Selected) -> Self {
         Shown {
             selected,
             runs: Vec::new(),
         }
     }
 
-    pub(super) fn is_of(&self, selected: &Selected) -> bool {
+    pub(crate) fn is_of(&self, selected: &Selected) -> bool {
         std::ptr::eq(self.selected, selected)
     }
 
-    pub(super) fn add(&mut self, variant: Option<&'static str>, outcome: Outcome) {
+    pub(crate) fn add(&mut self, variant: Option<&'static str>, outcome: Outcome) {
         let explained = outcome.counterexamples.iter().filter_map(|found| {
             let explanation = self.selected.subject.explain(found)?;
             Some((found.property.clone(), explanation))
@@ -64,7 +64,7 @@ impl<'a> Shown<'a> {
 }
 
 /// A page that is a file of its own.
-pub(super) fn report(shown: &[Shown<'_>]) -> String {
+pub(crate) fn report(shown: &[Shown<'_>]) -> String {
     let title = match shown {
         [one] => one.selected.subject.name().to_owned(),
         several => format!("{} models", several.len()),
@@ -73,7 +73,7 @@ pub(super) fn report(shown: &[Shown<'_>]) -> String {
 }
 
 /// A page that is served: the models come when they are checked, and steps are taken by hand.
-pub(super) fn explorer(model: &str, beginning: &Markup) -> String {
+pub(crate) fn explorer(model: &str, beginning: &Markup) -> String {
     let waiting = html! {
         div #report data-load="report" { p role="status" { "Checking " (model) "…" } }
     };
@@ -81,7 +81,7 @@ pub(super) fn explorer(model: &str, beginning: &Markup) -> String {
 }
 
 /// What takes the place of the above once the model is checked.
-pub(super) fn fragment(shown: &[Shown<'_>], asked: Option<&str>) -> String {
+pub(crate) fn fragment(shown: &[Shown<'_>], asked: Option<&str>) -> String {
     models::models(shown, true, asked).into_string()
 }
 

@@ -1,13 +1,13 @@
 //! Models: what they claim, what happened in them, and their faults.
 
+use concord_checker::checker::{CORRECT, Counterexample, Judgement, PropertyVerdict, Verdict};
+use concord_checker::registry::{Property, Variant};
 use maud::{Markup, html};
 
 use super::paths::counterexample;
 use super::{Run, Shown};
-use crate::cli::check::verdict;
-use crate::cli::text::{bounds, counted, grouped, origin};
-use crate::models::checker::{CORRECT, Counterexample, Judgement, PropertyVerdict, Verdict};
-use crate::models::registry::{Property, Variant};
+use crate::check::verdict;
+use crate::text::{bounds, counted, grouped, origin};
 
 /// Links to all models and counterexamples, and each of them as a part of its own.
 /// `first` is the variant that somebody wants to see: its shortest counterexample is shown at once.

@@ -1,11 +1,11 @@
 //! Paths: a sequence diagram, and beside it the steps with what each changed.
 
+use concord_checker::checker::{Counterexample, Explanation, Sequence, Step, Walk};
+use concord_checker::readable::{lines, visible};
 use maud::{Markup, PreEscaped, html};
 use serde_json::Value;
 
-use crate::cli::text::counted;
-use crate::models::checker::{Counterexample, Explanation, Sequence, Step, Walk};
-use crate::models::readable::{lines, visible};
+use crate::text::counted;
 
 /// A counterexample. Where the page is served, steps can be taken from any of its states.
 pub(super) fn counterexample(
@@ -91,12 +91,7 @@ fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String
 }
 
 /// Steps that somebody takes by hand, and all that can be done next.
-pub(in crate::cli) fn walk(
-    variants: &[&str],
-    variant: &str,
-    beginning: usize,
-    walk: &Walk,
-) -> Markup {
+pub(crate) fn walk(variants: &[&str], variant: &str, beginning: usize, walk: &Walk) -> Markup {
     let svg = Sequence::new(&walk.steps, &walk.explanation)
         .embedded()
         .to_svg();

@@ -14,18 +14,14 @@ use std::sync::atomic::Ordering;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use concord_cli::internal::{Format, GREEN, RED, YELLOW, counted, system};
+use concord_cli::{Console, exit};
 
-use super::options::Format;
-use super::text::{GREEN, RED, YELLOW, counted};
-use super::{Console, exit, names};
 use crate::models::registry::{Source, System};
 use crate::systems::replay::{Flaw, Live, Outcome, Replayed, configured};
-
 use follow::{Growing, Piped};
 use spool::{Unspooled, spooled};
 use together::Together;
-
-pub(super) use spool::NoRoom;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -85,7 +81,7 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        let system = names::system(systems, &self.system)?;
+        let system = system(systems, &self.system)?;
         let is_input = |file: &&PathBuf| is_input(file.as_os_str());
         if self.files.iter().filter(is_input).count() > 1 {
             bail!("standard input can be read only once: `-` is given more than once");
@@ -116,7 +112,10 @@ impl Replay {
             let (judge, replayed) = match judged {
                 Ok(judged) => judged,
                 Err(Unspooled::Input(error)) => (system.judge(), unreadable(&error)),
-                Err(Unspooled::NoRoom(error)) => return Err(error.into()),
+                Err(Unspooled::NoRoom(error)) => {
+                    console.error(format_args!("{:#}", anyhow::Error::from(error)));
+                    return Ok(exit::INTERNAL);
+                }
             };
             judges.insert(judge);
             let name = file.to_string_lossy();

@@ -1,5 +1,7 @@
 //! `concord simulate SYSTEM --replicas N,...`: one run for each number of replicas.
 
+mod figures;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
@@ -7,16 +9,54 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use clap::Args;
+use clap::{Arg, Args};
+use concord_cli::internal::{Bar, Format, RandomWalks, counted};
+use concord_cli::{Console, exit};
 
-use super::Simulate;
-use super::figures::{Figures, Run};
-use crate::cli::check::Bar;
-use crate::cli::options::Format;
-use crate::cli::text::counted;
-use crate::cli::{Console, exit};
 use crate::models::registry::System;
 use crate::models::scale::{self, Core, Scenario, Verdict};
+use figures::{Figures, Run};
+
+const EXAMPLES: &str = "\
+Examples:
+  concord simulate counter/replicated --bound calls=20 --bound crashes=5 --seed 7
+  concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
+  concord simulate counter --replicas 10,100,1000,10000 --plot counter.svg
+
+1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.
+With --replicas, 0 means that all converged, 1 that some did not, and 3 that time ran out.";
+
+/// Walks through a model at random, and shrinks what violates its safety; or runs many replicas of a system.
+#[derive(Args)]
+#[command(after_help = EXAMPLES, long_about = None, mut_args = extend_help)]
+pub(super) struct Simulate {
+    #[command(flatten)]
+    walks: RandomWalks,
+
+    #[command(flatten)]
+    replicas: Replicas,
+}
+
+impl Simulate {
+    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+        match self.replicas.replicas.is_empty() {
+            true => self.walks.run(systems, console),
+            false => self.replicas.run(&self.walks, systems, console),
+        }
+    }
+}
+
+/// Documents what the shared arguments mean with `--replicas`.
+fn extend_help(arg: Arg) -> Arg {
+    let suffix = match arg.get_id().as_str() {
+        "name" => "; with --replicas, a system",
+        "seed" => " or figures",
+        "format" => "; with --replicas, `concord.scale/1`",
+        _ => return arg,
+    };
+    let help = arg.get_help().cloned().unwrap_or_default();
+    arg.help(format!("{help}{suffix}"))
+}
 
 const FLAGS_OF_WALKS: [&str; 7] = [
     "walks", "depth", "budget", "bound", "threads", "states", "out",
@@ -25,7 +65,7 @@ const FLAGS_OF_WALKS: [&str; 7] = [
 #[derive(Args)]
 #[command(next_help_heading = "Many replicas")]
 #[group(requires = "replicas", conflicts_with_all = FLAGS_OF_WALKS)]
-pub(super) struct Replicas {
+struct Replicas {
     /// Runs so many replicas of `counter`, `causal` or `pullsync` until they converge, once for each number.
     #[arg(long, value_name = "N,...", value_delimiter = ',')]
     replicas: Vec<usize>,
@@ -62,13 +102,9 @@ pub(super) struct Replicas {
 }
 
 impl Replicas {
-    pub(super) fn is_asked(&self) -> bool {
-        !self.replicas.is_empty()
-    }
-
-    pub(super) fn run(
+    fn run(
         &self,
-        common: &Simulate,
+        common: &RandomWalks,
         systems: &[System],
         console: &mut Console<'_>,
     ) -> Result<u8> {

@@ -3,7 +3,6 @@
 mod benchmarks;
 mod difference;
 mod faults;
-pub(super) mod html;
 mod state_space;
 
 use std::fs;
@@ -12,16 +11,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Args;
+use concord_cli::internal::{GREEN, Page, RED, Which, check_quick, counted, select, verdict};
+use concord_cli::{Console, exit};
 
-use super::check::{Next, Runner, Site, verdict};
-use super::names::{Which, select};
-use super::options::cores;
-use super::text::{GREEN, RED, counted};
-use super::{Console, exit};
 use crate::criterion_home;
-use crate::models::checker::{Judgement, Limits, Outcome, Stop};
-use crate::models::registry::{Budget, System, Variant};
-
+use crate::models::checker::{Judgement, Outcome};
+use crate::models::registry::{System, Variant};
 use benchmarks::Benchmarks;
 
 const EXAMPLES: &str = "\
@@ -40,7 +35,7 @@ left behind; if that lacks something that it has, it stays as it is. --check doe
 #[command(after_help = EXAMPLES)]
 pub(super) struct Report {
     #[command(flatten)]
-    page: html::Page,
+    page: Page,
 
     /// Where the reports are.
     #[arg(long, value_name = "DIR", default_value = "reports")]
@@ -74,7 +69,6 @@ impl Report {
         if let Some(written) = self.page.write(systems, console)? {
             return Ok(written);
         }
-        console.catch_signals()?;
         let Some(checked) = check_all(systems, console)? else {
             console.error("interrupted; no report was written");
             return Ok(exit::INTERRUPTED);
@@ -163,17 +157,9 @@ fn check_all(
     systems: &'static [System],
     console: &mut Console<'_>,
 ) -> Result<Option<Vec<Checked>>> {
-    let limits = Limits {
-        threads: cores(),
-        interrupt: Some(console.interrupt.clone()),
-        ..Limits::default()
-    };
     let selected = select(systems, &[], Which::All)?;
-    let runner = Runner::new(Budget::Quick, limits, Site::Memory, &selected);
     let mut checked: Vec<Checked> = Vec::new();
-    let mut is_interrupted = false;
-    runner.run(console, |_, selected, variant, outcome| {
-        is_interrupted |= outcome.stop == Some(Stop::Interrupt);
+    let is_complete = check_quick(&selected, console, &mut |_, selected, variant, outcome| {
         let subject = &selected.subject;
         let mut faults = subject.faults().iter();
         let fault = faults.find(|fault| Some(fault.name) == variant);
@@ -188,9 +174,8 @@ fn check_all(
                 faults: Vec::new(),
             }),
         }
-        Ok(Next::GoOn)
     })?;
-    Ok((!is_interrupted).then_some(checked))
+    Ok(is_complete.then_some(checked))
 }
 
 /// Reports are written whatever they say, but a failure is not passed over.

@@ -1,7 +1,7 @@
 //! The growth of costs as a picture: a diagram for each system.
 
 use super::growth::{Growth, Operation};
-use crate::cli::plot::{self, Axis, Diagram, Line};
+use crate::commands::plot::{self, Axis, Diagram, Line};
 
 const TITLE: &str = "How many times the smallest cost an operation takes, by size of its data";
 

@@ -10,15 +10,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use clap::{Args as Arguments, Subcommand};
+use concord_cli::{Console, exit};
 use data_encoding::HEXLOWER;
 use prometheus::Histogram;
 use serde_json::{Value, json};
 
+use super::Certificates;
 use super::causal::parse_peer;
 use super::metrics::{Metric, Metrics, times};
-use super::options::Certificates;
 use super::serving::{self, Failure, Running};
-use super::{Console, exit};
 use crate::adapters::Durability;
 use crate::adapters::counter::{
     Config, Event, Limits, Node, NodeCounter, Options, PostError, Posts, RequestError, Requests,
@@ -53,7 +53,7 @@ Without --ca, --cert and --key peers are not authenticated, and only loopback ad
 /// Runs nodes of the counter.
 #[derive(Arguments)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Counter {
+pub(crate) struct Counter {
     #[command(subcommand)]
     task: Task,
 }
@@ -109,7 +109,7 @@ struct NodeArguments {
 }
 
 impl Counter {
-    pub(super) fn run(self, console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
         match self.task {
             Task::Node(arguments) => arguments.run(console),
         }

@@ -4,13 +4,12 @@ use std::ffi::OsStr;
 use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
+use concord_cli::Console;
+use concord_cli::internal::{Format, GREEN, RED, YELLOW, counted};
 use serde_json::json;
 
 use super::spool::Unspooled;
 use super::{Judged, Rank, open};
-use crate::cli::Console;
-use crate::cli::options::Format;
-use crate::cli::text::{GREEN, RED, YELLOW, counted};
 use crate::models::readable::visible;
 use crate::models::registry::System;
 use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};

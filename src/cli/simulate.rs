@@ -1,8 +1,4 @@
-//! `concord simulate`: random walks through a model whose space is too large to be searched, or with
-//! `--replicas` a run of many replicas of a system.
-
-mod figures;
-mod replicas;
+//! `concord simulate`: random walks through a model that is too large to search.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,41 +6,32 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::{Args, value_parser};
-
-use super::check::{Bar, saved, summary, violation};
-use super::names::select_one;
-use super::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
-use super::text::{self, BOLD, counted, grouped};
-use super::{Console, exit};
-use crate::models::checker::{
+use concord_checker::checker::{
     Coverage, Kind, Limits, Observer, Progress, Report, Run, Simulated, Stop, Verdict, Walks,
 };
-use crate::models::registry::System;
-use replicas::Replicas;
+use concord_checker::registry::System;
+
+use crate::check::{Bar, saved, summary, violation};
+use crate::names::select_one;
+use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
+use crate::text::{self, BOLD, counted, grouped};
+use crate::{Console, exit};
 
 /// Most names where there may be many.
 const MOST_NAMES: usize = 6;
 
-const EXAMPLES: &str = "\
-Examples:
-  concord simulate counter/replicated --bound calls=20 --bound crashes=5 --seed 7
-  concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
-  concord simulate counter --replicas 10,100,1000,10000 --plot counter.svg
-
-1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.
-With --replicas, 0 means that all converged, 1 that some did not, and 3 that time ran out.";
-
-/// Walks through a model at random, and shrinks what violates its safety; or runs many replicas of a system.
+/// Walks through a model at random, and shrinks what violates its safety.
+///
+/// The exit code is 1 if a correct model is violated, 0 if a variant is caught, and otherwise 3.
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
-pub(super) struct Simulate {
-    /// A model or one of its variants; with --replicas, a system.
+pub struct RandomWalks {
+    /// A model or one of its variants.
     #[arg(value_name = "NAME")]
-    name: String,
+    pub name: String,
 
-    /// The same seed gives the same walks or figures.
+    /// The same seed gives the same walks.
     #[arg(long, value_name = "S", default_value_t = 1)]
-    seed: u64,
+    pub seed: u64,
 
     /// Most walks.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
@@ -68,33 +55,24 @@ pub(super) struct Simulate {
 
     /// Longest time, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
-    timeout: Option<Duration>,
+    pub timeout: Option<Duration>,
 
     /// What is shown of the states of a counterexample.
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
-    /// `json` prints one document `concord.check/1`, with a field `simulation`; with --replicas, `concord.scale/1`.
+    /// `json` prints one document `concord.check/1`, with a field `simulation`.
     #[arg(long, value_enum, default_value_t)]
-    format: Format,
+    pub format: Format,
 
     /// Also saves every counterexample in this directory, for `concord rerun`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-
-    #[command(flatten)]
-    replicas: Replicas,
 }
 
-impl Simulate {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        match self.replicas.is_asked() {
-            true => self.replicas.run(self, systems, console),
-            false => self.walk(systems, console),
-        }
-    }
-
-    fn walk(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+impl RandomWalks {
+    /// Runs the subcommand.
+    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
         let (mut subject, variant) = select_one(systems, &self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
         if let Some(directory) = &self.out {

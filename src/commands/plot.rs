@@ -3,9 +3,8 @@
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 
+use concord_cli::internal::WRITABLE;
 use maud::html;
-
-use super::text::WRITABLE;
 
 /// In pixels: a diagram without its texts, and the room that it has with them.
 const SIDE: f64 = 210.0;

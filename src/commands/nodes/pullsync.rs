@@ -11,15 +11,16 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use clap::{Args as Arguments, Subcommand};
+use concord_cli::internal::{parse_seconds, parse_size};
+use concord_cli::{Console, exit};
 use data_encoding::HEXLOWER;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
+use super::Certificates;
 use super::metrics::{Metric, Metrics};
-use super::options::{Certificates, parse_seconds, parse_size};
 use super::serving::{self, Failure, Running};
-use super::{Console, exit};
 use crate::adapters::pullsync::{Config, Event, Intervals, Limits, Node, Peer, Requests};
 use crate::systems::pullsync::limits::{BINS, CHUNK_SIZE, SIGNATURE_SIZE};
 use crate::systems::pullsync::shell::Undone;
@@ -62,7 +63,7 @@ const BATCH: usize = 256;
 /// Runs nodes of pullsync over TCP.
 #[derive(Arguments)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Pullsync {
+pub(crate) struct Pullsync {
     #[command(subcommand)]
     task: Task,
 }
@@ -121,7 +122,7 @@ struct NodeArguments {
 }
 
 impl Pullsync {
-    pub(super) fn run(self, console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
         match self.task {
             Task::Node(arguments) => arguments.run(console),
         }

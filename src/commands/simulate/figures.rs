@@ -2,11 +2,11 @@
 
 use std::fmt::{self, Display};
 
+use concord_cli::exit;
+use concord_cli::internal::{BOLD, GREEN, RED, YELLOW, counted, grouped, seconds};
 use serde::Serialize;
 
-use crate::cli::exit;
-use crate::cli::plot::{self, Axis, Diagram, Line};
-use crate::cli::text::{BOLD, GREEN, RED, YELLOW, counted, grouped, seconds};
+use crate::commands::plot::{self, Axis, Diagram, Line};
 use crate::models::scale::{DEADLINE_MS, Outcome, Scenario, Verdict};
 
 const COLUMNS: [&str; 7] = [

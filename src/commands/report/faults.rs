@@ -2,8 +2,9 @@
 
 use std::fmt::{self, Write as _};
 
+use concord_cli::internal::{WRITABLE, counted, origin};
+
 use super::{Checked, Judged};
-use crate::cli::text::{WRITABLE, counted, origin};
 use crate::models::checker::{Counterexample, PropertyVerdict, Verdict};
 use crate::models::registry::System;
 

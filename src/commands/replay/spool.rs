@@ -16,7 +16,7 @@ const MOST: u64 = 16 << 30;
      while it comes (--follow), or set TMPDIR to a folder with more room",
     env::temp_dir().display()
 )]
-pub(in crate::cli) struct NoRoom {
+pub(super) struct NoRoom {
     source: io::Error,
 }
 

@@ -3,8 +3,7 @@
 use anyhow::Result;
 use clap::{Args, Command};
 use clap_complete::Shell;
-
-use super::{Console, exit};
+use concord_cli::{Console, exit};
 
 const EXAMPLES: &str = "\
 Examples:

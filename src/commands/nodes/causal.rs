@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
 use clap::{Args, Subcommand};
+use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
 use super::metrics::{Metric, Metrics};
 use super::serving::{self, Failure, Running, told};
-use super::{Console, exit};
 use crate::adapters::causal::{
     Config, Event, Identity, Limits, Node, Peer, RequestError, Requests, write_certificates,
 };
@@ -38,7 +38,7 @@ the input, and when it is interrupted or terminated.";
 /// Runs nodes of `causal`, framed profile, over TLS.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
-pub(super) struct Causal {
+pub(crate) struct Causal {
     #[command(subcommand)]
     task: Task,
 }
@@ -110,7 +110,7 @@ struct Certificates {
 }
 
 impl Causal {
-    pub(super) fn run(self, console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
         match self.task {
             Task::Node(arguments) => arguments.run(console),
             Task::Certificates(Certificates { out, names }) => {
@@ -207,7 +207,7 @@ fn tell(event: &Event<'_>, owns_process: bool) {
         ),
         Event::CaughtUp { submitted } => eprintln!(
             "note: took over what the peers hold, and submitted again {}",
-            super::text::counted(*submitted, "message")
+            concord_cli::internal::counted(*submitted, "message")
         ),
         Event::Failed(error) => {
             eprintln!("error: {error}");

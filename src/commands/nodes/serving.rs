@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use anyhow::{Context, Result};
+use concord_cli::internal::on_signal;
+use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
-use super::signals::on_signal;
-use super::{Console, exit};
 use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
 /// A node that runs beside the requests to it.

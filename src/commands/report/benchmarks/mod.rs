@@ -11,12 +11,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use concord_cli::internal::{WRITABLE, cores};
 use serde::Deserialize;
 
-use crate::cli::options::cores;
-use crate::cli::text::WRITABLE;
 use crate::goals::{self, Goal, Run};
-
 use growth::Growth;
 
 /// The function of a group that others are compared with has a name that starts so.

@@ -5,18 +5,18 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use clap::Args;
+use concord_checker::checker::{Judgement, Limits, Outcome, Stop};
+use concord_checker::registry::{Budget, System};
 
-use crate::cli::check::{Next, Runner, Site, verdict};
-use crate::cli::names::{Which, select};
-use crate::cli::options::cores;
-use crate::cli::page::{self, Shown};
-use crate::cli::{Console, exit};
-use crate::models::checker::{Judgement, Limits, Stop};
-use crate::models::registry::{Budget, System};
+use crate::check::{Next, OnOutcome, Runner, Site, verdict};
+use crate::names::{Selected, Which, select};
+use crate::options::cores;
+use crate::page::{self, Shown};
+use crate::{Console, exit};
 
 /// A page with models and their counterexamples.
 #[derive(Args)]
-pub(in crate::cli) struct Page {
+pub struct Page {
     /// What the page of --html shows: systems, models or variants, or patterns; everything if none is given.
     #[arg(value_name = "NAME", requires = "html")]
     names: Vec<String>,
@@ -28,7 +28,7 @@ pub(in crate::cli) struct Page {
 
 impl Page {
     /// Checks what the page shows, and writes it; none if no page is wanted.
-    pub(in crate::cli) fn write(
+    pub fn write(
         &self,
         systems: &'static [System],
         console: &mut Console<'_>,
@@ -40,17 +40,9 @@ impl Page {
         let context = || format!("cannot write {}", file.display());
         // Before anything is searched, so that a wrong name is known at once.
         File::create(file).map(drop).with_context(context)?;
-        console.catch_signals()?;
-        let limits = Limits {
-            threads: cores(),
-            interrupt: Some(console.interrupt.clone()),
-            ..Limits::default()
-        };
-        let runner = Runner::new(Budget::Quick, limits, Site::Memory, &selected);
         let mut shown: Vec<Shown<'_>> = Vec::new();
-        let (mut worst, mut is_interrupted) = (exit::HOLDS, false);
-        runner.run(console, |console, selected, variant, outcome| {
-            is_interrupted |= outcome.stop == Some(Stop::Interrupt);
+        let mut worst = exit::HOLDS;
+        let mut add = |console: &mut Console<'_>, selected, variant, outcome: Outcome| {
             if outcome.run.judgement() != Judgement::Pass {
                 let (name, word) = (outcome.run.name(), verdict(&outcome.run).0);
                 console.error(format_args!("{name}: {word}"));
@@ -62,9 +54,8 @@ impl Page {
             if let Some(last) = shown.last_mut() {
                 last.add(variant, outcome);
             }
-            Ok(Next::GoOn)
-        })?;
-        if is_interrupted {
+        };
+        if !check_quick(&selected, console, &mut add)? {
             fs::remove_file(file).with_context(context)?;
             console.error("interrupted; no page was written");
             return Ok(Some(exit::INTERRUPTED));
@@ -73,4 +64,26 @@ impl Page {
         console.print(format_args!("{}\n", file.display()))?;
         Ok(Some(worst))
     }
+}
+
+/// Checks `selected` within quick bounds and passes on each outcome. Returns `false` if interrupted.
+pub fn check_quick<'a>(
+    selected: &'a [Selected],
+    console: &mut Console<'_>,
+    each: &mut OnOutcome<'_, 'a, ()>,
+) -> Result<bool> {
+    console.catch_signals()?;
+    let limits = Limits {
+        threads: cores(),
+        interrupt: Some(console.interrupt.clone()),
+        ..Limits::default()
+    };
+    let runner = Runner::new(Budget::Quick, limits, Site::Memory, selected);
+    let mut is_complete = true;
+    runner.run(console, &mut |console, selected, variant, outcome| {
+        is_complete &= outcome.stop != Some(Stop::Interrupt);
+        each(console, selected, variant, outcome);
+        Ok(Next::GoOn)
+    })?;
+    Ok(is_complete)
 }

@@ -1,0 +1,56 @@
+//! A command line for your own models: see [`command`].
+//!
+//! Results go to standard output; progress and diagnostics go to standard error.
+
+mod cases;
+mod check;
+mod console;
+mod explore;
+mod graph;
+mod list;
+mod names;
+mod options;
+mod own;
+mod page;
+mod report;
+mod rerun;
+mod signals;
+mod simulate;
+mod specification;
+mod text;
+mod validate;
+
+pub use console::Console;
+pub use own::{command, command_with};
+
+/// Building blocks of the `concord` binary. Not part of the public API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::check::{Bar, Check, Resume, verdict};
+    pub use crate::console::with_process_console;
+    pub use crate::list::List;
+    pub use crate::names::{Which, select, system};
+    pub use crate::options::{Format, cores, parse_seconds, parse_size};
+    pub use crate::own::{Inspect, conduct};
+    pub use crate::report::{Page, check_quick};
+    pub use crate::signals::on_signal;
+    pub use crate::simulate::RandomWalks;
+    pub use crate::text::{BOLD, GREEN, RED, WRITABLE, YELLOW, counted, grouped, origin, seconds};
+}
+
+/// Exit codes, the same in every subcommand.
+pub mod exit {
+    /// Everything is as it should be.
+    pub const HOLDS: u8 = 0;
+    /// A correct model is violated, a fault escaped, an action never fired, or a trace diverged.
+    pub const VIOLATED: u8 = 1;
+    /// Wrong usage, or an input that cannot be read.
+    pub const USAGE: u8 = 2;
+    /// A limit ended a run before the space was covered, or a trace ends within a line, and nothing was
+    /// violated.
+    pub const INCONCLUSIVE: u8 = 3;
+    /// An error of concord itself.
+    pub const INTERNAL: u8 = 70;
+    /// Interrupted from the keyboard.
+    pub const INTERRUPTED: u8 = 130;
+}
