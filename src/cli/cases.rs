@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum, value_parser};
 use concord_checker::conformance::{self, Cover, Specification};
-use concord_checker::registry::System;
 
 use crate::check::saved;
+use crate::registry::Registry;
 use crate::specification::{Chosen, table};
 use crate::text::counted;
 use crate::{Console, exit};
@@ -59,10 +59,11 @@ enum Covered {
 }
 
 impl Cases {
-    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        self.model.with(systems, console, |specification, console| {
-            self.write(specification, console)
-        })
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        self.model
+            .with(registry, console, |specification, console| {
+                self.write(specification, console)
+            })
     }
 
     fn write(&self, specification: &Specification, console: &mut Console<'_>) -> Result<u8> {

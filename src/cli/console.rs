@@ -79,7 +79,7 @@ impl Console<'_> {
     }
 
     /// Shows what clap says, be it help or an error, and gives its exit code.
-    pub fn usage(&mut self, error: &clap::Error) -> u8 {
+    pub(crate) fn usage(&mut self, error: &clap::Error) -> u8 {
         let text = error.render().ansi().to_string();
         let stream = match error.use_stderr() {
             true => &mut self.errors,

@@ -10,14 +10,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use concord_checker::checker::{CORRECT, Kind, Limits, Run, Verdict};
-use concord_checker::registry::System;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
-use crate::names::{Selected, select_one};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, Shown};
+use crate::registry::{Registry, Selected};
 use crate::text::BOLD;
 use crate::{Console, exit};
 
@@ -61,6 +60,7 @@ const LONGEST: u64 = 4 << 20;
 
 /// What is served.
 struct Explored<'a> {
+    program: &'a str,
     selected: &'a Selected,
     budget: BudgetName,
     /// The variant that was asked for.
@@ -86,8 +86,8 @@ struct Taken {
 }
 
 impl Explore {
-    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        let (subject, variant) = select_one(systems, &self.name)?;
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let (subject, variant) = registry.select_one(&self.name)?;
         let faults = subject.faults().iter().map(|fault| Some(fault.name));
         let variants = [None].into_iter().chain(faults).collect();
         let selected = Selected { subject, variants };
@@ -100,6 +100,7 @@ impl Explore {
             .with_context(context)?;
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
         let explored = Explored {
+            program: &registry.program,
             selected: &selected,
             budget: self.budget,
             variant: variant.unwrap_or(CORRECT),
@@ -115,13 +116,13 @@ impl Explore {
             }
             explored
                 .checked
-                .get_or_init(|| self.check(&selected, variant));
+                .get_or_init(|| self.check(&registry.program, &selected, variant));
         });
         Ok(exit::HOLDS)
     }
 
     /// Checks every variant, so that what is shown is what `concord check` finds.
-    fn check(&self, selected: &Selected, asked: Option<&str>) -> Checked {
+    fn check(&self, program: &str, selected: &Selected, asked: Option<&str>) -> Checked {
         let mut shown = Shown::new(selected);
         let mut run = None;
         let limits = Limits {
@@ -145,7 +146,7 @@ impl Explore {
             }
             shown.add(*variant, outcome);
         }
-        let page = page::fragment(&[shown], asked);
+        let page = page::fragment(program, &[shown], asked);
         Checked { page, run }
     }
 }
@@ -163,7 +164,7 @@ impl Explored<'_> {
                 Ok(walk) => (
                     200,
                     HTML,
-                    page::explorer(self.selected.subject.name(), &walk),
+                    page::explorer(self.program, self.selected.subject.name(), &walk),
                 ),
                 Err(why) => (500, TEXT, why),
             },
@@ -174,9 +175,8 @@ impl Explored<'_> {
             },
             (Method::Get, "/.status") => (200, JSON, self.status()),
             (_, url) if url.starts_with("/.states") => {
-                let why =
-                    "concord no longer serves the Explorer of stateright: POST steps to /walk";
-                (410, TEXT, why.to_owned())
+                let why = "no longer serves the Explorer of stateright: POST steps to /walk";
+                (410, TEXT, format!("{} {why}", self.program))
             }
             _ => (
                 404,

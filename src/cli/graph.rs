@@ -9,10 +9,9 @@ use std::thread;
 use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{CORRECT, Saved, Sequence};
-use concord_checker::registry::System;
 
-use crate::names::select_one;
 use crate::options::BudgetName;
+use crate::registry::Registry;
 use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
@@ -62,12 +61,12 @@ enum Drawn {
 }
 
 impl Graph {
-    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         if Path::new(&self.name).is_file() {
-            console.print(self.sequence(systems)?)?;
+            console.print(self.sequence(registry)?)?;
             return Ok(exit::HOLDS);
         }
-        let (subject, variant) = select_one(systems, &self.name)?;
+        let (subject, variant) = registry.select_one(&self.name)?;
         let most_states = self.max_states as usize;
         let mut picture =
             subject.picture(variant, self.budget.budget(), most_states, self.components);
@@ -92,7 +91,7 @@ impl Graph {
     }
 
     /// A saved counterexample as a sequence diagram.
-    fn sequence(&self, systems: &[System]) -> Result<String> {
+    fn sequence(&self, registry: &Registry) -> Result<String> {
         let context = || format!("cannot draw {}", self.name);
         let bytes = fs::read(&self.name).with_context(context)?;
         let saved = Saved::read(&bytes)
@@ -100,12 +99,7 @@ impl Graph {
             .with_context(context)?;
         let found = &saved.counterexample;
         // Files of earlier releases do not say what is to be drawn, but the model does.
-        let mut subjects = systems.iter().flat_map(|system| (system.models)());
-        let now = || {
-            subjects
-                .find(|subject| subject.name() == found.model)?
-                .explain(found)
-        };
+        let now = || registry.find(&found.model)?.explain(found);
         let Some(explanation) = saved.explanation.clone().or_else(now) else {
             bail!(
                 "{} says nothing that can be drawn, and its steps are no longer possible",

@@ -9,8 +9,8 @@ use concord_checker::registry::{
     ListedModel, ListedProperty, Listing, Origin, Status, System, Variant,
 };
 
-use crate::names::{Which, select};
 use crate::options::Format;
+use crate::registry::{Registry, Which};
 use crate::text::{self, BOLD, DIM, WIDTH, WRITABLE};
 use crate::{Console, exit};
 
@@ -35,30 +35,30 @@ pub struct List {
 
 impl List {
     /// Runs the subcommand.
-    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         if self.names.is_empty() && self.format == Format::Human {
-            for subject in systems.iter().flat_map(|system| (system.models)()) {
+            for subject in registry.subjects() {
                 console.print(format_args!("{}\n", subject.name()))?;
             }
             return Ok(exit::HOLDS);
         }
-        let mut listing = Listing::of(systems);
+        let mut listing = registry.listing();
         if !self.names.is_empty() {
-            self.select(systems, &mut listing)?;
+            self.select(registry, &mut listing)?;
         }
         match self.format {
             Format::Json => console.print_document(&listing)?,
             Format::Human => {
                 let width = console.width.unwrap_or(WIDTH);
-                console.print(human(systems, &listing, width).expect(WRITABLE))?;
+                console.print(human(registry.systems, &listing, width).expect(WRITABLE))?;
             }
         }
         Ok(exit::HOLDS)
     }
 
     /// Leaves what the names select. Of a variant the properties that it violates are left, too.
-    fn select(&self, systems: &'static [System], listing: &mut Listing) -> Result<()> {
-        let selected = select(systems, &self.names, Which::All)?;
+    fn select(&self, registry: &Registry, listing: &mut Listing) -> Result<()> {
+        let selected = registry.select(&self.names, Which::All)?;
         for system in &mut listing.systems {
             system.models.retain_mut(|model| {
                 let mut selected = selected.iter();

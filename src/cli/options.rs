@@ -10,7 +10,7 @@ use concord_checker::checker::States;
 use concord_checker::registry::{Budget, Subject};
 use serde::{Deserialize, Serialize};
 
-use crate::names::Selected;
+use crate::registry::Selected;
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]

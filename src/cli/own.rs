@@ -2,46 +2,40 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use anyhow::{Context as _, ensure};
-use clap::{Args, Parser, Subcommand};
+use anyhow::{Context as _, Result, ensure};
+use clap::{CommandFactory as _, Parser, Subcommand};
 use concord_checker::check::Named;
-use concord_checker::registry::{Subject, System};
+use concord_checker::registry::System;
 
+use crate::registry::Registry;
 use crate::{
-    Console, cases, check, console, exit, explore, graph, list, report, rerun, simulate, validate,
+    Console, cases, check, console, explore, graph, list, program, report, rerun, simulate,
+    validate,
 };
-
-/// What the command of this process is over.
-static MODELS: Mutex<Vec<Named>> = Mutex::new(Vec::new());
 
 const SYSTEMS: &[System] = &[System {
     name: "models",
     summary: "the models of this program",
-    models: || {
-        let models = locked();
-        let subject = |model: &Named| -> Box<dyn Subject> { Box::new(model.clone()) };
-        models.iter().map(subject).collect()
-    },
+    models: Vec::new,
     replay: |_| Err(io::Error::other("models of this program replay no traces")),
     not_expressible: &[],
 }];
 
 /// Checks the models of this program.
 #[derive(Parser)]
-#[command(subcommand_required = true, arg_required_else_help = true)]
-struct Arguments {
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Subcommand)]
 enum Command {
     List(list::List),
-    Check(OwnCheck),
+    /// Checks models: every property of the correct ones, and that every variant is caught.
+    #[group(skip)]
+    Check {
+        #[command(flatten)]
+        check: check::Check,
+        /// Let a path end wherever nothing fair is possible, as TLA+ does.
+        #[arg(long)]
+        may_stop: bool,
+    },
     Resume(check::Resume),
     Simulate {
         #[command(flatten)]
@@ -52,7 +46,8 @@ enum Command {
     },
     #[command(flatten)]
     Inspect(Inspect),
-    Report(OwnReport),
+    /// Writes one page with properties, variants and counterexamples.
+    Report(report::Page),
 }
 
 /// The subcommands that are identical in every program.
@@ -68,33 +63,15 @@ pub enum Inspect {
 
 impl Inspect {
     /// Runs the subcommand.
-    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> anyhow::Result<u8> {
+    pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         match self {
-            Self::Validate(validate) => validate.run(systems, console),
-            Self::Cases(cases) => cases.run(systems, console),
-            Self::Rerun(rerun) => rerun.run(systems, console),
-            Self::Explore(explore) => explore.run(systems, console),
-            Self::Graph(graph) => graph.run(systems, console),
+            Self::Validate(validate) => validate.run(registry, console),
+            Self::Cases(cases) => cases.run(registry, console),
+            Self::Rerun(rerun) => rerun.run(registry, console),
+            Self::Explore(explore) => explore.run(registry, console),
+            Self::Graph(graph) => graph.run(registry, console),
         }
     }
-}
-
-/// Writes one page with properties, variants and counterexamples.
-#[derive(Args)]
-struct OwnReport {
-    #[command(flatten)]
-    page: report::Page,
-}
-
-/// Checks models: every property of the correct ones, and that every variant is caught.
-#[derive(Args)]
-struct OwnCheck {
-    #[command(flatten)]
-    check: check::Check,
-
-    /// Let a path end wherever nothing fair is possible, as TLA+ does.
-    #[arg(long)]
-    may_stop: bool,
 }
 
 /// The subcommands `list`, `check`, `resume`, `simulate`, `validate`, `cases`, `rerun`, `explore`, `graph` and `report` over
@@ -119,71 +96,52 @@ pub fn command(models: impl IntoIterator<Item = Named>) -> ExitCode {
     console::with_process_console(|console| command_with(models, std::env::args_os(), console))
 }
 
-/// The same with given arguments, the first of which is the program's name, and streams. Gives the exit
-/// code. One after the other: a process knows the models of one command at a time.
+/// Like [`command()`], with the given arguments and streams. Returns the exit code.
+///
+/// The first argument is the name of the program, which hints and help refer to.
 pub fn command_with(
     models: impl IntoIterator<Item = Named>,
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    *locked() = models.into_iter().collect();
-    match Arguments::try_parse_from(arguments) {
-        Ok(arguments) => conduct(console, |console| match arguments.command {
-            Command::List(list) => list.run(SYSTEMS, console),
-            Command::Check(OwnCheck {
-                mut check,
-                may_stop,
-            }) => {
-                check.may_stop = may_stop;
-                run_check(&check, console)
-            }
-            Command::Resume(resume) => run_check(&resume.check()?, console),
-            Command::Simulate { walks, replicas } => {
-                let message = "--replicas and its options cannot run the models of this program";
-                ensure!(replicas.is_empty(), message);
-                walks.run(SYSTEMS, console)
-            }
-            Command::Inspect(inspect) => inspect.run(SYSTEMS, console),
-            Command::Report(report) => {
-                let written = report.page.write(SYSTEMS, console)?;
-                written.context("name the file of the page: --html FILE")
-            }
-        }),
-        Err(error) => console.usage(&error),
-    }
+    run(Vec::from_iter(models), Vec::from_iter(arguments), console)
 }
 
-/// Does the work of a subcommand, and gives the exit code for whatever comes of it.
-pub fn conduct(
-    console: &mut Console<'_>,
-    work: impl FnOnce(&mut Console<'_>) -> anyhow::Result<u8>,
-) -> u8 {
-    // Nothing is used after a panic but the streams, and those only to say so.
-    match catch_unwind(AssertUnwindSafe(|| work(console))) {
-        Ok(Ok(code)) => code,
-        Ok(Err(error)) => {
-            console.error(format_args!("{error:#}"));
-            if error.is::<console::Unwritten>() {
-                exit::INTERNAL
-            } else {
-                exit::USAGE
-            }
+// Not generic, so that callers do not compile the command again.
+fn run(models: Vec<Named>, arguments: Vec<OsString>, console: &mut Console<'_>) -> u8 {
+    let parser = program::edit_help(Command::command(), &without_built_in_systems);
+    program::execute(parser, SYSTEMS, models, arguments, console, dispatch)
+}
+
+fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    match command {
+        Command::List(list) => list.run(registry, console),
+        Command::Check {
+            mut check,
+            may_stop,
+        } => {
+            check.may_stop = may_stop;
+            check.run(registry, console)
         }
-        Err(_) => {
-            console.error("concord itself failed, the panic is above; please report it");
-            exit::INTERNAL
+        Command::Resume(resume) => resume.check()?.run(registry, console),
+        Command::Simulate { walks, replicas } => {
+            let message = "--replicas and its options cannot run the models of this program";
+            ensure!(replicas.is_empty(), message);
+            walks.run(registry, console)
+        }
+        Command::Inspect(inspect) => inspect.run(registry, console),
+        Command::Report(page) => {
+            let written = page.write(registry, console)?;
+            written.context("name the file of the page: --html FILE")
         }
     }
 }
 
-fn run_check(check: &check::Check, console: &mut Console<'_>) -> anyhow::Result<u8> {
-    if check.may_stop {
-        let mut models = locked();
-        *models = models.drain(..).map(Named::may_stop).collect();
-    }
-    check.run(SYSTEMS, console)
-}
-
-fn locked() -> MutexGuard<'static, Vec<Named>> {
-    MODELS.lock().unwrap_or_else(PoisonError::into_inner)
+/// Removes the examples that name a built-in system from a help text.
+fn without_built_in_systems(help: &str) -> String {
+    let help = help.replace("`counter/*`", "`prefix*`");
+    let is_system = |word| matches!(word, "counter" | "catalog");
+    let mut lines: Vec<_> = help.lines().collect();
+    lines.retain(|line| !line.split(|c: char| !c.is_alphabetic()).any(is_system));
+    lines.join("\n").replace("Examples:\n\n", "")
 }

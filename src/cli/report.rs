@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use clap::Args;
 use concord_checker::checker::{Judgement, Limits, Outcome, Stop};
-use concord_checker::registry::{Budget, System};
+use concord_checker::registry::Budget;
 
 use crate::check::{Next, OnOutcome, Runner, Site, verdict};
-use crate::names::{Selected, Which, select};
 use crate::options::cores;
 use crate::page::{self, Shown};
+use crate::registry::{Registry, Selected, Which};
 use crate::{Console, exit};
 
 /// A page with models and their counterexamples.
@@ -28,15 +28,11 @@ pub struct Page {
 
 impl Page {
     /// Checks what the page shows, and writes it; none if no page is wanted.
-    pub fn write(
-        &self,
-        systems: &'static [System],
-        console: &mut Console<'_>,
-    ) -> Result<Option<u8>> {
+    pub fn write(&self, registry: &Registry, console: &mut Console<'_>) -> Result<Option<u8>> {
         let Some(file) = &self.html else {
             return Ok(None);
         };
-        let selected = select(systems, &self.names, Which::All)?;
+        let selected = registry.select(&self.names, Which::All)?;
         let context = || format!("cannot write {}", file.display());
         // Before anything is searched, so that a wrong name is known at once.
         File::create(file).map(drop).with_context(context)?;
@@ -60,7 +56,7 @@ impl Page {
             console.error("interrupted; no page was written");
             return Ok(Some(exit::INTERRUPTED));
         }
-        fs::write(file, page::report(&shown)).with_context(context)?;
+        fs::write(file, page::report(&registry.program, &shown)).with_context(context)?;
         console.print(format_args!("{}\n", file.display()))?;
         Ok(Some(worst))
     }

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
 use concord_checker::checker::{Reproduction, RerunVerdict, Saved};
-use concord_checker::registry::{Subject, System};
+use concord_checker::registry::Subject;
 
 use crate::options::{Format, StatesShown};
+use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained_path};
 use crate::{Console, exit};
 
@@ -55,14 +56,14 @@ enum Expected {
 }
 
 impl Rerun {
-    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let files = self.all_files()?;
         let is_shown = files.len() == 1 || self.states.is_some();
         let mut worst = exit::HOLDS;
         let mut all = Vec::new();
         for path in &files {
             let file = path.to_string_lossy();
-            let found = Found::read(systems, path);
+            let found = Found::read(registry, path);
             let reproduction = match &found {
                 Ok(found) => found.reproduce(),
                 Err(why) => Reproduction::unusable(why),
@@ -184,11 +185,10 @@ struct Found {
 }
 
 impl Found {
-    fn read(systems: &[System], file: &Path) -> Result<Self, String> {
+    fn read(registry: &Registry, file: &Path) -> Result<Self, String> {
         let bytes = fs::read(file).map_err(|error| format!("the file cannot be read: {error}"))?;
         let saved = Saved::read(&bytes)?;
-        let mut subjects = systems.iter().flat_map(|system| (system.models)());
-        let subject = subjects.find(|subject| subject.name() == saved.counterexample.model);
+        let subject = registry.find(&saved.counterexample.model);
         Ok(Found { saved, subject })
     }
 

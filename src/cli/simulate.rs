@@ -9,11 +9,10 @@ use clap::{Args, value_parser};
 use concord_checker::checker::{
     Coverage, Kind, Limits, Observer, Progress, Report, Run, Simulated, Stop, Verdict, Walks,
 };
-use concord_checker::registry::System;
 
 use crate::check::{Bar, saved, summary, violation};
-use crate::names::select_one;
 use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
+use crate::registry::Registry;
 use crate::text::{self, BOLD, counted, grouped};
 use crate::{Console, exit};
 
@@ -72,8 +71,8 @@ pub struct RandomWalks {
 
 impl RandomWalks {
     /// Runs the subcommand.
-    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        let (mut subject, variant) = select_one(systems, &self.name)?;
+    pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
@@ -119,6 +118,7 @@ impl RandomWalks {
                 for found in &outcome.counterexamples {
                     let explanation = explanations.get(&found.property);
                     let told = violation(
+                        &registry.program,
                         found,
                         explanation,
                         self.states,

@@ -10,10 +10,9 @@ use clap::{Args, value_parser};
 use concord_checker::checker::Limits;
 use concord_checker::conformance::{Coverage, Share, Specification};
 use concord_checker::readable::{cut, visible};
-use concord_checker::registry::System;
 
-use crate::names::select_one;
 use crate::options::{BoundChange, BudgetName, parse_seconds, parse_size};
+use crate::registry::Registry;
 use crate::text::{BOLD, WRITABLE, grouped};
 use crate::{Console, exit};
 
@@ -48,11 +47,11 @@ impl Chosen {
     /// Does the work of a subcommand on the model.
     pub(crate) fn with(
         &self,
-        systems: &'static [System],
+        registry: &Registry,
         console: &mut Console<'_>,
         work: impl FnOnce(&Specification, &mut Console<'_>) -> Result<u8>,
     ) -> Result<u8> {
-        let (mut subject, variant) = select_one(systems, &self.name)?;
+        let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
         let specification = subject.specification(variant, self.budget.budget());
         let specification = specification

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use concord_checker::conformance::{Conformance, Log, Mapping, Specification, Validated};
-use concord_checker::registry::System;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
 use crate::check::saved;
 use crate::options::Format;
+use crate::registry::Registry;
 use crate::specification::{Chosen, table};
 use crate::{Console, exit, page};
 
@@ -69,13 +69,19 @@ pub struct Validate {
 }
 
 impl Validate {
-    pub(crate) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        self.model.with(systems, console, |specification, console| {
-            self.judge(specification, console)
-        })
+    pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        self.model
+            .with(registry, console, |specification, console| {
+                self.judge(&registry.program, specification, console)
+            })
     }
 
-    fn judge(&self, specification: &Specification, console: &mut Console<'_>) -> Result<u8> {
+    fn judge(
+        &self,
+        program: &str,
+        specification: &Specification,
+        console: &mut Console<'_>,
+    ) -> Result<u8> {
         let mut copies = Vec::new();
         let logs = self.runs(console, &mut copies)?;
         if let Some(directory) = &self.out {
@@ -102,7 +108,7 @@ impl Validate {
             }))?,
         }
         if let Some(file) = &self.html {
-            let page = page::logs(&specification.name(), &runs, coverage.as_ref());
+            let page = page::logs(program, &specification.name(), &runs, coverage.as_ref());
             fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
         }
         let count = |verdict| runs.iter().filter(|run| run.verdict == verdict).count();

@@ -21,7 +21,7 @@ pub(super) struct Completions {
 
 impl Completions {
     pub(super) fn run(&self, mut command: Command, console: &mut Console<'_>) -> Result<u8> {
-        let name = command.get_name().to_owned();
+        let name = command.get_bin_name().unwrap_or_default().to_owned();
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut command, name, &mut script);
         console.print(String::from_utf8(script)?)?;

@@ -10,9 +10,12 @@ mod simulate;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use anyhow::Result;
+use clap::{CommandFactory as _, Parser};
 use concord_cli::Console;
-use concord_cli::internal::{Check, Inspect, List, Resume, conduct, with_process_console};
+use concord_cli::internal::{
+    Check, Inspect, List, Registry, Resume, execute, renamed, with_process_console,
+};
 
 use crate::models::registry::System;
 
@@ -36,13 +39,6 @@ Names:
 /// known fault, which the model's properties must catch.
 #[derive(Parser)]
 #[command(name = "concord", version, after_long_help = EXIT_CODES)]
-#[command(subcommand_required = true, arg_required_else_help = true)]
-struct Arguments {
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(Subcommand)]
 enum Command {
     List(List),
     Check(Check),
@@ -69,29 +65,26 @@ pub fn run(
     arguments: impl IntoIterator<Item = OsString>,
     console: &mut Console<'_>,
 ) -> u8 {
-    match Arguments::try_parse_from(arguments) {
-        Ok(arguments) => conduct(console, |console| {
-            perform(arguments.command, systems, console)
-        }),
-        Err(error) => console.usage(&error),
-    }
+    run_collected(systems, Vec::from_iter(arguments), console)
 }
 
-fn perform(
-    command: Command,
-    systems: &'static [System],
-    console: &mut Console<'_>,
-) -> anyhow::Result<u8> {
+// Not generic, so that callers do not compile the command again.
+fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut Console<'_>) -> u8 {
+    execute(Command::command(), systems, vec![], args, console, dispatch)
+}
+
+fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    let parser = || renamed(Command::command(), &registry.program).display_name(&registry.program);
     match command {
-        Command::List(list) => list.run(systems, console),
-        Command::Check(check) => check.run(systems, console),
-        Command::Resume(resume) => resume.check()?.run(systems, console),
-        Command::Simulate(simulate) => simulate.run(systems, console),
-        Command::Replay(replay) => replay.run(systems, console),
-        Command::Inspect(inspect) => inspect.run(systems, console),
-        Command::Report(report) => report.run(systems, console),
+        Command::List(list) => list.run(registry, console),
+        Command::Check(check) => check.run(registry, console),
+        Command::Resume(resume) => resume.check()?.run(registry, console),
+        Command::Simulate(simulate) => simulate.run(registry, console),
+        Command::Replay(replay) => replay.run(registry, console),
+        Command::Inspect(inspect) => inspect.run(registry, console),
+        Command::Report(report) => report.run(registry, console),
         Command::Nodes(nodes) => nodes.run(console),
-        Command::Completions(completions) => completions.run(Arguments::command(), console),
-        Command::Man(man) => man.run(Arguments::command(), console),
+        Command::Completions(completions) => completions.run(parser(), console),
+        Command::Man(man) => man.run(parser(), console),
     }
 }

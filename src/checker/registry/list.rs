@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::names::{DECLARED, Models};
 use super::{Budget, Claimed, NotExpressible, Property, Subject, System, Variant};
 use crate::checker::{Bounds, FairKinds, Kind};
 
@@ -56,9 +57,15 @@ pub struct ListedProperty {
 impl Listing {
     /// Lists `systems`.
     pub fn of(systems: &[System]) -> Self {
+        Self::with_models(systems, DECLARED)
+    }
+
+    /// For `concord-cli`; not part of the public API.
+    #[doc(hidden)]
+    pub fn with_models(systems: &[System], models: Models<'_>) -> Self {
         Listing {
             schema: "concord.list/1",
-            systems: systems.iter().map(System::list).collect(),
+            systems: systems.iter().map(|each| each.list_with(models)).collect(),
         }
     }
 }
@@ -66,12 +73,13 @@ impl Listing {
 impl System {
     /// This system as `concord list` shows it.
     pub fn list(&self) -> ListedSystem {
+        self.list_with(DECLARED)
+    }
+
+    fn list_with(&self, models: Models<'_>) -> ListedSystem {
         ListedSystem {
             name: self.name,
-            models: (self.models)()
-                .iter()
-                .map(|subject| list(&**subject))
-                .collect(),
+            models: models(self).iter().map(|model| list(&**model)).collect(),
             not_expressible: self.not_expressible,
         }
     }

@@ -16,21 +16,7 @@ pub struct Target {
 /// What `name` selects: every model of `system`, or `system/model`, or one variant of it by
 /// `system/model@variant`, where `@correct` is the correct model. None if nothing has that name.
 pub fn resolve(systems: &'static [System], name: &str) -> Option<Vec<Target>> {
-    let (model, variant) = match name.split_once('@') {
-        Some((model, variant)) => (model, Some(variant)),
-        None => (name, None),
-    };
-    let targets = targets(
-        systems,
-        |system, known| known == model || (variant.is_none() && system == name),
-        |known| variant.is_none_or(|variant| variant == known),
-    );
-    let exact = targets.into_iter().map(|target| Target {
-        is_exact: variant.is_some(),
-        ..target
-    });
-    let exact: Vec<_> = exact.collect();
-    (!exact.is_empty()).then_some(exact)
+    Target::resolve(systems, DECLARED, name)
 }
 
 /// The models that are wanted, by the names of their systems and their own, with the variants that are.
@@ -39,44 +25,82 @@ pub fn targets(
     is_model: impl Fn(&str, &str) -> bool,
     is_variant: impl Fn(&str) -> bool,
 ) -> Vec<Target> {
-    let mut targets = Vec::new();
-    for system in systems {
-        for subject in (system.models)() {
-            if !is_model(system.name, subject.name()) {
-                continue;
-            }
-            let mut variants = variants(&*subject);
-            variants.retain(|variant| is_variant(variant.unwrap_or(CORRECT)));
-            if !variants.is_empty() {
-                targets.push(Target {
-                    system,
-                    subject,
-                    variants,
-                    is_exact: false,
-                });
-            }
-        }
-    }
-    targets
+    Target::matching(systems, DECLARED, &is_model, &is_variant)
 }
 
 /// Every name that [`resolve`] knows, `@correct` left out.
 pub fn names(systems: &[System]) -> Vec<String> {
-    let mut names = Vec::new();
-    for system in systems {
-        names.push(system.name.to_owned());
-        for subject in (system.models)() {
-            names.push(subject.name().to_owned());
-            let faults = subject.faults().iter();
-            names.extend(faults.map(|fault| format!("{}@{}", subject.name(), fault.name)));
-        }
-    }
-    names
+    Target::names(systems, DECLARED)
 }
 
-fn variants(subject: &dyn Subject) -> Vec<Option<&'static str>> {
-    let faults = subject.faults().iter();
-    std::iter::once(None)
-        .chain(faults.map(|fault| Some(fault.name)))
-        .collect()
+/// Builds the models of a system. Unlike [`System::models`], it can capture values.
+pub(super) type Models<'a> = &'a dyn Fn(&System) -> Vec<Box<dyn Subject>>;
+
+pub(super) const DECLARED: Models<'_> = &|system| (system.models)();
+
+// For `concord-cli`; not part of the public API.
+#[doc(hidden)]
+impl Target {
+    /// [`resolve`] over the given models.
+    pub fn resolve(
+        systems: &'static [System],
+        models: Models<'_>,
+        name: &str,
+    ) -> Option<Vec<Self>> {
+        let (model, variant) = match name.split_once('@') {
+            Some((model, variant)) => (model, Some(variant)),
+            None => (name, None),
+        };
+        let mut targets = Self::matching(
+            systems,
+            models,
+            &|system, known| known == model || (variant.is_none() && system == name),
+            &|known| variant.is_none_or(|variant| variant == known),
+        );
+        for target in &mut targets {
+            target.is_exact = variant.is_some();
+        }
+        (!targets.is_empty()).then_some(targets)
+    }
+
+    /// [`targets`] over the given models.
+    pub fn matching(
+        systems: &'static [System],
+        models: Models<'_>,
+        is_model: &dyn Fn(&str, &str) -> bool,
+        is_variant: &dyn Fn(&str) -> bool,
+    ) -> Vec<Self> {
+        let mut targets = Vec::new();
+        for system in systems {
+            for subject in models(system) {
+                let mut variants = vec![None];
+                variants.extend(subject.faults().iter().map(|fault| Some(fault.name)));
+                let is_wanted = is_model(system.name, subject.name());
+                variants.retain(|variant| is_wanted && is_variant(variant.unwrap_or(CORRECT)));
+                if !variants.is_empty() {
+                    targets.push(Target {
+                        system,
+                        subject,
+                        variants,
+                        is_exact: false,
+                    });
+                }
+            }
+        }
+        targets
+    }
+
+    /// [`names()`] over the given models.
+    pub fn names(systems: &[System], models: Models<'_>) -> Vec<String> {
+        let mut names = Vec::new();
+        for system in systems {
+            names.push(system.name.to_owned());
+            for subject in models(system) {
+                names.push(subject.name().to_owned());
+                let faults = subject.faults().iter();
+                names.extend(faults.map(|fault| format!("{}@{}", subject.name(), fault.name)));
+            }
+        }
+        names
+    }
 }

@@ -118,6 +118,7 @@ impl Telling<'_> {
         let explanation = made.explanations.get(&found.property);
         let saved = self.check.out.as_deref();
         out.write_str(&violation(
+            &self.check.program,
             found,
             explanation,
             self.check.states,
@@ -155,6 +156,7 @@ impl Telling<'_> {
 
 /// What is violated and how, and the command that executes it if it was saved in a directory.
 pub(crate) fn violation(
+    program: &str,
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: StatesShown,
@@ -169,7 +171,7 @@ pub(crate) fn violation(
     text.push_str(&explained(found, explanation, states.states(), terminal));
     if let Some(directory) = saved {
         let file = directory.join(found.file_name());
-        writeln!(text, "  execute:    concord rerun {}", file.display()).expect(WRITABLE);
+        writeln!(text, "  execute:    {program} rerun {}", file.display()).expect(WRITABLE);
     }
     text
 }

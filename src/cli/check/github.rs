@@ -70,7 +70,7 @@ fn markdown(check: &Check, made: &[Made], report: &Report) -> String {
 
 fn write(out: &mut String, check: &Check, made: &[Made], report: &Report) -> std::fmt::Result {
     let (word, _, details) = summary::verdict_of(report, made.len());
-    writeln!(out, "## concord: {word}\n\n{details}\n")?;
+    writeln!(out, "## {}: {word}\n\n{details}\n", check.program)?;
     writeln!(
         out,
         "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|"

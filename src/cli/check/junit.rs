@@ -20,7 +20,7 @@ pub(super) fn create(file: &Path) -> Result<()> {
 
 /// Writes the report on all runs.
 pub(super) fn write(file: &Path, check: &Check, made: &[Made], seconds: f64) -> Result<()> {
-    let mut report = quick_junit::Report::new("concord check");
+    let mut report = quick_junit::Report::new(format!("{} check", check.program));
     report.set_time(Duration::from_secs_f64(seconds));
     for runs in made.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
         let mut suite = TestSuite::new(&runs[0].outcome.run.model);

@@ -18,16 +18,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
+use concord_checker::check::Named;
 use concord_checker::checker::{
     Explanation, Judgement, Limits, Outcome, Process, Report, Run, SearchError, Stop, Verdict,
 };
-use concord_checker::registry::{Reduction, System};
+use concord_checker::registry::Reduction;
 use serde::{Deserialize, Serialize};
 
-use crate::names::{Selected, Which, select};
 use crate::options::{
     BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
 };
+use crate::registry::{Registry, Selected, Which};
 use crate::text::counted;
 use crate::{Console, exit};
 
@@ -168,6 +169,11 @@ pub struct Check {
     #[arg(skip)]
     #[serde(skip)]
     is_resumed: bool,
+
+    /// The name of the program, for hints.
+    #[arg(skip)]
+    #[serde(skip)]
+    program: String,
 }
 
 /// How much is told.
@@ -192,15 +198,20 @@ struct Made {
 
 impl Check {
     /// Runs the subcommand.
-    pub fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        let mut selected = select(systems, &self.names, self.which())?;
+    pub fn run(mut self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        self.program.clone_from(&registry.program);
+        let mut registry = registry.clone();
+        if self.may_stop {
+            registry.named = registry.named.into_iter().map(Named::may_stop).collect();
+        }
+        let mut selected = registry.select(&self.names, self.which())?;
         self.change_bounds(&mut selected, console)?;
         self.reduce(&mut selected)?;
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
         }
         if let (Some(directory), false) = (&self.checkpoint, self.is_resumed) {
-            resume::prepare(directory, self)?;
+            resume::prepare(directory, &self)?;
         }
         if let Some(directory) = &self.out {
             saved::create(directory)?;
@@ -209,7 +220,7 @@ impl Check {
             junit::create(file)?;
         }
         console.catch_signals()?;
-        let site = match Site::of(self, console) {
+        let site = match Site::of(&self, console) {
             Err(_) if console.interrupt.load(Ordering::Relaxed) => return Ok(exit::INTERRUPTED),
             site => site?,
         };
@@ -236,21 +247,21 @@ impl Check {
             report.verdict = Judgement::Inconclusive;
         }
         if let Some(file) = &self.junit {
-            junit::write(file, self, &made, seconds)?;
+            junit::write(file, &self, &made, seconds)?;
         }
         match self.format {
             Format::Json => console.print_document(&report)?,
             Format::Human => {
                 let told = self.told(console);
                 if told != Told::Verdict {
-                    console.print(failures::text(self, told, &made, console.width))?;
+                    console.print(failures::text(&self, told, &made, console.width))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
                 console.print(summary::text(&report, all.sum(), told == Told::All))?;
             }
         }
         if console.owns_process {
-            github::tell(self, &made, &report, console)?;
+            github::tell(&self, &made, &report, console)?;
         }
         Ok(match is_interrupted {
             true => exit::INTERRUPTED,
@@ -414,7 +425,8 @@ impl Check {
     fn resumption(&self) -> Option<String> {
         let process = self.process.map(|index| format!(" --process {index}"));
         Some(format!(
-            "concord resume {}{}",
+            "{} resume {}{}",
+            self.program,
             self.checkpoint.as_ref()?.display(),
             process.unwrap_or_default()
         ))
@@ -422,30 +434,23 @@ impl Check {
 
     /// The command that gives one run again, alone.
     fn command(&self, run: &Run) -> String {
-        let mut command = format!("concord check {}@{}", run.model, run.variant);
-        let mut add = |option: &str, value: Option<String>| {
-            if let Some(value) = value {
-                command.push_str(&format!(" --{option} {value}"));
-            }
-        };
-        add(
-            "budget",
-            (self.budget == BudgetName::Full).then(|| "full".to_owned()),
-        );
+        let mut words = vec![format!(
+            "{} check {}@{}",
+            self.program, run.model, run.variant
+        )];
+        words.extend((self.budget == BudgetName::Full).then(|| "--budget full".to_owned()));
         for BoundChange { name, to } in &self.bound {
-            add("bound", Some(format!("{name}={to}")));
+            words.push(format!("--bound {name}={to}"));
         }
-        add(
-            "max-states",
-            self.max_states.map(|states| states.to_string()),
-        );
+        words.extend(self.max_states.map(|max| format!("--max-states {max}")));
         let seconds = self.timeout.map(|timeout| timeout.as_secs_f64());
-        add("timeout", seconds.map(|seconds| seconds.to_string()));
-        add("memory", self.memory.map(|bytes| bytes.to_string()));
-        add("disk", self.disk.map(|bytes| bytes.to_string()));
-        add("threads", Some("1".to_owned()));
-        command.extend(self.reductions().flat_map(|(_, flag)| [" ", flag]));
-        command
+        words.extend(seconds.map(|seconds| format!("--timeout {seconds}")));
+        words.extend(self.memory.map(|bytes| format!("--memory {bytes}")));
+        words.extend(self.disk.map(|bytes| format!("--disk {bytes}")));
+        words.push("--threads 1".to_owned());
+        words.extend(self.reductions().map(|(_, flag)| flag.to_owned()));
+        words.extend(self.may_stop.then(|| "--may-stop".to_owned()));
+        words.join(" ")
     }
 }
 

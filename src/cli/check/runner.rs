@@ -16,7 +16,7 @@ use concord_checker::registry::Budget;
 use super::bar::Bar;
 use super::site::Site;
 use crate::Console;
-use crate::names::Selected;
+use crate::registry::Selected;
 
 /// With a time limit, no run has more states at first, so that small models are finished before large ones.
 const FIRST_ROUND: usize = 1 << 12;

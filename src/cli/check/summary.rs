@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::{Judgement, Report, Run};
 
 use super::table::verdict;
-use crate::names::Selected;
+use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// Words for what came of runs, in the order in which they are told.

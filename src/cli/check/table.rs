@@ -2,7 +2,7 @@
 
 use concord_checker::checker::{Bounds, CORRECT, Judgement, PropertyVerdict, Run, Verdict};
 
-use crate::names::Selected;
+use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 
 /// The word for what came of a run, and its colour.

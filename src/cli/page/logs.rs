@@ -12,7 +12,12 @@ use crate::text::grouped;
 /// Longer paths are not drawn: no browser would show them.
 const MOST_STEPS: usize = 2_000;
 
-pub(crate) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>) -> String {
+pub(crate) fn logs(
+    program: &str,
+    model: &str,
+    runs: &[Validated],
+    coverage: Option<&Coverage>,
+) -> String {
     let refusals = runs.iter().filter_map(|run| run.refusal.as_ref());
     let prefixes = refusals.filter_map(|refusal| Some((&refusal.place, refusal.prefix.as_ref()?)));
     let prefixes: Vec<_> = prefixes
@@ -21,7 +26,7 @@ pub(crate) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>)
         .collect();
     let content = html! {
         nav aria-label="Logs" {
-            h1 { "concord" }
+            h1 { (program) }
             label { "Filter " input #filter type="search" autocomplete="off"; }
             ul {
                 li { a href="#verdicts" { (model) } }
@@ -40,7 +45,7 @@ pub(crate) fn logs(model: &str, runs: &[Validated], coverage: Option<&Coverage>)
             }
         }
     };
-    page(model, &content, None).into_string()
+    page(program, model, &content, None).into_string()
 }
 
 fn table(coverage: &Coverage) -> Markup {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::{Explanation, Outcome, Sequence};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::names::Selected;
+use crate::registry::Selected;
 
 pub(crate) use logs::logs;
 pub(crate) use paths::walk;
@@ -64,28 +64,34 @@ impl<'a> Shown<'a> {
 }
 
 /// A page that is a file of its own.
-pub(crate) fn report(shown: &[Shown<'_>]) -> String {
+pub(crate) fn report(program: &str, shown: &[Shown<'_>]) -> String {
     let title = match shown {
         [one] => one.selected.subject.name().to_owned(),
         several => format!("{} models", several.len()),
     };
-    page(&title, &models::models(shown, false, None), None).into_string()
+    page(
+        program,
+        &title,
+        &models::models(program, shown, false, None),
+        None,
+    )
+    .into_string()
 }
 
 /// A page that is served: the models come when they are checked, and steps are taken by hand.
-pub(crate) fn explorer(model: &str, beginning: &Markup) -> String {
+pub(crate) fn explorer(program: &str, model: &str, beginning: &Markup) -> String {
     let waiting = html! {
         div #report data-load="report" { p role="status" { "Checking " (model) "…" } }
     };
-    page(model, &waiting, Some(beginning)).into_string()
+    page(program, model, &waiting, Some(beginning)).into_string()
 }
 
 /// What takes the place of the above once the model is checked.
-pub(crate) fn fragment(shown: &[Shown<'_>], asked: Option<&str>) -> String {
-    models::models(shown, true, asked).into_string()
+pub(crate) fn fragment(program: &str, shown: &[Shown<'_>], asked: Option<&str>) -> String {
+    models::models(program, shown, true, asked).into_string()
 }
 
-fn page(title: &str, content: &Markup, by_hand: Option<&Markup>) -> Markup {
+fn page(program: &str, title: &str, content: &Markup, by_hand: Option<&Markup>) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -93,7 +99,7 @@ fn page(title: &str, content: &Markup, by_hand: Option<&Markup>) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
-                title { "concord: " (title) }
+                title { (program) ": " (title) }
                 style { (PreEscaped(STYLE)) }
             }
             body {

@@ -11,14 +11,19 @@ use crate::text::{bounds, counted, grouped, origin};
 
 /// Links to all models and counterexamples, and each of them as a part of its own.
 /// `first` is the variant that somebody wants to see: its shortest counterexample is shown at once.
-pub(super) fn models(shown: &[Shown<'_>], is_served: bool, first: Option<&str>) -> Markup {
+pub(super) fn models(
+    program: &str,
+    shown: &[Shown<'_>],
+    is_served: bool,
+    first: Option<&str>,
+) -> Markup {
     let runs = shown.iter().flat_map(|model| &model.runs);
     let runs = runs.filter(|run| run.variant.is_some() && run.variant == first);
     let found = runs.flat_map(|run| &run.outcome.counterexamples);
     let first = found.min_by_key(|found| found.steps.len()).map(id_of);
     html! {
         nav aria-label="Models" {
-            h1 { "concord" }
+            h1 { (program) }
             @if is_served { a href="#by-hand" { "Step by hand" } }
             label { "Filter " input #filter type="search" autocomplete="off"; }
             ul {

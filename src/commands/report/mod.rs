@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_cli::internal::{GREEN, Page, RED, Which, check_quick, counted, select, verdict};
+use concord_cli::internal::{GREEN, Page, RED, Registry, Which, check_quick, counted, verdict};
 use concord_cli::{Console, exit};
 
 use crate::criterion_home;
 use crate::models::checker::{Judgement, Outcome};
-use crate::models::registry::{System, Variant};
+use crate::models::registry::Variant;
 use benchmarks::Benchmarks;
 
 const EXAMPLES: &str = "\
@@ -65,17 +65,17 @@ struct Checked {
 }
 
 impl Report {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
-        if let Some(written) = self.page.write(systems, console)? {
+    pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        if let Some(written) = self.page.write(registry, console)? {
             return Ok(written);
         }
-        let Some(checked) = check_all(systems, console)? else {
+        let Some(checked) = check_all(registry, console)? else {
             console.error("interrupted; no report was written");
             return Ok(exit::INTERRUPTED);
         };
         let files = [
             ("state-space.json", state_space::render(&checked)),
-            ("faults.md", faults::render(systems, &checked)),
+            ("faults.md", faults::render(registry.systems, &checked)),
         ];
         if self.check {
             return self.compare(&files, console);
@@ -96,7 +96,7 @@ impl Report {
                 criterion.display()
             )),
         }
-        Ok(judge(&checked, console))
+        Ok(judge(&registry.program, &checked, console))
     }
 
     /// Keeps a page that has more: not every bench may have run.
@@ -153,11 +153,8 @@ fn read(file: &Path) -> Result<Option<String>> {
 }
 
 /// Checks everything; none if the user wants no more.
-fn check_all(
-    systems: &'static [System],
-    console: &mut Console<'_>,
-) -> Result<Option<Vec<Checked>>> {
-    let selected = select(systems, &[], Which::All)?;
+fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Vec<Checked>>> {
+    let selected = registry.select(&[], Which::All)?;
     let mut checked: Vec<Checked> = Vec::new();
     let is_complete = check_quick(&selected, console, &mut |_, selected, variant, outcome| {
         let subject = &selected.subject;
@@ -179,7 +176,7 @@ fn check_all(
 }
 
 /// Reports are written whatever they say, but a failure is not passed over.
-fn judge(checked: &[Checked], console: &mut Console<'_>) -> u8 {
+fn judge(program: &str, checked: &[Checked], console: &mut Console<'_>) -> u8 {
     let mut worst = exit::HOLDS;
     for model in checked {
         let faults = model.faults.iter().map(|judged| &judged.outcome);
@@ -191,7 +188,7 @@ fn judge(checked: &[Checked], console: &mut Console<'_>) -> u8 {
             };
             let word = verdict(&outcome.run).0;
             console.error(format_args!(
-                "{}: {word}; see `concord check`",
+                "{}: {word}; see `{program} check`",
                 outcome.run.name()
             ));
             // A failure outranks a doubt.

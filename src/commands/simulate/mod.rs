@@ -10,10 +10,9 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use clap::{Arg, Args};
-use concord_cli::internal::{Bar, Format, RandomWalks, counted};
+use concord_cli::internal::{Bar, Format, RandomWalks, Registry, counted};
 use concord_cli::{Console, exit};
 
-use crate::models::registry::System;
 use crate::models::scale::{self, Core, Scenario, Verdict};
 use figures::{Figures, Run};
 
@@ -38,10 +37,10 @@ pub(super) struct Simulate {
 }
 
 impl Simulate {
-    pub(super) fn run(&self, systems: &'static [System], console: &mut Console<'_>) -> Result<u8> {
+    pub(super) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         match self.replicas.replicas.is_empty() {
-            true => self.walks.run(systems, console),
-            false => self.replicas.run(&self.walks, systems, console),
+            true => self.walks.run(registry, console),
+            false => self.replicas.run(&self.walks, registry, console),
         }
     }
 }
@@ -105,10 +104,10 @@ impl Replicas {
     fn run(
         &self,
         common: &RandomWalks,
-        systems: &[System],
+        registry: &Registry,
         console: &mut Console<'_>,
     ) -> Result<u8> {
-        let core = core(systems, &common.name)?;
+        let core = core(registry, &common.name)?;
         let scenarios = self.scenarios(core, common.seed)?;
         let mut figures = Figures::new(core.name());
         // A file that cannot be written is refused before minutes are spent.
@@ -169,8 +168,8 @@ impl Replicas {
 }
 
 /// A command over somebody's own models has none of the cores.
-fn core(systems: &[System], name: &str) -> Result<Core> {
-    let is_known = systems.iter().any(|system| system.name == name);
+fn core(registry: &Registry, name: &str) -> Result<Core> {
+    let is_known = registry.system(name).is_ok();
     let found = Core::CORRECT.into_iter().find(|core| core.name() == name);
     found.filter(|_| is_known).with_context(|| {
         let names = Core::CORRECT.map(Core::name).join(", ");

@@ -1,0 +1,75 @@
+//! Parses the arguments of a program and turns its result into an exit code.
+
+use std::env::consts::EXE_SUFFIX;
+use std::ffi::OsString;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+
+use clap::{Command, FromArgMatches};
+use concord_checker::check::Named;
+use concord_checker::registry::System;
+
+use crate::console::Unwritten;
+use crate::registry::Registry;
+use crate::{Console, exit};
+
+/// Parses `arguments`, runs the subcommand and returns the exit code.
+pub fn execute<C: FromArgMatches>(
+    parser: Command,
+    systems: &'static [System],
+    named: Vec<Named>,
+    arguments: Vec<OsString>,
+    console: &mut Console<'_>,
+    dispatch: fn(C, &Registry, &mut Console<'_>) -> anyhow::Result<u8>,
+) -> u8 {
+    let file = arguments.first().map(Path::new).and_then(Path::file_name);
+    let file = file.map_or("concord".into(), |file| file.to_string_lossy());
+    let program = file.strip_suffix(EXE_SUFFIX).unwrap_or(&file);
+    let registry = Registry {
+        program: program.to_owned(),
+        systems,
+        named,
+    };
+    let matches = renamed(parser, program).try_get_matches_from(&arguments);
+    let command = match matches.and_then(|mut matches| C::from_arg_matches_mut(&mut matches)) {
+        Ok(command) => command,
+        Err(error) => return console.usage(&error),
+    };
+    // After a panic, only the streams are used, to report it.
+    let (code, message) =
+        match catch_unwind(AssertUnwindSafe(|| dispatch(command, &registry, console))) {
+            Ok(Ok(code)) => return code,
+            Ok(Err(error)) if error.is::<Unwritten>() => (exit::INTERNAL, format!("{error:#}")),
+            Ok(Err(error)) => (exit::USAGE, format!("{error:#}")),
+            Err(_) => (
+                exit::INTERNAL,
+                format!("{program} itself failed, the panic is above; please report it"),
+            ),
+        };
+    console.error(message);
+    code
+}
+
+/// Makes the usage and the examples name `program`. Format names such as `concord.check/1` stay.
+pub fn renamed(parser: Command, program: &str) -> Command {
+    edit_help(
+        parser.bin_name(program),
+        &|help| match help.starts_with("Examples:") {
+            true => help.replace("concord", program),
+            false => help.replace("`concord ", &format!("`{program} ")),
+        },
+    )
+}
+
+/// Applies `edit` to the examples and argument descriptions of a command and its subcommands.
+pub(crate) fn edit_help(mut command: Command, edit: &dyn Fn(&str) -> String) -> Command {
+    if let Some(help) = command.get_after_help().map(ToString::to_string) {
+        command = command.after_help(edit(&help));
+    }
+    command
+        .mut_args(|arg| match arg.get_help().map(ToString::to_string) {
+            Some(help) => arg.help(edit(&help)),
+            None => arg,
+        })
+        .mut_subcommands(|subcommand| edit_help(subcommand, edit))
+}

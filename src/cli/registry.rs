@@ -1,0 +1,232 @@
+//! The models of a program, and their selection by name.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, anyhow, bail};
+use concord_checker::check::Named;
+use concord_checker::checker::CORRECT;
+use concord_checker::registry::{Listing, Subject, System, Target};
+use strsim::{damerau_levenshtein, jaro_winkler};
+use wildmatch::WildMatch;
+
+/// Most names that are suggested for an unknown one.
+const MOST_SUGGESTIONS: usize = 3;
+/// Least similarity of a name that is suggested beside the nearest.
+const SIMILAR: f64 = 0.75;
+
+/// A model with some of its variants; `None` is the correct model.
+#[doc(hidden)]
+pub struct Selected {
+    pub subject: Box<dyn Subject>,
+    pub(crate) variants: Vec<Option<&'static str>>,
+}
+
+/// Which variants of a model are wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Which {
+    All,
+    FaultsOnly,
+    CorrectOnly,
+}
+
+impl Which {
+    fn has(self, variant: Option<&str>) -> bool {
+        match self {
+            Which::All => true,
+            Which::FaultsOnly => variant.is_some(),
+            Which::CorrectOnly => variant.is_none(),
+        }
+    }
+}
+
+/// The systems and models that the subcommands operate on.
+#[derive(Clone)]
+pub struct Registry {
+    /// The name of the program, for hints and titles.
+    pub program: String,
+    /// The systems, in report order.
+    pub systems: &'static [System],
+    /// The models passed to [`command`](crate::command), which has a single system.
+    pub(crate) named: Vec<Named>,
+}
+
+impl Registry {
+    fn models(&self) -> impl Fn(&System) -> Vec<Box<dyn Subject>> {
+        |system| {
+            let named = self.named.iter().map(|model| Box::new(model.clone()) as _);
+            (system.models)().into_iter().chain(named).collect()
+        }
+    }
+
+    pub(crate) fn subjects(&self) -> impl Iterator<Item = Box<dyn Subject>> {
+        self.systems.iter().flat_map(self.models())
+    }
+
+    pub(crate) fn find(&self, model: &str) -> Option<Box<dyn Subject>> {
+        self.subjects().find(|subject| subject.name() == model)
+    }
+
+    pub(crate) fn listing(&self) -> Listing {
+        Listing::with_models(self.systems, &self.models())
+    }
+
+    /// What `names` select together, or everything if there are none: each once, in registry order.
+    pub fn select(&self, names: &[String], which: Which) -> Result<Vec<Selected>> {
+        let mut wanted = BTreeSet::new();
+        for name in names {
+            for target in self.targets(name)? {
+                let model = target.subject.name();
+                wanted.extend(target.variants.into_iter().map(|variant| (model, variant)));
+            }
+        }
+        let mut selected = Vec::new();
+        for subject in self.subjects() {
+            let faults = subject.faults().iter().map(|fault| Some(fault.name));
+            let variants = std::iter::once(None).chain(faults);
+            let is_wanted = |variant: &Option<&'static str>| {
+                which.has(*variant)
+                    && (names.is_empty() || wanted.contains(&(subject.name(), *variant)))
+            };
+            let variants: Vec<_> = variants.filter(is_wanted).collect();
+            if !variants.is_empty() {
+                selected.push(Selected { subject, variants });
+            }
+        }
+        if selected.is_empty() {
+            // Nothing was checked, so nothing may be said to hold.
+            bail!("nothing is selected: no model or variant meets the names and options");
+        }
+        Ok(selected)
+    }
+
+    /// The one model and variant that `name` stands for; of a model's name, the correct model.
+    pub(crate) fn select_one(
+        &self,
+        name: &str,
+    ) -> Result<(Box<dyn Subject>, Option<&'static str>)> {
+        let mut targets = self.targets(name)?;
+        if targets.len() > 1 {
+            let models: Vec<_> = targets.iter().map(|target| target.subject.name()).collect();
+            bail!(
+                "`{name}` has several models, name one of them: {}",
+                models.join(", ")
+            );
+        }
+        let target = targets.remove(0);
+        Ok((target.subject, target.variants[0]))
+    }
+
+    /// The system that `name` stands for.
+    pub fn system(&self, name: &str) -> Result<&'static System> {
+        let known = self.systems.iter().map(|system| system.name.to_owned());
+        let found = self.systems.iter().find(|system| system.name == name);
+        found.ok_or_else(|| self.unknown("system", name, known.collect()))
+    }
+
+    /// Resolves a name or a pattern. Without `@`, a pattern selects all variants of its models.
+    fn targets(&self, name: &str) -> Result<Vec<Target>> {
+        if name.contains(['*', '?']) {
+            let (models, variants) = name.split_once('@').unwrap_or((name, "*"));
+            let (models, variants) = (WildMatch::new(models), WildMatch::new(variants));
+            let is_model = |_: &str, model: &str| models.matches(model);
+            let is_variant = |variant: &str| variants.matches(variant);
+            let targets = Target::matching(self.systems, &self.models(), &is_model, &is_variant);
+            if targets.is_empty() {
+                bail!("nothing matches `{name}`; {}", self.list_hint());
+            }
+            return Ok(targets);
+        }
+        match Target::resolve(self.systems, &self.models(), name) {
+            Some(targets) => Ok(targets),
+            None if self.system(name).is_ok() => bail!("the system `{name}` has no models"),
+            None => {
+                let known = Target::names(self.systems, &self.models());
+                Err(self.unknown("system, model or variant", name, known))
+            }
+        }
+    }
+
+    fn unknown(&self, what: &str, name: &str, known: Vec<String>) -> anyhow::Error {
+        let (nearest, hint) = (nearest(name, known).join(", "), self.list_hint());
+        anyhow!("there is no {what} `{name}`; did you mean {nearest}? {hint}")
+    }
+
+    fn list_hint(&self) -> String {
+        format!("`{} list` shows every name", self.program)
+    }
+}
+
+/// The names most like `name`, best first.
+fn nearest(name: &str, known: Vec<String>) -> Vec<String> {
+    let name = name.strip_suffix(&format!("@{CORRECT}")).unwrap_or(name);
+    let mut scored: Vec<_> = known
+        .into_iter()
+        .map(|known| {
+            (
+                similarity(name, &known),
+                damerau_levenshtein(name, &known),
+                known,
+            )
+        })
+        .collect();
+    scored.sort_by(|(a, a_edits, a_name), (b, b_edits, b_name)| {
+        let by_similarity = b.total_cmp(a);
+        by_similarity
+            .then(a_edits.cmp(b_edits))
+            .then(a_name.cmp(b_name))
+    });
+    // The nearest is named however far it is; others only if they are similar.
+    let suggested = scored.into_iter().enumerate();
+    let names = suggested
+        .take_while(|(at, (similarity, ..))| *at == 0 || *similarity >= SIMILAR)
+        .map(|(_, (_, _, known))| format!("`{known}`"));
+    names.take(MOST_SUGGESTIONS).collect()
+}
+
+/// Of the whole names or, where only one of them has several parts, of its last parts.
+fn similarity(name: &str, known: &str) -> f64 {
+    let parts = [
+        Some(known),
+        known.split_once('/').map(|(_, rest)| rest),
+        known.split_once('@').map(|(_, variant)| variant),
+    ];
+    let name = name.to_lowercase();
+    let similarities = parts
+        .into_iter()
+        .flatten()
+        .map(|part| jaro_winkler(&name, part));
+    similarities.fold(0.0, f64::max)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_found_by_any_of_its_parts() {
+        let known = [
+            "counter",
+            "counter/replicated",
+            "counter/replicated@node_keyed",
+            "stats",
+        ];
+        let nearest = |name| {
+            nearest(name, known.map(str::to_owned).to_vec())
+                .first()
+                .cloned()
+        };
+        assert_eq!(nearest("cuonter").as_deref(), Some("`counter`"));
+        assert_eq!(
+            nearest("replicatd").as_deref(),
+            Some("`counter/replicated`")
+        );
+        let variant = Some("`counter/replicated@node_keyed`");
+        assert_eq!(nearest("nodekeyed").as_deref(), variant);
+        assert_eq!(nearest("counter/replicated@node_key").as_deref(), variant);
+        assert!(
+            nearest("zzz").is_some(),
+            "the nearest is named however far it is"
+        );
+    }
+}
