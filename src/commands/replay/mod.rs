@@ -111,7 +111,7 @@ impl Replay {
             };
             let (judge, replayed) = match judged {
                 Ok(judged) => judged,
-                Err(Unspooled::Input(error)) => (system.judge(), unreadable(&error)),
+                Err(Unspooled::Input(error)) => (reference(system), unreadable(&error)),
                 Err(Unspooled::NoRoom(error)) => {
                     console.error(format_args!("{:#}", anyhow::Error::from(error)));
                     return Ok(exit::INTERNAL);
@@ -232,11 +232,19 @@ fn buffered<R: Read>(source: R) -> BufReader<R> {
     BufReader::with_capacity(1 << 16, source)
 }
 
+/// Returns the implementation that traces are compared with; `upstream` includes known defects.
+fn reference(system: &System) -> &'static str {
+    match system.name {
+        "counter" | "stats" | "broadcast" => "upstream",
+        _ => "correct",
+    }
+}
+
 fn judge(system: &System, mut source: &mut dyn Source) -> io::Result<Judged> {
     let judge = match configured(&mut source, "profile")? {
         // Running nodes are no upstream's.
         Some(profile) if profile == "node" => "correct",
-        _ => system.judge(),
+        _ => reference(system),
     };
     Ok((judge, (system.replay)(source)?))
 }

@@ -9,7 +9,7 @@ use concord_cli::internal::{Format, GREEN, RED, YELLOW, counted};
 use serde_json::json;
 
 use super::spool::Unspooled;
-use super::{Judged, Rank, open};
+use super::{Judged, Rank, open, reference};
 use crate::models::readable::visible;
 use crate::models::registry::System;
 use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};
@@ -44,7 +44,7 @@ impl<'a> Together<'a> {
         let replayed = together::replay(&file.to_string_lossy(), open(file, console)?);
         let (replayed, history) = replayed.map_err(Unspooled::Input)?;
         self.histories.extend(history);
-        Ok((self.system.judge(), replayed))
+        Ok((reference(self.system), replayed))
     }
 
     /// Prints and gives the verdict on the whole. `apart` is the worst on a log by itself.
