@@ -1,6 +1,6 @@
 //! A node as a process: one request per line, each answered by one line, and an end in order.
 
-use std::io::{self, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::process;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
@@ -61,11 +61,16 @@ pub(super) fn serve(
         stop_on_signal(Arc::clone(&running))?;
     }
     console.print_line(&json!({ "ready": ready }))?;
-    let mut lines = Lines::default();
-    while let Some(line) = lines
-        .next(console.input)
-        .context("cannot read the requests")?
-    {
+    let mut input = BufReader::with_capacity(1 << 14, &mut *console.input);
+    // The buffer borrows the input while the other streams are written.
+    let console = &mut Console {
+        input: &mut io::empty(),
+        output: console.output,
+        errors: console.errors,
+        interrupt: Arc::clone(&console.interrupt),
+        ..*console
+    };
+    while let Some(line) = next_line(&mut input).context("cannot read the requests")? {
         let answered = line.and_then(|line| read(&line));
         let answered = answered.and_then(|(op, args)| perform(&op, &args));
         let failure = match answered {
@@ -146,59 +151,24 @@ fn stop_on_signal(running: Arc<Mutex<Option<impl Running>>>) -> Result<()> {
     on_signal(stop)
 }
 
-fn too_long() -> Failure {
-    let message = "a request has at most 64 MiB, as a line of a trace has; nothing was changed";
-    Failure::new("too_large", message)
-}
-
-/// Lines of a stream that is not buffered.
-#[derive(Default)]
-struct Lines {
-    read: Vec<u8>,
-    /// Up to where no line end was found.
-    searched: usize,
-    /// The line is longer than a request may be, and what was read of it is gone.
-    is_too_long: bool,
-}
-
-impl Lines {
-    /// The next line without its end, blank ones left out, or that it is too long; none at the end.
-    fn next(&mut self, input: &mut dyn Read) -> io::Result<Option<Result<Vec<u8>, Failure>>> {
-        loop {
-            let line = self.read[self.searched..]
-                .iter()
-                .position(|byte| *byte == b'\n');
-            if let Some(at) = line {
-                let rest = self.read.split_off(self.searched + at + 1);
-                let line = std::mem::replace(&mut self.read, rest);
-                self.searched = 0;
-                if std::mem::take(&mut self.is_too_long) {
-                    return Ok(Some(Err(too_long())));
-                }
-                if !line.trim_ascii().is_empty() {
-                    return Ok(Some(Ok(line)));
-                }
-                continue;
-            }
-            if self.is_too_long || self.read.len() > LONGEST_LINE {
-                self.is_too_long = true;
-                self.read = Vec::new();
-            }
-            self.searched = self.read.len();
-            let mut block = [0; 1 << 14];
-            match input.read(&mut block) {
-                Ok(0) if std::mem::take(&mut self.is_too_long) => {
-                    return Ok(Some(Err(too_long())));
-                }
-                Ok(0) if self.read.trim_ascii().is_empty() => return Ok(None),
-                Ok(0) => {
-                    self.searched = 0;
-                    return Ok(Some(Ok(std::mem::take(&mut self.read))));
-                }
-                Ok(read) => self.read.extend(&block[..read]),
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
+/// Returns the next line that is not blank. The rest of an oversized line is skipped, not buffered.
+fn next_line(input: &mut dyn BufRead) -> io::Result<Option<Result<Vec<u8>, Failure>>> {
+    const TOO_LONG: &str =
+        "a request has at most 64 MiB, as a line of a trace has; nothing was changed";
+    loop {
+        let mut line = Vec::new();
+        // Leaves room for CRLF.
+        let mut capped = Read::take(&mut *input, LONGEST_LINE as u64 + 2);
+        capped.read_until(b'\n', &mut line)?;
+        let is_complete = line.ends_with(b"\n");
+        if !is_complete && line.len() > LONGEST_LINE {
+            drop(line);
+            input.skip_until(b'\n')?;
+            return Ok(Some(Err(Failure::new("too_large", TOO_LONG))));
+        }
+        let is_blank = line.trim_ascii().is_empty();
+        if !is_blank || !is_complete {
+            return Ok((!is_blank).then_some(Ok(line)));
         }
     }
 }
@@ -211,9 +181,8 @@ mod tests {
     fn lines_come_whole_and_blank_ones_do_not() {
         let text = format!("one\n\r\n  \n{}\nlast", "x".repeat(40_000));
         let mut input = text.as_bytes();
-        let mut lines = Lines::default();
         let mut read = Vec::new();
-        while let Some(line) = lines.next(&mut input).expect("memory does not fail") {
+        while let Some(line) = next_line(&mut input).expect("memory does not fail") {
             let line = line.ok().expect("none is too long");
             read.push(line.trim_ascii().len());
         }
@@ -223,12 +192,11 @@ mod tests {
     #[test]
     fn a_line_without_end_is_refused_and_not_kept() {
         let long = io::repeat(b'x').take(2 * LONGEST_LINE as u64);
-        let mut input = long.chain(&b"\nnext"[..]);
-        let mut lines = Lines::default();
-        let refused = lines.next(&mut input).expect("memory does not fail");
+        let mut input = BufReader::new(long.chain(&b"\nnext"[..]));
+        let refused = next_line(&mut input).expect("memory does not fail");
         assert!(matches!(refused, Some(Err(failure)) if failure.code == "too_large"));
-        assert!(lines.read.capacity() < LONGEST_LINE);
-        let next = lines.next(&mut input).expect("memory does not fail");
+        assert!(input.capacity() < LONGEST_LINE);
+        let next = next_line(&mut input).expect("memory does not fail");
         assert!(matches!(next, Some(Ok(line)) if line == b"next"));
     }
 }
