@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstream::AutoStream;
-use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde::Serialize;
 
 use crate::exit;
@@ -68,13 +67,8 @@ impl Console<'_> {
         self.diagnose(format_args!("{RED}error{RED:#}: {message}"));
     }
 
-    /// Tells the service that runs this process something in its own form, on a line of its own.
-    pub(crate) fn command(&mut self, command: impl Display) {
-        self.diagnose(command);
-    }
-
-    /// There is nobody to tell that standard error is closed.
-    fn diagnose(&mut self, message: impl Display) {
+    /// Writes a line to standard error. A failure is ignored: there is nowhere to report it.
+    pub(crate) fn diagnose(&mut self, message: impl Display) {
         let _ = self.errors.write_all(format!("{message}\n").as_bytes());
     }
 
@@ -104,15 +98,6 @@ impl Console<'_> {
                 process::exit(exit::INTERRUPTED.into());
             }
         })
-    }
-
-    /// A bar for progress; hidden where nobody would see it.
-    pub(crate) fn bar(&self) -> ProgressBar {
-        let target = match self.owns_process {
-            true => ProgressDrawTarget::stderr(),
-            false => ProgressDrawTarget::hidden(),
-        };
-        ProgressBar::with_draw_target(None, target)
     }
 }
 

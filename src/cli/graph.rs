@@ -1,7 +1,7 @@
 //! `concord graph`: a state space or a counterexample as a drawing.
 
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread;
@@ -128,9 +128,9 @@ fn svg(dot: String) -> Result<String> {
         ),
         Err(error) => return Err(error).context("cannot start Graphviz's `dot`"),
     };
-    let input = child.stdin.take().expect("its input is piped");
+    let mut input = child.stdin.take().expect("its input is piped");
     // From another thread: `dot` may write before it has read everything.
-    let writer = thread::spawn(move || write_to(input, &dot));
+    let writer = thread::spawn(move || input.write_all(dot.as_bytes()));
     let output = child
         .wait_with_output()
         .context("cannot read from Graphviz's `dot`")?;
@@ -140,8 +140,4 @@ fn svg(dot: String) -> Result<String> {
     }
     written.context("cannot write to Graphviz's `dot`")?;
     String::from_utf8(output.stdout).context("Graphviz's `dot` wrote something else than text")
-}
-
-fn write_to(mut input: impl Write, text: &str) -> io::Result<()> {
-    input.write_all(text.as_bytes())
 }

@@ -10,7 +10,7 @@ use concord_checker::registry::Subject;
 
 use crate::options::{Format, StatesShown};
 use crate::registry::Registry;
-use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained_path};
+use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained};
 use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
@@ -230,7 +230,7 @@ impl Found {
             _ => ("once violated", Some(property)),
         };
         let (model, variant) = (&recorded.model, &recorded.variant);
-        let steps = explained_path(recorded, explanation, states.states(), terminal, violates);
+        let steps = explained(recorded, explanation, states.states(), terminal, violates);
         format!("  {BOLD}{model}@{variant}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
     }
 }

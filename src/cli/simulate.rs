@@ -1,6 +1,5 @@
 //! `concord simulate`: random walks through a model that is too large to search.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -13,11 +12,8 @@ use concord_checker::checker::{
 use crate::check::{Bar, saved, summary, violation};
 use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
-use crate::text::{self, BOLD, counted, grouped};
+use crate::text::{self, BOLD, MOST_NAMES, counted, grouped};
 use crate::{Console, exit};
-
-/// Most names where there may be many.
-const MOST_NAMES: usize = 6;
 
 /// Walks through a model at random, and shrinks what violates its safety.
 ///
@@ -98,10 +94,7 @@ impl RandomWalks {
             ..
         } = simulated.with_context(|| format!("{} cannot be simulated", subject.name()))?;
 
-        let found = outcome.counterexamples.iter();
-        let explained =
-            found.filter_map(|found| Some((found.property.clone(), subject.explain(found)?)));
-        let explanations: BTreeMap<_, _> = explained.collect();
+        let explanations = saved::explain(&*subject, &outcome);
         if let Some(directory) = &self.out {
             saved::save(directory, &mut outcome, &explanations)?;
         }

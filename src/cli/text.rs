@@ -21,6 +21,9 @@ pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 /// Columns to fill where no terminal says how many it has.
 pub(crate) const WIDTH: usize = 80;
 
+/// Maximum number of names in an abbreviated list.
+pub(crate) const MOST_NAMES: usize = 6;
+
 /// Why formatting into a string is expected to succeed.
 pub const WRITABLE: &str = "a string can be written to";
 
@@ -116,16 +119,6 @@ pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, most: usize) ->
 
 /// What a counterexample violates, then its steps, numbered from 1 as everywhere, with what each changed.
 pub(crate) fn explained(
-    found: &Counterexample,
-    explanation: Option<&Explanation>,
-    states: States,
-    terminal: Option<usize>,
-) -> String {
-    explained_path(found, explanation, states, terminal, Some(&found.property))
-}
-
-/// The same of steps that may violate nothing any more.
-pub(crate) fn explained_path(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: States,

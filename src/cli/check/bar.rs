@@ -20,7 +20,10 @@ impl Drop for Bar {
 impl Bar {
     /// Shows a spinner until the bar is dropped.
     pub fn start(console: &Console<'_>) -> Self {
-        let bar = console.bar();
+        let bar = match console.owns_process {
+            true => ProgressBar::no_length(),
+            false => ProgressBar::hidden(),
+        };
         let style = ProgressStyle::with_template("{spinner} {prefix}  {msg}");
         bar.set_style(style.expect("the template is well-formed"));
         // The time to the first report may be long where layers are few and large.

@@ -10,10 +10,7 @@ use concord_checker::checker::{
 use super::table::verdict;
 use super::{Check, Made, Told};
 use crate::options::StatesShown;
-use crate::text::{self, BOLD, DIM, RED, WRITABLE, YELLOW, counted, explained};
-
-/// Most names where there may be many.
-const MOST_NAMES: usize = 6;
+use crate::text::{self, BOLD, DIM, MOST_NAMES, RED, WRITABLE, YELLOW, counted, explained};
 
 /// How failures are told.
 struct Telling<'a> {
@@ -52,12 +49,9 @@ impl Telling<'_> {
                     (found.kind.is_liveness(), found.steps.len())
                 })
             });
-            let most = if self.told == Told::All {
-                failed.len()
-            } else {
-                1
-            };
-            named.extend(failed.split_off(most.min(failed.len())));
+            if self.told != Told::All {
+                named.extend(failed.split_off(failed.len().min(1)));
+            }
             for made in failed {
                 self.write_failure(out, made)?;
             }
@@ -76,13 +70,8 @@ impl Telling<'_> {
 
     /// Whoever asks for one variant wants to see how it is caught.
     fn write_caught(&self, out: &mut String, made: &Made) -> fmt::Result {
-        let most = if self.told == Told::All {
-            usize::MAX
-        } else {
-            1
-        };
         for (at, found) in simplest_first(made).into_iter().enumerate() {
-            if at < most {
+            if at == 0 || self.told == Told::All {
                 writeln!(out)?;
                 self.write_counterexample(out, made, found)?;
             } else {
@@ -168,7 +157,8 @@ pub(crate) fn violation(
         violated(found),
         found.kind.name()
     );
-    text.push_str(&explained(found, explanation, states.states(), terminal));
+    let violates = Some(&*found.property);
+    text += &explained(found, explanation, states.states(), terminal, violates);
     if let Some(directory) = saved {
         let file = directory.join(found.file_name());
         writeln!(text, "  execute:    {program} rerun {}", file.display()).expect(WRITABLE);

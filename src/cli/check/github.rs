@@ -34,7 +34,7 @@ pub(super) fn tell(
             Judgement::Inconclusive => ("warning", doubt(check, made)),
         };
         let title = format!("{} {}", table::verdict(run).0, run.name());
-        console.command(format_args!(
+        console.diagnose(format_args!(
             "::{level} title={}::{}",
             property(&title),
             data(&text)
@@ -46,7 +46,8 @@ pub(super) fn tell(
     let context = || format!("cannot write {}", file.display());
     let opened = OpenOptions::new().append(true).create(true).open(&file);
     let mut opened = opened.with_context(context)?;
-    let text = markdown(check, made, report);
+    let mut text = String::new();
+    write(&mut text, check, made, report).expect(WRITABLE);
     opened.write_all(text.as_bytes()).with_context(context)
 }
 
@@ -62,12 +63,6 @@ fn property(text: &str) -> String {
 }
 
 /// A summary of all runs: a table of the systems, and each failure with its steps.
-fn markdown(check: &Check, made: &[Made], report: &Report) -> String {
-    let mut text = String::new();
-    write(&mut text, check, made, report).expect(WRITABLE);
-    text
-}
-
 fn write(out: &mut String, check: &Check, made: &[Made], report: &Report) -> std::fmt::Result {
     let (word, _, details) = summary::verdict_of(report, made.len());
     writeln!(out, "## {}: {word}\n\n{details}\n", check.program)?;

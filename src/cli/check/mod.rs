@@ -294,7 +294,7 @@ impl Check {
         let is_alone = runner.is_alone();
         let mut all = Vec::new();
         runner.run(console, &mut |console, selected, _, mut outcome| {
-            round(&mut outcome.run);
+            outcome.run.seconds = rounded(outcome.run.seconds);
             if !self.bound.is_empty() {
                 let silent = relax(&mut outcome.run);
                 if !silent.is_empty() {
@@ -306,12 +306,10 @@ impl Check {
             }
             let has_failed = outcome.run.judgement() == Judgement::Fail;
             let is_shown = has_failed || is_alone || self.out.is_some();
-            let found = outcome.counterexamples.iter().filter(|_| is_shown);
-            let explained = found.filter_map(|found| {
-                let explanation = selected.subject.explain(found)?;
-                Some((found.property.clone(), explanation))
-            });
-            let explanations = explained.collect();
+            let explanations = match is_shown {
+                true => saved::explain(&*selected.subject, &outcome),
+                false => BTreeMap::new(),
+            };
             if let Some(directory) = &self.out {
                 saved::save(directory, &mut outcome, &explanations)?;
             }
@@ -466,10 +464,6 @@ fn relax(run: &mut Run) -> Vec<String> {
         }
     }
     silent
-}
-
-fn round(run: &mut Run) {
-    run.seconds = rounded(run.seconds);
 }
 
 /// Milliseconds are as much as anybody reads.

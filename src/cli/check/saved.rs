@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{Explanation, Outcome, Saved};
+use concord_checker::registry::Subject;
 
 /// Creates the directory, and a file in it, before anything is searched: a wrong one is known at once.
 pub(crate) fn create(directory: &Path) -> Result<()> {
@@ -14,6 +15,13 @@ pub(crate) fn create(directory: &Path) -> Result<()> {
     tempfile::tempfile_in(directory)
         .map(drop)
         .with_context(|| format!("cannot write to the directory {}", directory.display()))
+}
+
+/// Explains the counterexamples of a run, by property name.
+pub(crate) fn explain(subject: &dyn Subject, outcome: &Outcome) -> BTreeMap<String, Explanation> {
+    let found = outcome.counterexamples.iter();
+    let pairs = found.filter_map(|found| Some((found.property.clone(), subject.explain(found)?)));
+    pairs.collect()
 }
 
 /// Saves the counterexamples of a run, and writes the names of their files into it.

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use concord_checker::checker::{Explanation, Outcome, Sequence};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
+use crate::check::saved;
 use crate::registry::Selected;
 
 pub(crate) use logs::logs;
@@ -51,13 +52,9 @@ impl<'a> Shown<'a> {
     }
 
     pub(crate) fn add(&mut self, variant: Option<&'static str>, outcome: Outcome) {
-        let explained = outcome.counterexamples.iter().filter_map(|found| {
-            let explanation = self.selected.subject.explain(found)?;
-            Some((found.property.clone(), explanation))
-        });
         self.runs.push(Run {
             variant,
-            explanations: explained.collect(),
+            explanations: saved::explain(&*self.selected.subject, &outcome),
             outcome,
         });
     }

@@ -36,15 +36,9 @@ The first line is {\"ready\":{\"name\":...,\"listen\":...}}. The node stops in o
 the input, and when it is interrupted or terminated.";
 
 /// Runs nodes of `causal`, framed profile, over TLS.
-#[derive(Args)]
-#[command(after_help = EXAMPLES)]
-pub(crate) struct Causal {
-    #[command(subcommand)]
-    task: Task,
-}
-
 #[derive(Subcommand)]
-enum Task {
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Causal {
     Node(NodeArguments),
     Certificates(Certificates),
 }
@@ -52,7 +46,7 @@ enum Task {
 /// Runs one node of a group.
 #[derive(Args)]
 #[command(after_help = REQUESTS)]
-struct NodeArguments {
+pub(crate) struct NodeArguments {
     /// Its name in the group.
     #[arg(long)]
     name: String,
@@ -99,7 +93,7 @@ struct NodeArguments {
 /// Certificates are for the name of the node, if it can be one of a host, and for localhost and
 /// 127.0.0.1. The root's key is not kept.
 #[derive(Args)]
-struct Certificates {
+pub(crate) struct Certificates {
     /// Where root.pem, NAME.pem and NAME.key are written.
     #[arg(long, value_name = "DIRECTORY")]
     out: PathBuf,
@@ -111,9 +105,9 @@ struct Certificates {
 
 impl Causal {
     pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        match self.task {
-            Task::Node(arguments) => arguments.run(console),
-            Task::Certificates(Certificates { out, names }) => {
+        match self {
+            Self::Node(arguments) => arguments.run(console),
+            Self::Certificates(Certificates { out, names }) => {
                 write_certificates(&out, &names)?;
                 Ok(exit::HOLDS)
             }

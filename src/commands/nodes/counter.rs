@@ -51,15 +51,9 @@ Without --ca, --cert and --key peers are not authenticated, and only loopback ad
 `concord causal certificates` makes such files.";
 
 /// Runs nodes of the counter.
-#[derive(Arguments)]
-#[command(after_help = EXAMPLES)]
-pub(crate) struct Counter {
-    #[command(subcommand)]
-    task: Task,
-}
-
 #[derive(Subcommand)]
-enum Task {
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Counter {
     Node(NodeArguments),
 }
 
@@ -68,7 +62,7 @@ enum Task {
 /// Its counts survive the loss of its store, once a peer has heard of them.
 #[derive(Arguments)]
 #[command(after_help = REQUESTS)]
-struct NodeArguments {
+pub(crate) struct NodeArguments {
     /// Its name, which no other node may have, now or ever.
     #[arg(long)]
     name: String,
@@ -110,8 +104,8 @@ struct NodeArguments {
 
 impl Counter {
     pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        match self.task {
-            Task::Node(arguments) => arguments.run(console),
+        match self {
+            Self::Node(arguments) => arguments.run(console),
         }
     }
 }

@@ -15,8 +15,11 @@ use crate::adapters::peers::{Identity, IdentityError};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
+    #[command(subcommand)]
     Counter(counter::Counter),
+    #[command(subcommand)]
     Causal(causal::Causal),
+    #[command(subcommand)]
     Pullsync(pullsync::Pullsync),
 }
 

@@ -61,22 +61,16 @@ const USUAL_BATCH: [u8; 32] = [0; 32];
 const BATCH: usize = 256;
 
 /// Runs nodes of pullsync over TCP.
-#[derive(Arguments)]
-#[command(after_help = EXAMPLES)]
-pub(crate) struct Pullsync {
-    #[command(subcommand)]
-    task: Task,
-}
-
 #[derive(Subcommand)]
-enum Task {
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Pullsync {
     Node(NodeArguments),
 }
 
 /// Runs one node.
 #[derive(Arguments)]
 #[command(after_help = REQUESTS)]
-struct NodeArguments {
+pub(crate) struct NodeArguments {
     /// Its overlay: 64 hex digits.
     #[arg(long, value_name = "HEX", value_parser = parse_hash)]
     overlay: [u8; 32],
@@ -123,8 +117,8 @@ struct NodeArguments {
 
 impl Pullsync {
     pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
-        match self.task {
-            Task::Node(arguments) => arguments.run(console),
+        match self {
+            Self::Node(arguments) => arguments.run(console),
         }
     }
 }
