@@ -1,24 +1,53 @@
 //! concord: model-checks, property-tests, benchmarks and replays deterministic implementations of
-//! replicated systems. This crate re-exports the parts, and [`cli`] is the `concord` command over
+//! replicated systems. This crate re-exports the parts, and `cli` is the `concord` command over
 //! them.
+//!
+//! # Features
+//!
+//! All are enabled by default. Without any, the crate provides [`Check`] and the checker.
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `cli` | `command`; with `systems`, also `cli::main`, `cli::run` and the binary |
+//! | `systems` | the six built-in systems, their models, and `goals` |
+//! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
+//! | `distributed` | `Process`, `--hosts` and `--workers` |
+//! | `logs`, `graphs` | log validation; state graphs and drawings |
+//! | `registry` | `model`, `logs` and `graphs`; implied by `cli` and `systems` |
 
+#[cfg(all(feature = "cli", feature = "systems"))]
 mod commands;
+#[cfg(feature = "systems")]
 mod criterion_home;
+#[cfg(feature = "systems")]
 pub mod goals;
 
+#[cfg(feature = "cli")]
 pub use cli::command;
+#[cfg(feature = "nodes")]
 pub use concord_adapters as adapters;
+#[cfg(not(feature = "systems"))]
+pub use concord_checker as models;
+#[cfg(feature = "distributed")]
+pub use concord_checker::checker::Process;
+#[cfg(feature = "logs")]
+pub use concord_checker::conformance::{Log, Mapping};
+#[cfg(feature = "registry")]
+pub use concord_checker::model;
+#[cfg(feature = "graphs")]
+pub use concord_checker::petgraph;
+pub use concord_checker::{Check, Checked, Disk, Verdict, stateright};
+#[cfg(feature = "systems")]
 pub use concord_models as models;
-pub use concord_models::check::{Check, Checked, model};
-pub use concord_models::checker::{Disk, Process, Verdict};
-pub use concord_models::conformance::{Log, Mapping};
-pub use concord_models::{petgraph, stateright};
+#[cfg(feature = "systems")]
 pub use concord_systems as systems;
 
 /// The `concord` command, over the built-in systems or your own models.
+#[cfg(feature = "cli")]
 pub mod cli {
     pub use concord_cli::{Console, command, command_with, exit};
 
+    #[cfg(feature = "systems")]
     pub use crate::commands::{main, run};
 }
 

@@ -1,6 +1,7 @@
 //! The full `concord` command: the subcommands of `concord-cli`, and those of the built-in systems.
 
 mod completions;
+#[cfg(feature = "nodes")]
 mod nodes;
 mod plot;
 mod replay;
@@ -49,6 +50,7 @@ enum Command {
     Inspect(Inspect),
     Report(report::Report),
     #[command(flatten)]
+    #[cfg(feature = "nodes")]
     Nodes(nodes::Command),
     Completions(completions::Completions),
     Man(completions::Man),
@@ -83,6 +85,7 @@ fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) ->
         Command::Replay(replay) => replay.run(registry, console),
         Command::Inspect(inspect) => inspect.run(registry, console),
         Command::Report(report) => report.run(registry, console),
+        #[cfg(feature = "nodes")]
         Command::Nodes(nodes) => nodes.run(console),
         Command::Completions(completions) => completions.run(parser(), console),
         Command::Man(man) => man.run(parser(), console),

@@ -1,6 +1,8 @@
 //! `concord check`: every property of the correct models, and every fault.
 
 mod bar;
+#[cfg(feature = "distributed")]
+mod distributed;
 mod failures;
 mod github;
 mod junit;
@@ -20,7 +22,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Explanation, Judgement, Limits, Outcome, Process, Report, Run, SearchError, Stop, Verdict,
+    Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop, Verdict,
 };
 use concord_checker::registry::Reduction;
 use serde::{Deserialize, Serialize};
@@ -38,6 +40,9 @@ pub use resume::Resume;
 pub(crate) use runner::{Next, OnOutcome, Runner};
 pub(crate) use site::Site;
 pub use table::verdict;
+
+/// `Process::MOST`, which exists only with the `distributed` feature.
+const MAX_WORKERS: i64 = 256;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -120,7 +125,7 @@ pub struct Check {
 
     /// Searches as so many processes would, within this one.
     #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "disk", "hosts"])]
-    #[arg(value_parser = clap::value_parser!(u16).range(1..=Process::MOST as i64))]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
     workers: Option<u16>,
 
     /// Leaves out claims about liveness, and variants that violate no others.
@@ -199,6 +204,10 @@ struct Made {
 impl Check {
     /// Runs the subcommand.
     pub fn run(mut self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        ensure!(
+            cfg!(feature = "distributed") || !self.is_distributed(),
+            "--hosts and --workers need the Cargo feature `distributed`, which this build lacks"
+        );
         self.program.clone_from(&registry.program);
         let mut registry = registry.clone();
         if self.may_stop {

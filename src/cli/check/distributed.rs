@@ -1,0 +1,108 @@
+//! `check --hosts` and `check --workers`.
+
+use std::fs;
+use std::panic::resume_unwind;
+use std::path::Path;
+use std::thread;
+
+use anyhow::{Context, Result, ensure};
+use concord_checker::checker::{Limits, Observer, Outcome, Process, SearchError};
+use concord_checker::readable::visible;
+use concord_trace::read_text;
+
+use super::{Check, MAX_WORKERS};
+use crate::Console;
+
+const _: () = assert!(MAX_WORKERS == Process::MOST as i64);
+
+/// Waits for the other processes, or creates the in-process workers.
+pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Process>> {
+    let processes = match (&check.hosts, check.process) {
+        (Some(file), Some(index)) => {
+            let hosts = hosts(file).with_context(|| format!("cannot use {}", file.display()))?;
+            ensure!(
+                index < hosts.len(),
+                "--process {index}: {} has the processes 0 to {}",
+                file.display(),
+                hosts.len() - 1
+            );
+            console.note(format_args!(
+                "process {index} of {} awaits the others at {}",
+                hosts.len(),
+                hosts[index]
+            ));
+            vec![Process::connect(&hosts, index, &console.interrupt)?]
+        }
+        _ => Process::workers(check.workers.map_or(1, usize::from)),
+    };
+    let resumable = |process: Process| check.checkpoint.iter().fold(process, Process::checkpoint);
+    Ok(processes.into_iter().map(resumable).collect())
+}
+
+/// Runs `search` on each process. Only the first reports progress.
+pub(super) fn run(
+    processes: &[Process],
+    limits: &Limits,
+    observer: &dyn Observer,
+    search: &(impl Fn(&Limits, &Process, &dyn Observer) -> Result<Outcome, SearchError> + Sync),
+) -> Result<Outcome, SearchError> {
+    let limits = &Limits {
+        threads: (limits.threads / processes.len()).max(1),
+        ..limits.clone()
+    };
+    thread::scope(|scope| {
+        let start = |process| scope.spawn(move || search(limits, process, &()));
+        let others: Vec<_> = processes[1..].iter().map(start).collect();
+        let first = search(limits, &processes[0], observer);
+        // The worker that has left knows why.
+        others.into_iter().fold(first, |first, other| {
+            match (
+                first,
+                other.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            ) {
+                (Err(SearchError::Lost { .. }), Err(cause)) => Err(cause),
+                (first, _) => first,
+            }
+        })
+    })
+}
+
+/// One `HOST:PORT` a line; `#` begins a comment.
+fn hosts(file: &Path) -> Result<Vec<String>> {
+    let mut hosts = Vec::new();
+    for (number, line) in (1..).zip(read_text(&*fs::read(file)?)?.lines()) {
+        let host = line.split('#').next().unwrap_or_default().trim().to_owned();
+        if host.is_empty() {
+            continue;
+        }
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || ".-_:[]%".contains(c))
+        };
+        let is_address = host
+            .rsplit_once(':')
+            .is_some_and(|(name, port)| is_name(name) && matches!(port.parse(), Ok(1_u16..)));
+        ensure!(
+            is_address,
+            "line {number} is `{}`, expected HOST:PORT",
+            visible(&host)
+        );
+        ensure!(
+            !hosts.contains(&host),
+            "line {number} has {host} again, expected an address for each process"
+        );
+        ensure!(
+            hosts.len() < Process::MOST,
+            "it has more than {} hosts, which are the most",
+            Process::MOST
+        );
+        hosts.push(host);
+    }
+    ensure!(
+        !hosts.is_empty(),
+        "it is empty, expected a line HOST:PORT for each process"
+    );
+    Ok(hosts)
+}
