@@ -10,7 +10,7 @@ use concord_checker::conformance::{self, Cover, Specification};
 
 use crate::check::saved;
 use crate::registry::Registry;
-use crate::specification::{Chosen, table};
+use crate::specification::{ModelArgs, table};
 use crate::text::counted;
 use crate::{Console, exit};
 
@@ -20,11 +20,11 @@ use crate::{Console, exit};
 #[derive(Args)]
 pub struct Cases {
     #[command(flatten)]
-    model: Chosen,
+    model: ModelArgs,
 
     /// What the schedules take at least once.
     #[arg(long, value_enum, default_value_t)]
-    cover: Covered,
+    cover: CoverTarget,
 
     /// Takes actions of one kind for the same, whatever their arguments: far fewer schedules.
     #[arg(long)]
@@ -48,7 +48,7 @@ pub struct Cases {
 }
 
 #[derive(Clone, Copy, Default, ValueEnum)]
-enum Covered {
+enum CoverTarget {
     /// Every action.
     Actions,
     /// Also each two that can follow each other at once.
@@ -76,11 +76,11 @@ impl Cases {
             );
         }
         let cover = match (self.cover, self.by_kind) {
-            (Covered::Actions, true) => Some(Cover::Kinds),
-            (Covered::Actions, false) => Some(Cover::Actions),
-            (Covered::Pairs, true) => Some(Cover::KindPairs),
-            (Covered::Pairs, false) => Some(Cover::ActionPairs),
-            (Covered::Nothing, _) => None,
+            (CoverTarget::Actions, true) => Some(Cover::Kinds),
+            (CoverTarget::Actions, false) => Some(Cover::Actions),
+            (CoverTarget::Pairs, true) => Some(Cover::KindPairs),
+            (CoverTarget::Pairs, false) => Some(Cover::ActionPairs),
+            (CoverTarget::Nothing, _) => None,
         };
         console.catch_signals()?;
         let (cases, coverage) = cover.map(|cover| specification.cases(cover)).unzip();

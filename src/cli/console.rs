@@ -34,13 +34,13 @@ pub struct Console<'a> {
 /// Results could not be written: no fault of the arguments.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write the results")]
-pub struct Unwritten(#[from] io::Error);
+pub struct OutputError(#[from] io::Error);
 
 // Like `internal`, these methods are not part of the public API.
 #[doc(hidden)]
 impl Console<'_> {
     /// Writes results.
-    pub fn print(&mut self, text: impl Display) -> Result<(), Unwritten> {
+    pub fn print(&mut self, text: impl Display) -> Result<(), OutputError> {
         self.output.write_all(text.to_string().as_bytes())?;
         Ok(self.output.flush()?)
     }
@@ -107,7 +107,7 @@ pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> Exi
     let size = terminal_size::terminal_size_of(io::stdout()).filter(|_| is_terminal);
     ExitCode::from(command(&mut Console {
         input: &mut io::stdin(),
-        output: &mut Tolerant {
+        output: &mut IgnoreBrokenPipe {
             inner: AutoStream::auto(io::stdout()),
             is_closed: false,
         },
@@ -120,12 +120,12 @@ pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> Exi
 
 /// A stream whose reader may go away, as in `concord list | head`. The command goes on without one,
 /// so that its exit code and its files are what they would have been.
-struct Tolerant<W> {
+struct IgnoreBrokenPipe<W> {
     inner: W,
     is_closed: bool,
 }
 
-impl<W> Tolerant<W> {
+impl<W> IgnoreBrokenPipe<W> {
     fn tolerate<T>(&mut self, result: io::Result<T>, without: T) -> io::Result<T> {
         match result {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => {
@@ -137,7 +137,7 @@ impl<W> Tolerant<W> {
     }
 }
 
-impl<W: Write> Write for Tolerant<W> {
+impl<W: Write> Write for IgnoreBrokenPipe<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.is_closed {
             return Ok(bytes.len());

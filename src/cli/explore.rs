@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
 use crate::options::{BudgetName, cores, parse_seconds};
-use crate::page::{self, Shown};
+use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected};
 use crate::text::BOLD;
 use crate::{Console, exit};
@@ -56,10 +56,10 @@ pub struct Explore {
 /// Requests that are answered at a time: one may wait until the model is checked.
 const WORKERS: usize = 4;
 /// Bytes of a request; a long path has some kilobytes.
-const LONGEST: u64 = 4 << 20;
+const MAX_REQUEST_BYTES: u64 = 4 << 20;
 
 /// What is served.
-struct Explored<'a> {
+struct Explorer<'a> {
     program: &'a str,
     selected: &'a Selected,
     budget: BudgetName,
@@ -77,7 +77,7 @@ struct Checked {
 
 /// Steps that somebody took.
 #[derive(Deserialize)]
-struct Taken {
+struct WalkRequest {
     variant: String,
     #[serde(default)]
     beginning: usize,
@@ -99,7 +99,7 @@ impl Explore {
             .map_err(|error| anyhow!("{error}"))
             .with_context(context)?;
         console.print(format_args!("{BOLD}http://{address}/{BOLD:#}\n"))?;
-        let explored = Explored {
+        let explorer = Explorer {
             program: &registry.program,
             selected: &selected,
             budget: self.budget,
@@ -110,11 +110,11 @@ impl Explore {
             for _ in 0..WORKERS {
                 scope.spawn(|| {
                     for request in server.incoming_requests() {
-                        explored.answer(request);
+                        explorer.answer(request);
                     }
                 });
             }
-            explored
+            explorer
                 .checked
                 .get_or_init(|| self.check(&registry.program, &selected, variant));
         });
@@ -123,7 +123,7 @@ impl Explore {
 
     /// Checks every variant, so that what is shown is what `concord check` finds.
     fn check(&self, program: &str, selected: &Selected, asked: Option<&str>) -> Checked {
-        let mut shown = Shown::new(selected);
+        let mut shown = ModelView::new(selected);
         let mut run = None;
         let limits = Limits {
             threads: cores(),
@@ -156,11 +156,11 @@ const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 const TEXT: &str = "text/plain; charset=utf-8";
 
-impl Explored<'_> {
+impl Explorer<'_> {
     fn answer(&self, mut request: Request) {
         let (method, url) = (request.method().clone(), request.url().to_owned());
         let (code, kind, text) = match (method, url.as_str()) {
-            (Method::Get, "/") => match self.walk(&Taken::nothing(self.variant)) {
+            (Method::Get, "/") => match self.walk(&WalkRequest::nothing(self.variant)) {
                 Ok(walk) => (
                     200,
                     HTML,
@@ -192,15 +192,15 @@ impl Explored<'_> {
 
     fn take(&self, request: &mut Request) -> Result<maud::Markup, String> {
         let mut body = String::new();
-        let mut reader = request.as_reader().take(LONGEST);
+        let mut reader = request.as_reader().take(MAX_REQUEST_BYTES);
         let read = reader.read_to_string(&mut body);
         read.map_err(|error| format!("the request cannot be read: {error}"))?;
-        let taken: Taken = serde_json::from_str(&body).map_err(|error| error.to_string())?;
+        let taken: WalkRequest = serde_json::from_str(&body).map_err(|error| error.to_string())?;
         self.walk(&taken)
     }
 
     /// What people are shown of steps.
-    fn walk(&self, taken: &Taken) -> Result<maud::Markup, String> {
+    fn walk(&self, taken: &WalkRequest) -> Result<maud::Markup, String> {
         let name = |variant: &Option<&'static str>| variant.unwrap_or(CORRECT);
         let mut variants = self.selected.variants.iter();
         let variant = variants.find(|variant| name(variant) == taken.variant);
@@ -241,9 +241,9 @@ impl Explored<'_> {
     }
 }
 
-impl Taken {
+impl WalkRequest {
     fn nothing(variant: &str) -> Self {
-        Taken {
+        WalkRequest {
             variant: variant.to_owned(),
             beginning: 0,
             actions: Vec::new(),

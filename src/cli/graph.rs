@@ -33,7 +33,7 @@ pub struct Graph {
 
     /// `dot` for states and `svg` for counterexamples unless it is given. States as `svg` need Graphviz.
     #[arg(long, value_enum)]
-    format: Option<Drawn>,
+    format: Option<GraphFormat>,
 
     /// Most states to draw. Of more, those that all reach each other are drawn as one, or else the nearest.
     #[arg(long, value_name = "N", default_value_t = 500)]
@@ -51,7 +51,7 @@ pub struct Graph {
 
 /// The form of a drawing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Drawn {
+enum GraphFormat {
     /// Graphviz's language.
     Dot,
     /// A picture.
@@ -67,9 +67,9 @@ impl Graph {
             return Ok(exit::HOLDS);
         }
         let (subject, variant) = registry.select_one(&self.name)?;
-        let most_states = self.max_states as usize;
+        let max_states = self.max_states as usize;
         let mut picture =
-            subject.picture(variant, self.budget.budget(), most_states, self.components);
+            subject.picture(variant, self.budget.budget(), max_states, self.components);
         let boxes = picture.states.len();
         match picture.condensed {
             _ if picture.drawing.is_cut => console.note(format_args!(
@@ -82,10 +82,10 @@ impl Graph {
         }
         let name = format!("{}@{}", subject.name(), variant.unwrap_or(CORRECT));
         picture.drawing = picture.drawing.merged();
-        match self.format.unwrap_or(Drawn::Dot) {
-            Drawn::Dot => console.print(picture.to_dot(&name))?,
-            Drawn::Svg => console.print(svg(picture.to_dot(&name))?)?,
-            Drawn::Mermaid => console.print(picture.to_mermaid())?,
+        match self.format.unwrap_or(GraphFormat::Dot) {
+            GraphFormat::Dot => console.print(picture.to_dot(&name))?,
+            GraphFormat::Svg => console.print(svg(picture.to_dot(&name))?)?,
+            GraphFormat::Mermaid => console.print(picture.to_mermaid())?,
         }
         Ok(exit::HOLDS)
     }
@@ -107,10 +107,10 @@ impl Graph {
             );
         };
         let sequence = Sequence::of(found, &explanation);
-        match self.format.unwrap_or(Drawn::Svg) {
-            Drawn::Svg => Ok(sequence.to_svg()),
-            Drawn::Mermaid => Ok(sequence.to_mermaid()),
-            Drawn::Dot => bail!("a counterexample is drawn as `svg` or `mermaid`"),
+        match self.format.unwrap_or(GraphFormat::Svg) {
+            GraphFormat::Svg => Ok(sequence.to_svg()),
+            GraphFormat::Mermaid => Ok(sequence.to_mermaid()),
+            GraphFormat::Dot => bail!("a counterexample is drawn as `svg` or `mermaid`"),
         }
     }
 }

@@ -1,15 +1,15 @@
-//! A command line for your own models: see [`command`].
+//! A command line for your own models: see [`command()`].
 //!
 //! Results go to standard output; progress and diagnostics go to standard error.
 
 mod cases;
 mod check;
+mod command;
 mod console;
 mod explore;
 mod graph;
 mod list;
 mod options;
-mod own;
 mod page;
 mod program;
 mod registry;
@@ -21,17 +21,17 @@ mod specification;
 mod text;
 mod validate;
 
+pub use command::{command, command_with};
 pub use console::Console;
-pub use own::{command, command_with};
 
 /// Building blocks of the `concord` binary. Not part of the public API.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::check::{Bar, Check, Resume, verdict};
+    pub use crate::command::Inspect;
     pub use crate::console::with_process_console;
     pub use crate::list::List;
     pub use crate::options::{Format, cores, parse_seconds, parse_size};
-    pub use crate::own::Inspect;
     pub use crate::program::{execute, renamed};
     pub use crate::registry::{Registry, Which};
     pub use crate::report::{Page, check_quick};

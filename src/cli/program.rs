@@ -9,7 +9,7 @@ use clap::{Command, FromArgMatches};
 use concord_checker::check::Named;
 use concord_checker::registry::System;
 
-use crate::console::Unwritten;
+use crate::console::OutputError;
 use crate::registry::Registry;
 use crate::{Console, exit};
 
@@ -39,7 +39,7 @@ pub fn execute<C: FromArgMatches>(
     let (code, message) =
         match catch_unwind(AssertUnwindSafe(|| dispatch(command, &registry, console))) {
             Ok(Ok(code)) => return code,
-            Ok(Err(error)) if error.is::<Unwritten>() => (exit::INTERNAL, format!("{error:#}")),
+            Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, format!("{error:#}")),
             Ok(Err(error)) => (exit::USAGE, format!("{error:#}")),
             Err(_) => (
                 exit::INTERNAL,

@@ -10,7 +10,7 @@ use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
 /// Most names that are suggested for an unknown one.
-const MOST_SUGGESTIONS: usize = 3;
+const MAX_SUGGESTIONS: usize = 3;
 /// Least similarity of a name that is suggested beside the nearest.
 const SIMILAR: f64 = 0.75;
 
@@ -47,7 +47,7 @@ pub struct Registry {
     pub program: String,
     /// The systems, in report order.
     pub systems: &'static [System],
-    /// The models passed to [`command`](crate::command), which has a single system.
+    /// The models passed to [`crate::command()`], which has a single system.
     pub(crate) named: Vec<Named>,
 }
 
@@ -181,7 +181,7 @@ fn nearest(name: &str, known: Vec<String>) -> Vec<String> {
     let names = suggested
         .take_while(|(at, (similarity, ..))| *at == 0 || *similarity >= SIMILAR)
         .map(|(_, (_, _, known))| format!("`{known}`"));
-    names.take(MOST_SUGGESTIONS).collect()
+    names.take(MAX_SUGGESTIONS).collect()
 }
 
 /// Of the whole names or, where only one of them has several parts, of its last parts.

@@ -8,9 +8,9 @@ use clap::Args;
 use concord_checker::checker::{Judgement, Limits, Outcome, Stop};
 use concord_checker::registry::Budget;
 
-use crate::check::{Next, OnOutcome, Runner, Site, verdict};
+use crate::check::{Backend, Next, OnOutcome, Runner, verdict};
 use crate::options::cores;
-use crate::page::{self, Shown};
+use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which};
 use crate::{Console, exit};
 
@@ -36,7 +36,7 @@ impl Page {
         let context = || format!("cannot write {}", file.display());
         // Before anything is searched, so that a wrong name is known at once.
         File::create(file).map(drop).with_context(context)?;
-        let mut shown: Vec<Shown<'_>> = Vec::new();
+        let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;
         let mut add = |console: &mut Console<'_>, selected, variant, outcome: Outcome| {
             if outcome.run.judgement() != Judgement::Pass {
@@ -45,7 +45,7 @@ impl Page {
                 worst = exit::VIOLATED;
             }
             if !shown.last().is_some_and(|last| last.is_of(selected)) {
-                shown.push(Shown::new(selected));
+                shown.push(ModelView::new(selected));
             }
             if let Some(last) = shown.last_mut() {
                 last.add(variant, outcome);
@@ -74,12 +74,12 @@ pub fn check_quick<'a>(
         interrupt: Some(console.interrupt.clone()),
         ..Limits::default()
     };
-    let runner = Runner::new(Budget::Quick, limits, Site::Memory, selected);
+    let runner = Runner::new(Budget::Quick, limits, Backend::Memory, selected);
     let mut is_complete = true;
     runner.run(console, &mut |console, selected, variant, outcome| {
         is_complete &= outcome.stop != Some(Stop::Interrupt);
         each(console, selected, variant, outcome);
-        Ok(Next::GoOn)
+        Ok(Next::Continue)
     })?;
     Ok(is_complete)
 }

@@ -63,7 +63,7 @@ impl Rerun {
         let mut all = Vec::new();
         for path in &files {
             let file = path.to_string_lossy();
-            let found = Found::read(registry, path);
+            let found = Loaded::read(registry, path);
             let reproduction = match &found {
                 Ok(found) => found.reproduce(),
                 Err(why) => Reproduction::unusable(why),
@@ -179,17 +179,17 @@ fn summary(all: &[Reproduction]) -> String {
 }
 
 /// A counterexample, and the model that it is of if there still is one.
-struct Found {
+struct Loaded {
     saved: Saved,
     subject: Option<Box<dyn Subject>>,
 }
 
-impl Found {
+impl Loaded {
     fn read(registry: &Registry, file: &Path) -> Result<Self, String> {
         let bytes = fs::read(file).map_err(|error| format!("the file cannot be read: {error}"))?;
         let saved = Saved::read(&bytes)?;
         let subject = registry.find(&saved.counterexample.model);
-        Ok(Found { saved, subject })
+        Ok(Loaded { saved, subject })
     }
 
     fn reproduce(&self) -> Reproduction {

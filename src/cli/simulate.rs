@@ -12,7 +12,7 @@ use concord_checker::checker::{
 use crate::check::{Bar, saved, summary, violation};
 use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
 use crate::registry::Registry;
-use crate::text::{self, BOLD, MOST_NAMES, counted, grouped};
+use crate::text::{self, BOLD, MAX_NAMES, counted, grouped};
 use crate::{Console, exit};
 
 /// Walks through a model at random, and shrinks what violates its safety.
@@ -110,7 +110,7 @@ impl RandomWalks {
                 console.print(self.covered(&outcome.run, coverage))?;
                 for found in &outcome.counterexamples {
                     let explanation = explanations.get(&found.property);
-                    let told = violation(
+                    let output = violation(
                         &registry.program,
                         found,
                         explanation,
@@ -118,7 +118,7 @@ impl RandomWalks {
                         self.out.as_deref(),
                         console.width,
                     );
-                    console.print(format_args!("\n{told}"))?;
+                    console.print(format_args!("\n{output}"))?;
                 }
                 console.print(format_args!("\n{}", summary::text(&report, 1, false)))?;
             }
@@ -131,7 +131,7 @@ impl RandomWalks {
 
     /// What the walks did, and what they never did.
     fn covered(&self, run: &Run, coverage: Coverage) -> String {
-        let mut told = format!(
+        let mut output = format!(
             "{BOLD}{}{BOLD:#}, seed {}\n  {}, {}, {}{}, {} of actions\n",
             run.name(),
             self.seed,
@@ -150,22 +150,22 @@ impl RandomWalks {
                 .properties
                 .iter()
                 .filter(|property| is_meant(property.kind) && property.verdict == Verdict::Unknown);
-            text::some(open.map(|property| property.name.as_str()), MOST_NAMES)
+            text::some(open.map(|property| property.name.as_str()), MAX_NAMES)
         };
         let silent = run.actions.iter().filter(|(_, times)| **times == 0);
         for (what, names) in [
             (
                 "never taken",
-                text::some(silent.map(|(kind, _)| kind.as_str()), MOST_NAMES),
+                text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),
             ),
             ("never reached", open(|kind| kind == Kind::Sometimes)),
             ("liveness is not judged", open(Kind::is_liveness)),
         ] {
             if !names.is_empty() {
-                told.push_str(&format!("  {what}: {names}\n"));
+                output.push_str(&format!("  {what}: {names}\n"));
             }
         }
-        told
+        output
     }
 }
 

@@ -17,7 +17,7 @@ use crate::text::{BOLD, WRITABLE, grouped};
 use crate::{Console, exit};
 
 #[derive(Args)]
-pub(crate) struct Chosen {
+pub(crate) struct ModelArgs {
     /// A model or one of its variants.
     #[arg(value_name = "MODEL")]
     name: String,
@@ -43,7 +43,7 @@ pub(crate) struct Chosen {
     memory: usize,
 }
 
-impl Chosen {
+impl ModelArgs {
     /// Does the work of a subcommand on the model.
     pub(crate) fn with(
         &self,

@@ -22,7 +22,7 @@ pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 pub(crate) const WIDTH: usize = 80;
 
 /// Maximum number of names in an abbreviated list.
-pub(crate) const MOST_NAMES: usize = 6;
+pub(crate) const MAX_NAMES: usize = 6;
 
 /// Why formatting into a string is expected to succeed.
 pub const WRITABLE: &str = "a string can be written to";
@@ -55,11 +55,11 @@ pub fn seconds(seconds: f64) -> String {
 /// `crashes=1 replicas=3`, in lines of at most `width` columns that begin with `indent`. What is 0 or
 /// false does not bound anything that happens, and is left out.
 pub(crate) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
-    let told = bounds
+    let parts = bounds
         .iter()
         .filter(|(_, value)| **value != 0 && **value != false);
-    let told = told.map(|(name, value)| bound(name, value));
-    wrapped(told, indent, width)
+    let parts = parts.map(|(name, value)| bound(name, value));
+    wrapped(parts, indent, width)
 }
 
 /// The same as lines of their own, if there are any.
@@ -107,9 +107,9 @@ pub fn origin(fault: &Variant) -> &'static str {
 }
 
 /// The first `most` of `names`, and how many more there are.
-pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, most: usize) -> String {
+pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, max: usize) -> String {
     let names: Vec<_> = names.into_iter().collect();
-    let rest = names.len().saturating_sub(most);
+    let rest = names.len().saturating_sub(max);
     let some = names[..names.len() - rest].join(", ");
     match rest {
         0 => some,
@@ -145,8 +145,8 @@ pub(crate) fn explained(
             | Line::Then(_) => writeln!(text, "{RED}{line}{RED:#}"),
             Line::State(_) => {
                 // Whoever asks for whole states wants all of them.
-                let most = terminal.filter(|_| states != States::Full);
-                let line = cut(line.to_string(), most.unwrap_or(usize::MAX));
+                let max = terminal.filter(|_| states != States::Full);
+                let line = cut(line.to_string(), max.unwrap_or(usize::MAX));
                 writeln!(text, "{DIM}{line}{DIM:#}")
             }
             _ => writeln!(text, "{line}"),
@@ -157,9 +157,9 @@ pub(crate) fn explained(
 }
 
 /// A line within so many columns.
-fn cut(line: String, most: usize) -> String {
-    match line.chars().count() > most {
-        true => readable::cut(line, most.saturating_sub(1)),
+fn cut(line: String, max: usize) -> String {
+    match line.chars().count() > max {
+        true => readable::cut(line, max.saturating_sub(1)),
         false => line,
     }
 }

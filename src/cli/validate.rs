@@ -14,7 +14,7 @@ use tempfile::NamedTempFile;
 use crate::check::saved;
 use crate::options::Format;
 use crate::registry::Registry;
-use crate::specification::{Chosen, table};
+use crate::specification::{ModelArgs, table};
 use crate::{Console, exit, page};
 
 const EXAMPLES: &str = "\
@@ -29,7 +29,7 @@ Examples:
 #[command(after_help = EXAMPLES)]
 pub struct Validate {
     #[command(flatten)]
-    model: Chosen,
+    model: ModelArgs,
 
     /// JSON Lines, a file for each node. A folder stands for its files, and `-` for standard input.
     #[arg(value_name = "LOG", required = true)]
@@ -72,11 +72,11 @@ impl Validate {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         self.model
             .with(registry, console, |specification, console| {
-                self.judge(&registry.program, specification, console)
+                self.validate(&registry.program, specification, console)
             })
     }
 
-    fn judge(
+    fn validate(
         &self,
         program: &str,
         specification: &Specification,

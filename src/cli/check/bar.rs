@@ -51,7 +51,7 @@ fn guess(progress: &Progress, estimate: &Estimate) -> String {
     let Some(states) = &estimate.states else {
         return format!("{growth}, no end in sight");
     };
-    let [(least, soonest), (most, latest)] = [states.start(), states.end()].map(|&all| {
+    let [(min, soonest), (max, latest)] = [states.start(), states.end()].map(|&all| {
         let left = (all + progress.queue).saturating_sub(progress.states);
         let time = Duration::try_from_secs_f64(left as f64 / estimate.rate.max(1.0));
         (
@@ -59,7 +59,7 @@ fn guess(progress: &Progress, estimate: &Estimate) -> String {
             HumanDuration(time.unwrap_or(Duration::MAX)),
         )
     });
-    format!("{growth}, perhaps {least} to {most} states, {soonest:#} to {latest:#} more")
+    format!("{growth}, perhaps {min} to {max} states, {soonest:#} to {latest:#} more")
 }
 
 /// More would feign a precision that a guess does not have.

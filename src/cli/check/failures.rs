@@ -8,58 +8,63 @@ use concord_checker::checker::{
 };
 
 use super::table::verdict;
-use super::{Check, Made, Told};
+use super::{Check, Finished, Verbosity};
 use crate::options::StatesShown;
-use crate::text::{self, BOLD, DIM, MOST_NAMES, RED, WRITABLE, YELLOW, counted, explained};
+use crate::text::{self, BOLD, DIM, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained};
 
-/// How failures are told.
-struct Telling<'a> {
+/// Renders failures as text.
+struct Renderer<'a> {
     check: &'a Check,
-    told: Told,
+    verbosity: Verbosity,
     /// Columns, if it is a terminal.
     terminal: Option<usize>,
 }
 
 /// Everything between the table and the verdict.
-pub(super) fn text(check: &Check, told: Told, made: &[Made], terminal: Option<usize>) -> String {
-    let telling = Telling {
+pub(super) fn text(
+    check: &Check,
+    verbosity: Verbosity,
+    done: &[Finished],
+    terminal: Option<usize>,
+) -> String {
+    let renderer = Renderer {
         check,
-        told,
+        verbosity,
         terminal,
     };
     let mut text = String::new();
-    telling.write(&mut text, made).expect(WRITABLE);
+    renderer.write(&mut text, done).expect(WRITABLE);
     text
 }
 
-impl Telling<'_> {
-    fn write(&self, out: &mut String, made: &[Made]) -> fmt::Result {
-        if let [alone] = made
+impl Renderer<'_> {
+    fn write(&self, out: &mut String, done: &[Finished]) -> fmt::Result {
+        if let [alone] = done
             && alone.outcome.run.judgement() == Judgement::Pass
         {
             self.write_caught(out, alone)?;
         }
         let mut named = Vec::new();
-        for system in made.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
-            let mut failed = judged(system, Judgement::Fail);
+        for system in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+            let mut failed = with_verdict(system, Judgement::Fail);
             // What has the fewest steps shows the cause best; the others often have the same.
-            failed.sort_by_key(|made| {
-                let first = simplest_first(made).into_iter().next();
+            failed.sort_by_key(|done| {
+                let first = simplest_first(done).into_iter().next();
                 first.map_or((true, usize::MAX), |found| {
                     (found.kind.is_liveness(), found.steps.len())
                 })
             });
-            if self.told != Told::All {
+            if self.verbosity != Verbosity::All {
                 named.extend(failed.split_off(failed.len().min(1)));
             }
-            for made in failed {
-                self.write_failure(out, made)?;
+            for done in failed {
+                self.write_failure(out, done)?;
             }
         }
         write_named(out, &named)?;
-        let doubts = judged(made, Judgement::Inconclusive);
-        self.write_doubts(out, &doubts)?;
-        if let (Some(command), false) = (self.check.resumption(), doubts.is_empty()) {
+        let stopped = with_verdict(done, Judgement::Inconclusive);
+        self.write_inconclusive(out, &stopped)?;
+        if let (Some(command), false) = (self.check.resume_hint(), stopped.is_empty()) {
             writeln!(out, "  go on:      {command}")?;
         }
         match out.is_empty() {
@@ -69,11 +74,11 @@ impl Telling<'_> {
     }
 
     /// Whoever asks for one variant wants to see how it is caught.
-    fn write_caught(&self, out: &mut String, made: &Made) -> fmt::Result {
-        for (at, found) in simplest_first(made).into_iter().enumerate() {
-            if at == 0 || self.told == Told::All {
+    fn write_caught(&self, out: &mut String, done: &Finished) -> fmt::Result {
+        for (at, found) in simplest_first(done).into_iter().enumerate() {
+            if at == 0 || self.verbosity == Verbosity::All {
                 writeln!(out)?;
-                self.write_counterexample(out, made, found)?;
+                self.write_counterexample(out, done, found)?;
             } else {
                 writeln!(out, "  {}", violated(found))?;
             }
@@ -81,15 +86,15 @@ impl Telling<'_> {
         Ok(())
     }
 
-    fn write_failure(&self, out: &mut String, made: &Made) -> fmt::Result {
-        let run = &made.outcome.run;
+    fn write_failure(&self, out: &mut String, done: &Finished) -> fmt::Result {
+        let run = &done.outcome.run;
         let (word, name) = (verdict(run).0, run.name());
         let width = self.terminal.unwrap_or(text::WIDTH);
         writeln!(out, "\n{RED}{word}{RED:#} {BOLD}{name}{BOLD:#}")?;
         out.push_str(&text::bounds_below(&run.bounds, width));
-        let mut whys = why(made);
-        if let Some(first) = unexpected(made).first() {
-            self.write_counterexample(out, made, first)?;
+        let mut whys = why(done);
+        if let Some(first) = unexpected(done).first() {
+            self.write_counterexample(out, done, first)?;
             whys.retain(|why| *why != violated(first));
         }
         for why in whys {
@@ -101,10 +106,10 @@ impl Telling<'_> {
     fn write_counterexample(
         &self,
         out: &mut String,
-        made: &Made,
+        done: &Finished,
         found: &Counterexample,
     ) -> fmt::Result {
-        let explanation = made.explanations.get(&found.property);
+        let explanation = done.explanations.get(&found.property);
         let saved = self.check.out.as_deref();
         out.write_str(&violation(
             &self.check.program,
@@ -116,26 +121,26 @@ impl Telling<'_> {
         ))
     }
 
-    fn write_doubts(&self, out: &mut String, doubts: &[&Made]) -> fmt::Result {
-        let (late, open): (Vec<&Made>, _) = doubts.iter().partition(|made| is_late(made));
-        for made in open {
-            let (name, doubt) = (made.outcome.run.name(), doubt(self.check, made));
+    fn write_inconclusive(&self, out: &mut String, stopped: &[&Finished]) -> fmt::Result {
+        let (late, open): (Vec<&Finished>, _) = stopped.iter().partition(|done| is_late(done));
+        for done in open {
+            let (name, stop_reason) = (done.outcome.run.name(), stop_reason(self.check, done));
             writeln!(
                 out,
-                "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n  {doubt}"
+                "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n  {stop_reason}"
             )?;
             writeln!(
                 out,
                 "  reproduce:  {}",
-                self.check.command(&made.outcome.run)
+                self.check.command(&done.outcome.run)
             )?;
         }
         if late.is_empty() {
             return Ok(());
         }
-        let names: Vec<_> = late.iter().map(|made| made.outcome.run.name()).collect();
+        let names: Vec<_> = late.iter().map(|done| done.outcome.run.name()).collect();
         let runs = counted(names.len(), "run");
-        let names = text::some(names.iter().map(String::as_str), MOST_NAMES);
+        let names = text::some(names.iter().map(String::as_str), MAX_NAMES);
         writeln!(
             out,
             "\n{YELLOW}inconclusive{YELLOW:#} {runs} not begun within --timeout: {names}"
@@ -167,15 +172,15 @@ pub(crate) fn violation(
 }
 
 /// The runs of which this is the judgement.
-pub(super) fn judged(made: &[Made], judgement: Judgement) -> Vec<&Made> {
-    let judged = made.iter();
-    judged
-        .filter(|made| made.outcome.run.judgement() == judgement)
+pub(super) fn with_verdict(done: &[Finished], judgement: Judgement) -> Vec<&Finished> {
+    let with_verdict = done.iter();
+    with_verdict
+        .filter(|done| done.outcome.run.judgement() == judgement)
         .collect()
 }
 
 /// Failures that are not explained, each on a line.
-fn write_named(out: &mut String, named: &[&Made]) -> fmt::Result {
+fn write_named(out: &mut String, named: &[&Finished]) -> fmt::Result {
     if named.is_empty() {
         return Ok(());
     }
@@ -184,11 +189,11 @@ fn write_named(out: &mut String, named: &[&Made]) -> fmt::Result {
         out,
         "\n{RED}failed{RED:#} {BOLD}{others}{BOLD:#} {DIM}(-v explains each){DIM:#}"
     )?;
-    let widths = named.iter().map(|made| made.outcome.run.name().len());
+    let widths = named.iter().map(|done| done.outcome.run.name().len());
     let width = widths.max().unwrap_or_default();
-    for made in named {
-        let first = why(made).into_iter().next().unwrap_or_default();
-        writeln!(out, "  {:<width$}  {first}", made.outcome.run.name())?;
+    for done in named {
+        let first = why(done).into_iter().next().unwrap_or_default();
+        writeln!(out, "  {:<width$}  {first}", done.outcome.run.name())?;
     }
     Ok(())
 }
@@ -199,9 +204,9 @@ fn violated(found: &Counterexample) -> String {
 }
 
 /// Why a run fails, one line each, the simplest counterexample first.
-pub(super) fn why(made: &Made) -> Vec<String> {
-    let found = unexpected(made);
-    let mut failures = made.outcome.run.failures();
+pub(super) fn why(done: &Finished) -> Vec<String> {
+    let found = unexpected(done);
+    let mut failures = done.outcome.run.failures();
     for found in &found {
         let known = format!("{} is violated", found.property);
         failures.retain(|failure| *failure != known);
@@ -211,21 +216,21 @@ pub(super) fn why(made: &Made) -> Vec<String> {
 }
 
 /// The counterexamples to what ought to hold.
-pub(super) fn unexpected(made: &Made) -> Vec<&Counterexample> {
-    match made.outcome.run.is_correct() {
-        true => simplest_first(made),
+pub(super) fn unexpected(done: &Finished) -> Vec<&Counterexample> {
+    match done.outcome.run.is_correct() {
+        true => simplest_first(done),
         false => Vec::new(),
     }
 }
 
 /// The counterexamples that decided about a run.
-fn simplest_first(made: &Made) -> Vec<&Counterexample> {
-    let run = &made.outcome.run;
+fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
+    let run = &done.outcome.run;
     let is_decisive = |found: &&Counterexample| {
         let mut properties = run.properties.iter();
         properties.any(|property| property.name == found.property && property.expected.is_some())
     };
-    let mut found: Vec<_> = made
+    let mut found: Vec<_> = done
         .outcome
         .counterexamples
         .iter()
@@ -237,14 +242,14 @@ fn simplest_first(made: &Made) -> Vec<&Counterexample> {
 }
 
 /// Whether the time for all runs was over when this one began.
-fn is_late(made: &Made) -> bool {
-    made.outcome.stop == Some(Stop::Time) && made.outcome.run.depth == 0
+fn is_late(done: &Finished) -> bool {
+    done.outcome.stop == Some(Stop::Time) && done.outcome.run.depth == 0
 }
 
 /// Which limit ended a run, and what it left open.
-pub(super) fn doubt(check: &Check, made: &Made) -> String {
-    let run: &Run = &made.outcome.run;
-    let limit = match made.outcome.stop {
+pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
+    let run: &Run = &done.outcome.run;
+    let limit = match done.outcome.stop {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",
         Some(Stop::States) => "the most states that the checker can number",
         Some(Stop::Time) => "--timeout",
@@ -259,10 +264,10 @@ pub(super) fn doubt(check: &Check, made: &Made) -> String {
     let open = run.properties.iter().filter(is_open);
     let open: Vec<_> = open.map(|property| property.name.as_str()).collect();
     let states = counted(run.states, "state");
-    let mut doubt = format!("ended by {limit} after {states} at depth {}", run.depth);
+    let mut stop_reason = format!("ended by {limit} after {states} at depth {}", run.depth);
     if !open.is_empty() {
-        doubt.push_str("; not settled: ");
-        doubt.push_str(&text::some(open, MOST_NAMES));
+        stop_reason.push_str("; not settled: ");
+        stop_reason.push_str(&text::some(open, MAX_NAMES));
     }
-    doubt
+    stop_reason
 }

@@ -8,30 +8,30 @@ use std::io::Write as _;
 use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, Report, Sequence, States};
 
-use super::failures::{doubt, judged, unexpected, why};
-use super::{Check, Made, summary, table};
+use super::failures::{stop_reason, unexpected, why, with_verdict};
+use super::{Check, Finished, summary, table};
 use crate::Console;
 use crate::text::{WRITABLE, grouped};
 
 /// Most failures that the summary draws.
-const DRAWN: usize = 3;
+const MAX_DIAGRAMS: usize = 3;
 
 /// Tells the runner of GitHub Actions, if this is one of its jobs.
-pub(super) fn tell(
+pub(super) fn annotate(
     check: &Check,
-    made: &[Made],
+    done: &[Finished],
     report: &Report,
     console: &mut Console<'_>,
 ) -> Result<()> {
     if env::var_os("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
         return Ok(());
     }
-    for made in made {
-        let run = &made.outcome.run;
+    for done in done {
+        let run = &done.outcome.run;
         let (level, text) = match run.judgement() {
             Judgement::Pass => continue,
-            Judgement::Fail => ("error", why(made).join("; ")),
-            Judgement::Inconclusive => ("warning", doubt(check, made)),
+            Judgement::Fail => ("error", why(done).join("; ")),
+            Judgement::Inconclusive => ("warning", stop_reason(check, done)),
         };
         let title = format!("{} {}", table::verdict(run).0, run.name());
         console.diagnose(format_args!(
@@ -47,7 +47,7 @@ pub(super) fn tell(
     let opened = OpenOptions::new().append(true).create(true).open(&file);
     let mut opened = opened.with_context(context)?;
     let mut text = String::new();
-    write(&mut text, check, made, report).expect(WRITABLE);
+    write(&mut text, check, done, report).expect(WRITABLE);
     opened.write_all(text.as_bytes()).with_context(context)
 }
 
@@ -63,16 +63,16 @@ fn property(text: &str) -> String {
 }
 
 /// A summary of all runs: a table of the systems, and each failure with its steps.
-fn write(out: &mut String, check: &Check, made: &[Made], report: &Report) -> std::fmt::Result {
-    let (word, _, details) = summary::verdict_of(report, made.len());
+fn write(out: &mut String, check: &Check, done: &[Finished], report: &Report) -> std::fmt::Result {
+    let (word, _, details) = summary::verdict_of(report, done.len());
     writeln!(out, "## {}: {word}\n\n{details}\n", check.program)?;
     writeln!(
         out,
         "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|"
     )?;
-    for runs in made.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
-        let number = |judgement| judged(runs, judgement).len();
-        let states: usize = runs.iter().map(|made| made.outcome.run.states).sum();
+    for runs in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+        let number = |judgement| with_verdict(runs, judgement).len();
+        let states: usize = runs.iter().map(|done| done.outcome.run.states).sum();
         writeln!(
             out,
             "| {} | {} | {} | {} | {} |",
@@ -83,17 +83,21 @@ fn write(out: &mut String, check: &Check, made: &[Made], report: &Report) -> std
             grouped(states as u64)
         )?;
     }
-    for (at, made) in judged(made, Judgement::Fail).into_iter().enumerate() {
-        let run = &made.outcome.run;
+    for (at, done) in with_verdict(done, Judgement::Fail).into_iter().enumerate() {
+        let run = &done.outcome.run;
         writeln!(out, "\n### {} {}\n", table::verdict(run).0, run.name())?;
-        for why in why(made) {
+        for why in why(done) {
             writeln!(out, "- {}", escaped(&why))?;
         }
         writeln!(out, "\n`{}`", check.command(run))?;
-        let Some(found) = unexpected(made).into_iter().next().filter(|_| at < DRAWN) else {
+        let Some(found) = unexpected(done)
+            .into_iter()
+            .next()
+            .filter(|_| at < MAX_DIAGRAMS)
+        else {
             continue;
         };
-        let explanation = made.explanations.get(&found.property);
+        let explanation = done.explanations.get(&found.property);
         if let Some(explanation) = explanation {
             if !explanation.statement.is_empty() {
                 writeln!(out, "\n{}", escaped(&explanation.statement))?;

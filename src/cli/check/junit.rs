@@ -8,8 +8,8 @@ use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, States};
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
-use super::failures::{doubt, unexpected, why};
-use super::{Check, Made};
+use super::failures::{stop_reason, unexpected, why};
+use super::{Check, Finished};
 
 /// Creates the file before anything is searched, so that a wrong name is known at once.
 pub(super) fn create(file: &Path) -> Result<()> {
@@ -19,14 +19,14 @@ pub(super) fn create(file: &Path) -> Result<()> {
 }
 
 /// Writes the report on all runs.
-pub(super) fn write(file: &Path, check: &Check, made: &[Made], seconds: f64) -> Result<()> {
+pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64) -> Result<()> {
     let mut report = quick_junit::Report::new(format!("{} check", check.program));
     report.set_time(Duration::from_secs_f64(seconds));
-    for runs in made.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
+    for runs in done.chunk_by(|a, b| a.outcome.run.model == b.outcome.run.model) {
         let mut suite = TestSuite::new(&runs[0].outcome.run.model);
-        let seconds = runs.iter().map(|made| made.outcome.run.seconds).sum();
+        let seconds = runs.iter().map(|done| done.outcome.run.seconds).sum();
         suite.set_time(Duration::from_secs_f64(seconds));
-        suite.add_test_cases(runs.iter().map(|made| case(check, made)));
+        suite.add_test_cases(runs.iter().map(|done| case(check, done)));
         report.add_test_suite(suite);
     }
     let context = || format!("cannot write {}", file.display());
@@ -34,25 +34,25 @@ pub(super) fn write(file: &Path, check: &Check, made: &[Made], seconds: f64) -> 
     report.serialize(written).with_context(context)
 }
 
-fn case(check: &Check, made: &Made) -> TestCase {
-    let run = &made.outcome.run;
+fn case(check: &Check, done: &Finished) -> TestCase {
+    let run = &done.outcome.run;
     let status = match run.judgement() {
         Judgement::Pass => TestCaseStatus::success(),
         Judgement::Fail => {
-            let told = unexpected(made).into_iter().map(|found| {
-                let explanation = made.explanations.get(&found.property);
+            let parts = unexpected(done).into_iter().map(|found| {
+                let explanation = done.explanations.get(&found.property);
                 let lines = checker::tell(found, explanation, States::Changes);
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
                 format!("{}:\n{lines}", found.property)
             });
-            let steps = told.collect();
-            let why = why(made).join("; ");
+            let steps = parts.collect();
+            let why = why(done).join("; ");
             failed(NonSuccessKind::Failure, why, steps, check.command(run))
         }
         // What is not known must not look like success.
         Judgement::Inconclusive => failed(
             NonSuccessKind::Error,
-            doubt(check, made),
+            stop_reason(check, done),
             String::new(),
             check.command(run),
         ),

@@ -1,5 +1,6 @@
 //! `concord check`: every property of the correct models, and every fault.
 
+mod backend;
 mod bar;
 #[cfg(feature = "distributed")]
 mod distributed;
@@ -9,7 +10,6 @@ mod junit;
 mod resume;
 mod runner;
 pub(crate) mod saved;
-mod site;
 pub(crate) mod summary;
 mod table;
 
@@ -34,11 +34,11 @@ use crate::registry::{Registry, Selected, Which};
 use crate::text::counted;
 use crate::{Console, exit};
 
+pub(crate) use backend::Backend;
 pub use bar::Bar;
 pub(crate) use failures::violation;
 pub use resume::Resume;
 pub(crate) use runner::{Next, OnOutcome, Runner};
-pub(crate) use site::Site;
 pub use table::verdict;
 
 /// `Process::MOST`, which exists only with the `distributed` feature.
@@ -181,9 +181,9 @@ pub struct Check {
     program: String,
 }
 
-/// How much is told.
+/// The level of detail of human output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Told {
+enum Verbosity {
     /// The verdict.
     Verdict,
     /// A line for each system, and what failed.
@@ -194,8 +194,8 @@ enum Told {
     All,
 }
 
-/// A run that was made, with what people are shown of its counterexamples.
-struct Made {
+/// A finished run, with the explanations of its counterexamples.
+struct Finished {
     outcome: Outcome,
     /// By the names of their properties.
     explanations: BTreeMap<String, Explanation>,
@@ -229,48 +229,52 @@ impl Check {
             junit::create(file)?;
         }
         console.catch_signals()?;
-        let site = match Site::of(&self, console) {
+        let backend = match Backend::of(&self, console) {
             Err(_) if console.interrupt.load(Ordering::Relaxed) => return Ok(exit::INTERRUPTED),
-            site => site?,
+            backend => backend?,
         };
         let started = Instant::now();
-        let made = match self.run_all(&selected, site, console) {
+        let done = match self.run_all(&selected, backend, console) {
             Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
                 console.error(error);
-                console.note(match self.resumption() {
+                console.note(match self.resume_hint() {
                     Some(command) => format!("start all again, this one with: {command}"),
                     None => "with --checkpoint DIR such a check can be resumed".to_owned(),
                 });
                 return Ok(exit::INCONCLUSIVE);
             }
-            made => made?,
+            done => done?,
         };
         let seconds = rounded(started.elapsed().as_secs_f64());
-        let runs = made.iter().map(|made| made.outcome.run.clone()).collect();
+        let runs = done.iter().map(|done| done.outcome.run.clone()).collect();
         let mut report = Report::new(runs, seconds);
-        let is_interrupted = made
+        let is_interrupted = done
             .iter()
-            .any(|made| made.outcome.stop == Some(Stop::Interrupt));
+            .any(|done| done.outcome.stop == Some(Stop::Interrupt));
         // The run that was interrupted may have passed all the same, but those behind it were never made.
         if is_interrupted && report.verdict == Judgement::Pass {
             report.verdict = Judgement::Inconclusive;
         }
         if let Some(file) = &self.junit {
-            junit::write(file, &self, &made, seconds)?;
+            junit::write(file, &self, &done, seconds)?;
         }
         match self.format {
             Format::Json => console.print_document(&report)?,
             Format::Human => {
-                let told = self.told(console);
-                if told != Told::Verdict {
-                    console.print(failures::text(&self, told, &made, console.width))?;
+                let verbosity = self.verbosity(console);
+                if verbosity != Verbosity::Verdict {
+                    console.print(failures::text(&self, verbosity, &done, console.width))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
-                console.print(summary::text(&report, all.sum(), told == Told::All))?;
+                console.print(summary::text(
+                    &report,
+                    all.sum(),
+                    verbosity == Verbosity::All,
+                ))?;
             }
         }
         if console.owns_process {
-            github::tell(&self, &made, &report, console)?;
+            github::annotate(&self, &done, &report, console)?;
         }
         Ok(match is_interrupted {
             true => exit::INTERRUPTED,
@@ -278,27 +282,32 @@ impl Check {
         })
     }
 
-    fn told(&self, console: &Console<'_>) -> Told {
+    fn verbosity(&self, console: &Console<'_>) -> Verbosity {
         match (self.quiet, self.verbose, console.width) {
-            (true, ..) => Told::Verdict,
-            (_, true, _) => Told::All,
-            (_, _, Some(_)) => Told::Runs,
-            (_, _, None) => Told::Systems,
+            (true, ..) => Verbosity::Verdict,
+            (_, true, _) => Verbosity::All,
+            (_, _, Some(_)) => Verbosity::Runs,
+            (_, _, None) => Verbosity::Systems,
         }
     }
 
     fn run_all(
         &self,
         selected: &[Selected],
-        site: Site,
+        backend: Backend,
         console: &mut Console<'_>,
-    ) -> Result<Vec<Made>> {
-        let runner = Runner::new(self.budget.budget(), self.limits(console), site, selected);
-        let told = match self.format {
-            Format::Human => self.told(console),
-            Format::Json => Told::Verdict,
+    ) -> Result<Vec<Finished>> {
+        let runner = Runner::new(
+            self.budget.budget(),
+            self.limits(console),
+            backend,
+            selected,
+        );
+        let verbosity = match self.format {
+            Format::Human => self.verbosity(console),
+            Format::Json => Verbosity::Verdict,
         };
-        let mut table = table::Table::of(selected, console.width, told == Told::All);
+        let mut table = table::Table::of(selected, console.width, verbosity == Verbosity::All);
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
         let mut all = Vec::new();
@@ -322,21 +331,21 @@ impl Check {
             if let Some(directory) = &self.out {
                 saved::save(directory, &mut outcome, &explanations)?;
             }
-            match told {
-                Told::Verdict => {}
-                Told::Systems => console.print(lines.after(&outcome.run))?,
-                Told::Runs | Told::All => console.print(table.row(&outcome.run))?,
+            match verbosity {
+                Verbosity::Verdict => {}
+                Verbosity::Systems => console.print(lines.after(&outcome.run))?,
+                Verbosity::Runs | Verbosity::All => console.print(table.row(&outcome.run))?,
             }
-            all.push(Made {
+            all.push(Finished {
                 outcome,
                 explanations,
             });
             Ok(match has_failed && self.fail_fast {
                 true => Next::Stop,
-                false => Next::GoOn,
+                false => Next::Continue,
             })
         })?;
-        if told == Told::Systems {
+        if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
         Ok(all)
@@ -429,7 +438,7 @@ impl Check {
     }
 
     /// The command that goes on from the checkpoint.
-    fn resumption(&self) -> Option<String> {
+    fn resume_hint(&self) -> Option<String> {
         let process = self.process.map(|index| format!(" --process {index}"));
         Some(format!(
             "{} resume {}{}",

@@ -13,8 +13,8 @@ use concord_checker::checker::{
 };
 use concord_checker::registry::Budget;
 
+use super::backend::Backend;
 use super::bar::Bar;
-use super::site::Site;
 use crate::Console;
 use crate::registry::Selected;
 
@@ -27,7 +27,7 @@ const GROWTH: usize = 8;
 pub(crate) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
-    site: Site,
+    backend: Backend,
     deadline: Option<Instant>,
     /// Every run in the order of the report.
     runs: Vec<(&'a Selected, Option<&'static str>)>,
@@ -40,7 +40,7 @@ pub(crate) struct Runner<'a> {
 /// Whether runs are still wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    GoOn,
+    Continue,
     Stop,
 }
 
@@ -49,12 +49,12 @@ pub(crate) type OnOutcome<'f, 'a, T> =
     dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, Outcome) -> T + 'f;
 
 /// An outcome, why there is none, or what a run panicked with.
-type Ended = thread::Result<Result<Outcome, SearchError>>;
+type RunResult = thread::Result<Result<Outcome, SearchError>>;
 
 /// What those who make runs tell the thread that has the console.
-enum News {
+enum Event {
     Note(String),
-    Ended(usize, Box<Ended>),
+    RunResult(usize, Box<RunResult>),
 }
 
 impl<'a> Runner<'a> {
@@ -62,7 +62,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn new(
         budget: Budget,
         limits: Limits,
-        site: Site,
+        backend: Backend,
         selected: &'a [Selected],
     ) -> Self {
         let variants = |selected: &'a Selected| {
@@ -72,15 +72,15 @@ impl<'a> Runner<'a> {
         let runs: Vec<_> = selected.iter().flat_map(variants).collect();
         // Two runs at a time take less time than two threads for one. They cannot share a limit of
         // memory: which of them reached it would be chance.
-        let is_in_memory = matches!(site, Site::Memory);
+        let is_in_memory = matches!(backend, Backend::Memory);
         let workers = match limits.memory {
             None if is_in_memory => limits.threads.min(runs.len()).max(1),
             _ => 1,
         };
-        let most_states = limits.max_states.unwrap_or(usize::MAX);
+        let max_states = limits.max_states.unwrap_or(usize::MAX);
         let first = match limits.timeout {
-            Some(_) if is_in_memory => FIRST_ROUND.min(most_states),
-            _ => most_states,
+            Some(_) if is_in_memory => FIRST_ROUND.min(max_states),
+            _ => max_states,
         };
         Runner {
             budget,
@@ -89,7 +89,7 @@ impl<'a> Runner<'a> {
                 .timeout
                 .and_then(|timeout| Instant::now().checked_add(timeout)),
             limits,
-            site,
+            backend,
             workers,
             waiting: Mutex::new((0..runs.len()).map(|at| ((first, at), None)).collect()),
             runs,
@@ -117,15 +117,15 @@ impl<'a> Runner<'a> {
                 scope.spawn(move || self.work(bar, &ended));
             }
             drop(ended);
-            let mut early: BTreeMap<usize, Ended> = BTreeMap::new();
+            let mut early: BTreeMap<usize, RunResult> = BTreeMap::new();
             for (at, (selected, variant)) in self.runs.iter().enumerate() {
                 let outcome = loop {
                     if let Some(outcome) = early.remove(&at) {
                         break outcome;
                     }
                     match outcomes.recv().expect("every run ends, be it in a panic") {
-                        News::Note(note) => bar.0.suspend(|| console.note(note)),
-                        News::Ended(at, outcome) => _ = early.insert(at, *outcome),
+                        Event::Note(note) => bar.0.suspend(|| console.note(note)),
+                        Event::RunResult(at, outcome) => _ = early.insert(at, *outcome),
                     }
                 };
                 let is_last =
@@ -138,7 +138,7 @@ impl<'a> Runner<'a> {
                         resume_unwind(panic);
                     }
                 };
-                if is_last || !matches!(shown, Ok(Next::GoOn)) {
+                if is_last || !matches!(shown, Ok(Next::Continue)) {
                     // Nobody waits for the others.
                     interrupt.store(true, Ordering::Relaxed);
                     return shown.map(drop);
@@ -149,28 +149,32 @@ impl<'a> Runner<'a> {
     }
 
     /// Makes runs that nobody makes, until there are none.
-    fn work(&self, bar: &Bar, news: &mpsc::Sender<News>) {
+    fn work(&self, bar: &Bar, events: &mpsc::Sender<Event>) {
         loop {
             let next = self.waiting().pop_first();
             let Some(((states, at), earlier)) = next else {
                 return;
             };
             let outcome = catch_unwind(AssertUnwindSafe(|| {
-                self.make(bar, news, at, states, earlier)
+                self.make(bar, events, at, states, earlier)
             }));
-            let most_states = self.limits.max_states.unwrap_or(usize::MAX);
+            let max_states = self.limits.max_states.unwrap_or(usize::MAX);
             if let Ok(Ok(outcome)) = &outcome
                 && outcome.stop == Some(Stop::States)
                 && outcome.run.judgement() == Judgement::Inconclusive
-                && states < most_states
+                && states < max_states
             {
-                let more = states.saturating_mul(GROWTH).min(most_states);
+                let more = states.saturating_mul(GROWTH).min(max_states);
                 self.waiting().insert((more, at), Some(outcome.clone()));
                 continue;
             }
             let has_failed = matches!(outcome, Ok(Err(_)));
             // Once an outcome was not wanted, nobody listens.
-            if news.send(News::Ended(at, Box::new(outcome))).is_err() || has_failed {
+            if events
+                .send(Event::RunResult(at, Box::new(outcome)))
+                .is_err()
+                || has_failed
+            {
                 return;
             }
         }
@@ -184,7 +188,7 @@ impl<'a> Runner<'a> {
     fn make(
         &self,
         bar: &Bar,
-        news: &mpsc::Sender<News>,
+        events: &mpsc::Sender<Event>,
         at: usize,
         states: usize,
         earlier: Option<Outcome>,
@@ -210,8 +214,8 @@ impl<'a> Runner<'a> {
         let name = format!("{}{}", subject.name(), variant_name.unwrap_or_default());
         bar.0
             .set_prefix(format!("[{}/{}] {name}", at + 1, self.runs.len()));
-        let watcher = Watcher { name, bar, news };
-        self.site
+        let watcher = Watcher { name, bar, events };
+        self.backend
             .check(&**subject, variant, self.budget, &limits, &watcher)
     }
 }
@@ -220,7 +224,7 @@ impl<'a> Runner<'a> {
 struct Watcher<'a> {
     name: String,
     bar: &'a Bar,
-    news: &'a mpsc::Sender<News>,
+    events: &'a mpsc::Sender<Event>,
 }
 
 impl Observer for Watcher<'_> {
@@ -235,7 +239,7 @@ impl Observer for Watcher<'_> {
     fn notice(&self, notice: &Notice) {
         // Once an outcome was not wanted, nobody listens.
         let _ = self
-            .news
-            .send(News::Note(format!("{}: {notice}", self.name)));
+            .events
+            .send(Event::Note(format!("{}: {notice}", self.name)));
     }
 }

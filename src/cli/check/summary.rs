@@ -70,7 +70,7 @@ fn system(model: &str) -> &str {
 }
 
 fn words(numbers: &BTreeMap<&str, usize>) -> String {
-    let told = WORDS.iter().filter_map(|word| {
+    let parts = WORDS.iter().filter_map(|word| {
         let number = numbers.get(word)?;
         let plural = if *word == "holds" && *number > 1 {
             "hold"
@@ -79,7 +79,7 @@ fn words(numbers: &BTreeMap<&str, usize>) -> String {
         };
         Some(format!("{number} {plural}"))
     });
-    told.collect::<Vec<_>>().join(", ")
+    parts.collect::<Vec<_>>().join(", ")
 }
 
 /// The last line: the verdict, and how many of all runs it is about.
@@ -93,10 +93,10 @@ pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle:
     for run in &report.runs {
         *numbers.entry(verdict(run).0).or_default() += 1;
     }
-    let made = report.runs.len();
-    let runs = match made == all {
-        true => counted(made, "run"),
-        false => format!("{made} of {}", counted(all, "run")),
+    let done = report.runs.len();
+    let runs = match done == all {
+        true => counted(done, "run"),
+        false => format!("{done} of {}", counted(all, "run")),
     };
     let mut details = vec![runs];
     details.extend(Some(words(&numbers)).filter(|words| !words.is_empty()));

@@ -10,7 +10,7 @@ use crate::specification::{PARTIAL, percent};
 use crate::text::grouped;
 
 /// Longer paths are not drawn: no browser would show them.
-const MOST_STEPS: usize = 2_000;
+const MAX_STEPS: usize = 2_000;
 
 pub(crate) fn logs(
     program: &str,
@@ -21,7 +21,7 @@ pub(crate) fn logs(
     let refusals = runs.iter().filter_map(|run| run.refusal.as_ref());
     let prefixes = refusals.filter_map(|refusal| Some((&refusal.place, refusal.prefix.as_ref()?)));
     let prefixes: Vec<_> = prefixes
-        .filter(|(_, prefix)| prefix.counterexample.steps.len() <= MOST_STEPS)
+        .filter(|(_, prefix)| prefix.counterexample.steps.len() <= MAX_STEPS)
         .enumerate()
         .collect();
     let content = html! {

@@ -26,7 +26,7 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
                       connect-src 'self'; base-uri 'none'; form-action 'none'";
 
 /// A model with its runs.
-pub(crate) struct Shown<'a> {
+pub(crate) struct ModelView<'a> {
     selected: &'a Selected,
     runs: Vec<Run>,
 }
@@ -39,9 +39,9 @@ pub(crate) struct Run {
     explanations: BTreeMap<String, Explanation>,
 }
 
-impl<'a> Shown<'a> {
+impl<'a> ModelView<'a> {
     pub(crate) fn new(selected: &'a Selected) -> Self {
-        Shown {
+        ModelView {
             selected,
             runs: Vec::new(),
         }
@@ -61,7 +61,7 @@ impl<'a> Shown<'a> {
 }
 
 /// A page that is a file of its own.
-pub(crate) fn report(program: &str, shown: &[Shown<'_>]) -> String {
+pub(crate) fn report(program: &str, shown: &[ModelView<'_>]) -> String {
     let title = match shown {
         [one] => one.selected.subject.name().to_owned(),
         several => format!("{} models", several.len()),
@@ -84,7 +84,7 @@ pub(crate) fn explorer(program: &str, model: &str, beginning: &Markup) -> String
 }
 
 /// What takes the place of the above once the model is checked.
-pub(crate) fn fragment(program: &str, shown: &[Shown<'_>], asked: Option<&str>) -> String {
+pub(crate) fn fragment(program: &str, shown: &[ModelView<'_>], asked: Option<&str>) -> String {
     models::models(program, shown, true, asked).into_string()
 }
 

@@ -5,7 +5,7 @@ use concord_checker::registry::{Property, Variant};
 use maud::{Markup, html};
 
 use super::paths::counterexample;
-use super::{Run, Shown};
+use super::{ModelView, Run};
 use crate::check::verdict;
 use crate::text::{bounds, counted, grouped, origin};
 
@@ -13,7 +13,7 @@ use crate::text::{bounds, counted, grouped, origin};
 /// `first` is the variant that somebody wants to see: its shortest counterexample is shown at once.
 pub(super) fn models(
     program: &str,
-    shown: &[Shown<'_>],
+    shown: &[ModelView<'_>],
     is_served: bool,
     first: Option<&str>,
 ) -> Markup {
@@ -81,7 +81,7 @@ fn id_of(found: &Counterexample) -> String {
     ))
 }
 
-fn summary(model: &Shown<'_>) -> Markup {
+fn summary(model: &ModelView<'_>) -> Markup {
     let is_bad = |run: &&Run| run.outcome.run.judgement() != Judgement::Pass;
     match model.runs.iter().find(is_bad) {
         Some(run) => mark(verdict(&run.outcome.run).0),
@@ -98,7 +98,7 @@ fn mark(word: &str) -> Markup {
     }
 }
 
-fn of_model(model: &Shown<'_>) -> Markup {
+fn of_model(model: &ModelView<'_>) -> Markup {
     let subject = &model.selected.subject;
     let correct = model.runs.iter().find(|run| run.variant.is_none());
     html! {
@@ -136,7 +136,7 @@ fn of_model(model: &Shown<'_>) -> Markup {
     }
 }
 
-fn of_property(model: &Shown<'_>, correct: Option<&Run>, property: &Property) -> Markup {
+fn of_property(model: &ModelView<'_>, correct: Option<&Run>, property: &Property) -> Markup {
     let of = |run: &'_ Run| -> Option<PropertyVerdict> {
         let mut properties = run.outcome.run.properties.iter();
         properties
@@ -195,7 +195,7 @@ fn link(run: &Run, property: &str) -> Markup {
 /// How often each kind of action happened.
 fn coverage(run: &Run) -> Markup {
     let actions = &run.outcome.run.actions;
-    let most = actions.values().copied().max().unwrap_or(0).max(1);
+    let max = actions.values().copied().max().unwrap_or(0).max(1);
     html! {
         @if !actions.is_empty() {
             h3 { "Actions" }
@@ -206,7 +206,7 @@ fn coverage(run: &Run) -> Markup {
                         tr {
                             th scope="row" { (kind) }
                             td .number { @if *number == 0 { span .bad { "✗ never" } } @else { (grouped(*number)) } }
-                            td { meter min="0" max=(most) value=(number) { (number) } }
+                            td { meter min="0" max=(max) value=(number) { (number) } }
                         }
                     }
                 }

@@ -12,7 +12,7 @@ use concord_cli::{Console, exit};
 use serde_json::{Map, Value, json};
 
 use super::metrics::{Metric, Metrics};
-use super::serving::{self, Failure, Running, told};
+use super::serving::{self, Failure, Running, response};
 use crate::adapters::causal::{
     Config, Event, Identity, Limits, Node, Peer, RequestError, Requests, write_certificates,
 };
@@ -233,12 +233,12 @@ fn perform(
         return status(requests);
     }
     match Asked::read(words, op, args).map_err(|flaw| Failure::form(&flaw))? {
-        Asked::Look(look) => Ok(told(requests.look(look)?)),
+        Asked::Look(look) => Ok(response(requests.look(look)?)),
         Asked::Submit(Request::Framed(request)) => {
             let result = requests.submit(request)?;
             let message = result.as_ref().err().map(ToString::to_string);
             let group = &requests.settings().group;
-            let mut answer = told(live::answer(group, &[Output::Submitted(result)]));
+            let mut answer = response(live::answer(group, &[Output::Submitted(result)]));
             if let Some(message) = message {
                 answer["message"] = message.into();
             }

@@ -99,8 +99,8 @@ pub(super) fn serve(
     Ok(exit::HOLDS)
 }
 
-/// An answer as a line has it.
-pub(super) fn told(answer: Answer) -> Value {
+/// Converts an answer to its JSON response.
+pub(super) fn response(answer: Answer) -> Value {
     match answer {
         Answer::Returns(value) => json!({ "returns": value }),
         Answer::Fails(code) => json!({ "fails": code }),

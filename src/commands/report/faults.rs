@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 
 use concord_cli::internal::{WRITABLE, counted, origin};
 
-use super::{Checked, Judged};
+use super::{Checked, VariantRun};
 use crate::models::checker::{Counterexample, PropertyVerdict, Verdict};
 use crate::models::registry::System;
 
@@ -28,16 +28,16 @@ fn write(out: &mut String, systems: &[System], checked: &[Checked]) -> fmt::Resu
             .filter(|model| model.correct.run.system == system.name);
         for model in models.filter(|model| !model.faults.is_empty()) {
             writeln!(out, "\n## {}", model.model)?;
-            for judged in &model.faults {
-                write_fault(out, judged)?;
+            for variant in &model.faults {
+                write_fault(out, variant)?;
             }
         }
     }
     Ok(())
 }
 
-fn write_fault(out: &mut String, judged: &Judged) -> fmt::Result {
-    let fault = &judged.fault;
+fn write_fault(out: &mut String, variant: &VariantRun) -> fmt::Result {
+    let fault = &variant.fault;
     writeln!(out, "\n### {}\n", fault.name)?;
     writeln!(out, "{}\n", fault.statement)?;
     let ids = match fault.ids {
@@ -45,7 +45,7 @@ fn write_fault(out: &mut String, judged: &Judged) -> fmt::Result {
         ids => format!(": {}", ids.join(", ")),
     };
     writeln!(out, "- {}{ids}", origin(fault))?;
-    let run = &judged.outcome.run;
+    let run = &variant.outcome.run;
     for property in run
         .properties
         .iter()
@@ -60,7 +60,7 @@ fn write_fault(out: &mut String, judged: &Judged) -> fmt::Result {
             .filter(|property| is_expected(property));
         properties.any(|property| property.name == found.property)
     };
-    let catching = judged.outcome.counterexamples.iter().filter(is_catching);
+    let catching = variant.outcome.counterexamples.iter().filter(is_catching);
     match catching.min_by_key(|counterexample| counterexample.steps.len()) {
         Some(shortest) => write_steps(out, shortest),
         None => Ok(()),

@@ -52,7 +52,7 @@ pub(super) struct Report {
 }
 
 /// A variant after its run.
-struct Judged {
+struct VariantRun {
     fault: Variant,
     outcome: Outcome,
 }
@@ -61,7 +61,7 @@ struct Judged {
 struct Checked {
     model: &'static str,
     correct: Outcome,
-    faults: Vec<Judged>,
+    faults: Vec<VariantRun>,
 }
 
 impl Report {
@@ -96,7 +96,7 @@ impl Report {
                 criterion.display()
             )),
         }
-        Ok(judge(&registry.program, &checked, console))
+        Ok(report_failures(&registry.program, &checked, console))
     }
 
     /// Keeps a page that has more: not every bench may have run.
@@ -161,7 +161,7 @@ fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Ve
         let mut faults = subject.faults().iter();
         let fault = faults.find(|fault| Some(fault.name) == variant);
         match (fault, checked.last_mut()) {
-            (Some(fault), Some(model)) => model.faults.push(Judged {
+            (Some(fault), Some(model)) => model.faults.push(VariantRun {
                 fault: *fault,
                 outcome,
             }),
@@ -176,10 +176,10 @@ fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Ve
 }
 
 /// Reports are written whatever they say, but a failure is not passed over.
-fn judge(program: &str, checked: &[Checked], console: &mut Console<'_>) -> u8 {
+fn report_failures(program: &str, checked: &[Checked], console: &mut Console<'_>) -> u8 {
     let mut worst = exit::HOLDS;
     for model in checked {
-        let faults = model.faults.iter().map(|judged| &judged.outcome);
+        let faults = model.faults.iter().map(|variant| &variant.outcome);
         for outcome in std::iter::once(&model.correct).chain(faults) {
             let code = match outcome.run.judgement() {
                 Judgement::Pass => continue,

@@ -7,7 +7,7 @@ use concord_checker::registry::{Budget, Subject};
 use super::Check;
 use crate::Console;
 
-pub(crate) enum Site {
+pub(crate) enum Backend {
     Memory,
     Disk(Disk),
     /// This process among others, or all workers within it.
@@ -15,19 +15,19 @@ pub(crate) enum Site {
     Distributed(Vec<concord_checker::checker::Process>),
 }
 
-impl Site {
+impl Backend {
     /// Waits for the other processes, if there are any.
     pub(super) fn of(check: &Check, _console: &mut Console<'_>) -> Result<Self> {
         #[cfg(feature = "distributed")]
         if check.is_distributed() {
-            return super::distributed::connect(check, _console).map(Site::Distributed);
+            return super::distributed::connect(check, _console).map(Backend::Distributed);
         }
         let checkpoint = check.checkpoint.as_ref().map(Disk::checkpoint);
         let Some(bytes) = check.disk else {
-            return Ok(checkpoint.map_or(Site::Memory, Site::Disk));
+            return Ok(checkpoint.map_or(Backend::Memory, Backend::Disk));
         };
         let disk = checkpoint.unwrap_or_else(Disk::temporary);
-        Ok(Site::Disk(disk.limit(bytes as u64)))
+        Ok(Backend::Disk(disk.limit(bytes as u64)))
     }
 
     /// Makes one run.
@@ -40,10 +40,10 @@ impl Site {
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
         match self {
-            Site::Memory => Ok(subject.check(variant, budget, limits, observer)),
-            Site::Disk(disk) => subject.check_on_disk(variant, budget, limits, disk, observer),
+            Backend::Memory => Ok(subject.check(variant, budget, limits, observer)),
+            Backend::Disk(disk) => subject.check_on_disk(variant, budget, limits, disk, observer),
             #[cfg(feature = "distributed")]
-            Site::Distributed(all) => {
+            Backend::Distributed(all) => {
                 super::distributed::run(all, limits, observer, &|limits, process, observer| {
                     subject.check_distributed(variant, budget, limits, process, observer)
                 })
