@@ -1,6 +1,5 @@
 //! Traces by hand: what each operation answers (11).
 
-mod altered;
 mod codecs;
 mod forms;
 mod nodes;
@@ -57,4 +56,35 @@ fn hex(bytes: impl AsRef<[u8]>) -> String {
 /// What a connection carries for this line.
 fn connection(line: &str) -> String {
     hex(format!("> ping <\r\n{line}\r\n"))
+}
+
+common::sample_tests! {
+    sample: SAMPLE,
+    verdict: verdict,
+    steps: 29,
+    alterations: 300,
+    wrong: true,
+    optional: ["create", "delete", "append", "expunge", "store"],
+    equivalents: equivalent_samples(),
+}
+
+/// Returns copies of the sample with members that replay must ignore.
+fn equivalent_samples() -> [String; 3] {
+    let surplus = SAMPLE
+        .replace(r#""op":"#, r#""at":[1.5],"op":"#)
+        .replace(r#""args":{""#, r#""args":{"surplus":-1.5,""#);
+    let last_counts = SAMPLE
+        .replace(r#""node":"#, r#""node":7,"node":"#)
+        .replace(r#""raw":"#, r#""raw":[],"raw":"#)
+        .replace(
+            r#""profile":"text""#,
+            r#""profile":"framed","profile":"text""#,
+        );
+    let nulls = SAMPLE
+        .replace(r#""profile":"#, r#""clocks":null,"profile":"#)
+        .replace(
+            r#""args":{"node":"c"},"returns":{"applied""#,
+            r#""args":{"limit":null,"node":"c"},"returns":{"applied""#,
+        );
+    [surplus, last_counts, nulls]
 }

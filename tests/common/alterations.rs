@@ -2,6 +2,82 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::members::backwards;
+
+/// Defines the tests that a sample trace conforms and that each of its lines matters.
+///
+/// The sample must have `steps` steps and more than `alterations` altered results. For the other
+/// arguments see [`assert_each_malformed_line_is_unusable`] and [`assert_form_does_not_matter`].
+#[macro_export]
+macro_rules! sample_tests {
+    (
+        sample: $sample:expr,
+        verdict: $verdict:expr,
+        steps: $steps:literal,
+        alterations: $alterations:literal,
+        wrong: $wrong:expr,
+        optional: $optional:expr,
+        equivalents: $equivalents:expr,
+    ) => {
+        #[test]
+        fn the_sample_conforms() {
+            assert_eq!($verdict($sample), concat!("conforms ", $steps));
+        }
+
+        #[test]
+        fn each_altered_result_of_the_sample_diverges_at_its_line() {
+            let count = $crate::alterations::assert_each_altered_result_diverges($sample, $verdict);
+            assert!(count > $alterations, "{count}");
+        }
+
+        #[test]
+        fn each_malformed_line_of_the_sample_is_unusable_by_its_field() {
+            $crate::alterations::assert_each_malformed_line_is_unusable(
+                $sample,
+                &$wrong.into(),
+                &$optional,
+                $verdict,
+            );
+        }
+
+        #[test]
+        fn each_cut_line_of_the_sample_is_unusable() {
+            $crate::alterations::assert_each_cut_line_is_unusable($sample, $verdict);
+        }
+
+        #[test]
+        fn form_does_not_matter() {
+            $crate::alterations::assert_form_does_not_matter(
+                $sample,
+                $steps,
+                &$equivalents,
+                $verdict,
+            );
+        }
+    };
+}
+
+/// Asserts that `trace` conforms regardless of line endings, member order and trailing blank lines,
+/// and that its system-specific `equivalents` conform too.
+pub fn assert_form_does_not_matter(
+    trace: &str,
+    steps: usize,
+    equivalents: &[String],
+    verdict: impl Fn(&str) -> String,
+) {
+    let windows = trace.replace('\n', "\r\n");
+    let forms = [
+        trace.trim_end().to_owned(),
+        windows.trim_end().to_owned(),
+        windows,
+        backwards(trace),
+        format!("{trace}\n \r\n\n"),
+    ];
+    for form in forms.iter().chain(equivalents) {
+        assert_eq!(verdict(form), format!("conforms {steps}"), "{form}");
+    }
+}
+
 /// A trace with another text in one line, counted from 1.
 pub fn with(trace: &str, line: usize, text: &str) -> String {
     let mut lines: Vec<&str> = trace.lines().collect();

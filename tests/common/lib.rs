@@ -6,6 +6,7 @@ pub mod decoders;
 pub mod members;
 pub mod notation;
 pub mod process;
+pub mod proxy;
 pub mod reopening;
 pub mod served;
 pub mod simulated;

@@ -1,6 +1,5 @@
 //! Traces by hand: what each operation answers (12).
 
-mod altered;
 mod chunks;
 mod forms;
 mod nodes;
@@ -119,4 +118,29 @@ fn conforms_to(config: &Value, steps: &str) {
 /// What stands in traces for these bytes.
 fn hex(bytes: impl AsRef<[u8]>) -> String {
     data_encoding::HEXLOWER.encode(bytes.as_ref())
+}
+
+common::sample_tests! {
+    sample: SAMPLE,
+    verdict: verdict,
+    steps: 26,
+    alterations: 250,
+    wrong: 1.5,
+    optional: [],
+    equivalents: equivalent_samples(),
+}
+
+/// Returns copies of the sample with members that replay must ignore.
+fn equivalent_samples() -> [String; 2] {
+    let surplus = SAMPLE
+        .replace(r#""op":"#, r#""at":[1.5],"op":"#)
+        .replace(r#""args":{""#, r#""args":{"surplus":-1.5,""#)
+        .replace(r#""fields":{""#, r#""fields":{"surplus":null,""#)
+        .replace(r#"[{"address":"#, r#"[{"bin":7,"address":"#)
+        .replace(r#""config":{"#, r#""config":{"more":[],"#);
+    let last_counts = SAMPLE
+        .replace(r#""node":"#, r#""node":7,"node":"#)
+        .replace(r#""idle":"#, r#""idle":null,"idle":"#)
+        .replace(r#""bins":32"#, r#""bins":33,"bins":32"#);
+    [surplus, last_counts]
 }

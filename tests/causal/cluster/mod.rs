@@ -3,7 +3,7 @@
 mod client;
 mod evidence;
 mod group;
-mod proxy;
+mod link;
 mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ use serde_json::{Value, json};
 use client::{Client, Plan, Told, USERS};
 use evidence::{Evidence, altered, bytes, replayed};
 use group::{Home, NAMES, Node, concord, converged, listening, text, until};
-use proxy::{Link, Mischief};
+use link::{Link, Mischief};
 use together::{check_swapped, check_together};
 
 use crate::files::settings;
@@ -85,7 +85,7 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
         hits: soak(1, 10),
     };
     let (mut nodes, told) = let_clients_run(&cluster, plan, seed);
-    cluster.links.values().for_each(Link::behave);
+    cluster.links.values().for_each(Link::heal);
     let (clock, took) = converged(&mut nodes);
     let sets: Vec<Elements> = nodes.iter_mut().map(sets).collect();
     nodes.into_iter().for_each(Node::close);

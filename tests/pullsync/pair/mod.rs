@@ -1,14 +1,16 @@
 //! Two nodes as processes on TCP: one has chunks, the other pulls them.
 
-mod proxy;
 mod stores;
 
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::proxy::{Faults, Proxy};
 use common::served::{Node, scrape, until};
 use common::{seed, soak};
 use concord::adapters::causal::write_certificates;
@@ -19,8 +21,6 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use proxy::Proxy;
 
 const SOURCE: Address = Address([0x00; 32]);
 const PULLER: Address = Address([0xff; 32]);
@@ -204,7 +204,9 @@ fn everything_arrives_once_whatever_is_cut_killed_and_cancelled() {
     let count = soak(1_000, 10_000);
     let home = Home::new();
     let (mut source, listen) = home.source();
-    let proxy = Proxy::new(listen.parse().expect("an address"), seed);
+    let (faults, cuts) = (Faults::new(seed), Arc::new(AtomicU64::new(0)));
+    let target = listen.parse().expect("an address");
+    let proxy = Proxy::cutting(target, Arc::clone(&faults), Arc::clone(&cuts));
     let way = proxy.address().to_string();
     let begun = Instant::now();
     let mut made = 0;
@@ -231,9 +233,9 @@ fn everything_arrives_once_whatever_is_cut_killed_and_cancelled() {
         sleep(Duration::from_millis(rng.random_range(0..50)));
         puller.kill();
     }
-    let cuts = proxy.cuts();
+    let cuts = cuts.load(Ordering::SeqCst);
     generate(&mut source, count - made, kills);
-    proxy.behave();
+    faults.heal();
     let mut puller = home.start("puller", PULLER, &["--peer", &way]);
     puller.ready();
     let rest = replicated(&mut source, &mut puller, count);

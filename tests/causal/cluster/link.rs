@@ -1,17 +1,16 @@
-//! Links between nodes: for every direction somebody in the middle who holds certificates of both
-//! ends, and cuts, delays, repeats and refuses until told to behave.
+//! One-way links between nodes. A link terminates TLS with the certificates of both ends, so that it
+//! can cut, delay and repeat single frames.
 
 use std::io::{self, Read, Write};
 use std::mem;
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::Duration;
 
+use common::proxy::{Faults, Proxy};
 use concord::systems::causal::framed::first_frame;
-use rand::{RngExt, SeedableRng};
-use rand_chacha::ChaCha8Rng;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -42,9 +41,8 @@ pub(super) struct Mischief {
 
 /// The link from one node to another.
 pub(super) struct Link {
-    address: SocketAddr,
+    proxy: Proxy,
     shared: Arc<Shared>,
-    accepting: Option<JoinHandle<()>>,
 }
 
 struct Shared {
@@ -55,11 +53,9 @@ struct Shared {
     receiver: ServerName<'static>,
     /// Where the receiver listens.
     target: Mutex<Option<SocketAddr>>,
-    rng: Mutex<ChaCha8Rng>,
+    faults: Arc<Faults>,
     passed: Mutex<Vec<Vec<u8>>>,
     mischief: Arc<Mischief>,
-    calm: AtomicBool,
-    closed: AtomicBool,
 }
 
 /// What becomes of a bulk.
@@ -83,8 +79,6 @@ impl Link {
         mischief: &Arc<Mischief>,
         seed: u64,
     ) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-        let address = listener.local_addr().expect("it is bound");
         let shared = Arc::new(Shared {
             server: server(home, to),
             client: client(home, from),
@@ -92,23 +86,18 @@ impl Link {
                 .try_into()
                 .expect("names of nodes are names of hosts here"),
             target: Mutex::default(),
-            rng: Mutex::new(ChaCha8Rng::seed_from_u64(seed)),
+            faults: Faults::new(seed),
             passed: Mutex::default(),
             mischief: Arc::clone(mischief),
-            calm: AtomicBool::new(false),
-            closed: AtomicBool::new(false),
         });
-        let accepting = Arc::clone(&shared);
-        Self {
-            address,
-            shared,
-            accepting: Some(thread::spawn(move || accepting.accept(&listener))),
-        }
+        let carrier = Arc::clone(&shared);
+        let proxy = Proxy::new(move |socket| carrier.carry(socket));
+        Self { proxy, shared }
     }
 
     /// Where the sender finds the receiver.
     pub(super) fn address(&self) -> SocketAddr {
-        self.address
+        self.proxy.address()
     }
 
     /// The receiver listens there now.
@@ -116,41 +105,18 @@ impl Link {
         *lock(&self.shared.target) = Some(target);
     }
 
-    /// From now on everything passes.
-    pub(super) fn behave(&self) {
-        self.shared.calm.store(true, Ordering::SeqCst);
-    }
-}
-
-impl Drop for Link {
-    fn drop(&mut self) {
-        self.shared.closed.store(true, Ordering::SeqCst);
-        // Connections end with the processes at their ends.
-        if TcpStream::connect(self.address).is_ok() {
-            let ended = self.accepting.take().map(JoinHandle::join);
-            assert!(thread::panicking() || !matches!(ended, Some(Err(_))));
-        }
+    /// Stops injecting faults.
+    pub(super) fn heal(&self) {
+        self.shared.faults.heal();
     }
 }
 
 impl Shared {
-    fn accept(self: Arc<Self>, listener: &TcpListener) {
-        for socket in listener.incoming() {
-            if self.closed.load(Ordering::SeqCst) {
-                return;
-            }
-            let Ok(socket) = socket else { continue };
-            if self.one_in(10) {
-                count(&self.mischief.refused);
-                continue;
-            }
-            let shared = Arc::clone(&self);
-            // Whatever ends a connection, its ends see it.
-            thread::spawn(move || shared.carry(socket));
-        }
-    }
-
     fn carry(&self, socket: TcpStream) -> io::Result<()> {
+        if self.faults.one_in(10) {
+            count(&self.mischief.refused);
+            return Ok(());
+        }
         socket.set_nodelay(true)?;
         let server = ServerConnection::new(Arc::clone(&self.server)).map_err(io::Error::other)?;
         let mut sender = Frames::new(StreamOwned::new(server, socket));
@@ -184,22 +150,22 @@ impl Shared {
         sender: &mut Frames<Sender>,
         receiver: &mut Frames<Receiver>,
     ) -> io::Result<()> {
-        if self.one_in(3) {
+        if self.faults.one_in(3) {
             count(&self.mischief.delayed);
-            sleep(Duration::from_micros(self.draw(15_000)));
+            sleep(Duration::from_micros(self.faults.draw(15_000)));
         }
         match self.fate() {
             Fate::Passes => sender.send(&receiver.confirmation_of(bulk)?),
             Fate::CutWithin => {
                 count(&self.mischief.cut_within);
-                let some = usize::try_from(self.draw(bulk.len() as u64)).expect("a length");
+                let some = usize::try_from(self.faults.draw(bulk.len() as u64)).expect("a length");
                 receiver.send(&bulk[..some])?;
                 Err(cut())
             }
             Fate::CutUnconfirmed => {
                 count(&self.mischief.cut_unconfirmed);
                 receiver.send(bulk)?;
-                if self.one_in(2) {
+                if self.faults.one_in(2) {
                     receiver.next()?;
                 }
                 Err(cut())
@@ -222,10 +188,10 @@ impl Shared {
     }
 
     fn fate(&self) -> Fate {
-        if self.is_calm() {
+        if self.faults.is_healed() {
             return Fate::Passes;
         }
-        match self.draw(20) {
+        match self.faults.draw(20) {
             0 | 1 => Fate::CutWithin,
             2 | 3 => Fate::CutUnconfirmed,
             4..7 => Fate::Repeated,
@@ -235,7 +201,7 @@ impl Shared {
     }
 
     fn keep(&self, bulk: Vec<u8>) {
-        let place = usize::try_from(self.draw(KEPT as u64)).expect("a small number");
+        let place = usize::try_from(self.faults.draw(KEPT as u64)).expect("a small number");
         let mut passed = lock(&self.passed);
         match passed.get_mut(place) {
             Some(old) => *old = bulk,
@@ -245,20 +211,8 @@ impl Shared {
 
     fn old(&self) -> Option<Vec<u8>> {
         let passed = lock(&self.passed);
-        let place = lock(&self.rng).random_range(0..passed.len().max(1));
+        let place = self.faults.draw(passed.len().max(1) as u64) as usize;
         passed.get(place).cloned()
-    }
-
-    fn one_in(&self, of: u64) -> bool {
-        !self.is_calm() && self.draw(of) == 0
-    }
-
-    fn draw(&self, below: u64) -> u64 {
-        lock(&self.rng).random_range(0..below)
-    }
-
-    fn is_calm(&self) -> bool {
-        self.calm.load(Ordering::SeqCst)
     }
 }
 
