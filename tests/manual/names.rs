@@ -126,6 +126,7 @@ fn every_dependency_has_its_line() {
         "src/adapters/",
         "models/",
         "benches/",
+        "tests/",
         "tests/common/",
         "tools/instructions/",
         "tools/mutants/",

@@ -15,6 +15,11 @@ use concord::models::checker::{
 };
 use concord::models::conformance::{Cases, Log};
 use concord::models::registry::{Budget, Listing, Subject};
+use mimalloc::MiMalloc;
+
+/// The command's allocator: search threads free states that other threads allocated.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 struct Checked {
     subject: Box<dyn Subject>,
@@ -224,7 +229,7 @@ fn counterexamples_stay_the_same() {
             .collect();
         let name = found.file_name();
         let name = name.trim_end_matches(".json");
-        insta::with_settings!({ snapshot_path => "snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
+        insta::with_settings!({ snapshot_path => "../snapshots/counterexamples", prepend_module_to_snapshot => false, omit_expression => true }, {
             insta::assert_snapshot!(name, steps.join("\n"));
         });
     }
@@ -232,7 +237,7 @@ fn counterexamples_stay_the_same() {
 
 #[test]
 fn the_list_stays_the_same() {
-    insta::with_settings!({ snapshot_path => "snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_json_snapshot!("list", Listing::of(SYSTEMS));
     });
 }
@@ -292,7 +297,7 @@ fn unfair_variants_are_violated_by_cycles() {
 /// Ids of defects are the first cells of the tables and the bold heads of the paragraphs in the
 /// sections of a spec that treat known defects.
 fn defect_ids(system: &str) -> BTreeSet<String> {
-    let spec = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("docs/spec/{system}.md"));
+    let spec = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("../docs/spec/{system}.md"));
     let text = fs::read_to_string(&spec).expect("every system has its spec");
     let mut ids = BTreeSet::new();
     let mut in_defects = false;
@@ -370,7 +375,7 @@ fn graphs_stay_the_same() {
     let shapes: BTreeMap<&str, String> = correct()
         .map(|Checked { subject, .. }| (subject.name(), subject.shape(None, Budget::Quick)))
         .collect();
-    insta::with_settings!({ snapshot_path => "snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
+    insta::with_settings!({ snapshot_path => "../snapshots", prepend_module_to_snapshot => false, omit_expression => true }, {
         insta::assert_json_snapshot!("graphs", shapes);
     });
 }
