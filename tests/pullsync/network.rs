@@ -113,6 +113,8 @@ pub(crate) struct Network {
     links: BTreeSet<(u8, u8)>,
     opens: Vec<(u8, u8, Purpose)>,
     wires: BTreeMap<Stream, Wire>,
+    /// Includes every stream with items in flight. Scanning all `wires` at each step would be quadratic.
+    active: BTreeSet<Stream>,
     timers: BTreeSet<(u8, Stream)>,
     opened: u32,
     /// From so many different numbers exchanges take theirs.
@@ -156,6 +158,7 @@ impl Network {
             links: plan.iter().copied().collect(),
             opens: Vec::new(),
             wires: BTreeMap::new(),
+            active: BTreeSet::new(),
             timers: BTreeSet::new(),
             opened: 0,
             ruids: 5,
@@ -281,7 +284,8 @@ impl Network {
 
     fn events(&self) -> Vec<Event> {
         let mut events: Vec<_> = (0..self.opens.len()).map(Event::Open).collect();
-        for (stream, wire) in &self.wires {
+        for stream in &self.active {
+            let wire = &self.wires[stream];
             let ways = [0, 1].into_iter();
             let ways = ways.filter(|way| !wire.ways[*way].is_empty());
             events.extend(ways.map(|way| Event::Arrive(*stream, way)));
@@ -317,6 +321,7 @@ impl Network {
             cut: false,
         };
         self.wires.insert(stream, wire);
+        self.active.insert(stream);
         let opened = Input::Opened {
             peer,
             purpose,
@@ -337,6 +342,9 @@ impl Network {
         let item = wire.ways[way]
             .pop_front()
             .expect("there is something on it");
+        if wire.ways.iter().all(VecDeque::is_empty) {
+            self.active.remove(&stream);
+        }
         let peer = stream.0;
         self.step(
             node,
@@ -354,7 +362,7 @@ impl Network {
 
     fn cut(&mut self, stream: usize, kept: [usize; 2], reason: Reason, told: bool) {
         let count = self.wires.len();
-        let Some(wire) = self.wires.values_mut().nth(stream % count.max(1)) else {
+        let Some((&stream, wire)) = self.wires.iter_mut().nth(stream % count.max(1)) else {
             return;
         };
         for (way, kept) in wire.ways.iter_mut().zip(kept) {
@@ -363,6 +371,7 @@ impl Network {
         wire.ways[1].push_back(Item::Ended(reason));
         wire.ways[0].extend(told.then_some(Item::Ended(reason)));
         wire.cut = true;
+        self.active.insert(stream);
     }
 
     fn restart(&mut self, node: u8, kept: usize) -> Verdict {
@@ -390,6 +399,7 @@ impl Network {
         }
         self.wires
             .retain(|stream, wire| !joins(link, stream.0, wire.acceptor));
+        self.active.retain(|stream| self.wires.contains_key(stream));
         for (node, peer) in [link, (link.1, link.0)] {
             self.step(node, Input::Disconnected { peer })?;
         }
@@ -466,6 +476,7 @@ impl Network {
             wire.ways[1 - way].clear();
         }
         wire.ways[way].push_back(item);
+        self.active.insert(stream);
     }
 
     fn check_sent(&self, node: u8, stream: Stream, message: &Message<Net>) -> Verdict {
