@@ -8,8 +8,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use stateright::Model;
 
 use crate::checker::{
-    self, Counterexample, Explanation, FairKinds, Found, Job, Notice, Outcome, Plan,
-    PropertyVerdict, Reference, Run, SearchError, Site, States, Stop, Verdict, expected,
+    self, Backend, Counterexample, Explanation, FairKinds, Found, Job, Notice, Outcome, Plan,
+    PropertyVerdict, Reference, Run, SearchError, States, Stop, Verdict, expected,
 };
 
 use super::Search;
@@ -209,16 +209,16 @@ where
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
     M::Action: Clone + PartialEq + Debug,
 {
-    let mut checked = look(own, search, search.site)?;
+    let mut checked = look(own, search, search.backend)?;
     if own.has_panicked() {
         let mut seeking = own.clone();
         seeking.seeks_panic = true;
-        return look(&seeking, search, &search.site.below("panic"));
+        return look(&seeking, search, &search.backend.below("panic"));
     }
     if own.has_cut() && checked.claims.iter().any(Finding::may_rest_on_cut) {
         let mut wider = own.clone();
         wider.shows_beyond = true;
-        let beyond = look(&wider, search, &search.site.below("beyond"))?.claims;
+        let beyond = look(&wider, search, &search.backend.below("beyond"))?.claims;
         for (finding, beyond) in checked.claims.iter_mut().zip(beyond) {
             let ends_beyond = beyond.shown.as_ref().is_some_and(|shown| shown.ends_beyond);
             let is_open = beyond.verdict == Verdict::Unknown || ends_beyond;
@@ -237,21 +237,21 @@ where
     Ok(checked)
 }
 
-fn look<M>(own: &Own<M>, search: &Search<'_>, site: &Site) -> Result<Checked<M>, SearchError>
+fn look<M>(own: &Own<M>, search: &Search<'_>, backend: &Backend) -> Result<Checked<M>, SearchError>
 where
     M: Model + Send + Sync + 'static,
     M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
     M::Action: Clone + PartialEq + Debug,
 {
     let mut plan = Plan::new(own);
-    plan.sought.most_depth = search.most_depth;
+    plan.compiled.max_depth = search.max_depth;
     let last = own.claims.len();
     let found = checker::search(
         &plan,
         &search.origin,
         &[last],
         search.limits,
-        site,
+        backend,
         search.observer,
     )?;
     let mut trouble = finding(&plan, search, &found, last);

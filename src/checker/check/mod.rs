@@ -50,8 +50,8 @@ use petgraph::graph::DiGraph;
 use stateright::{Expectation, Model, Representative};
 
 use crate::checker::{
-    self, CORRECT, Counterexample, Disk, IN_MEMORY, Limits, Observer, Origin, Process, Progress,
-    Rerun, SearchError, Site,
+    self, Backend, CORRECT, Counterexample, Disk, IN_MEMORY, Limits, Observer, Origin, Process,
+    Progress, Rerun, SearchError,
 };
 use crate::conformance::{Log, LogError, Specification, Validated};
 
@@ -74,7 +74,7 @@ pub struct Check<M: Model> {
     label: Option<Label<M>>,
     symmetry: Option<Symmetry<M>>,
     limits: Limits,
-    most_depth: Option<usize>,
+    max_depth: Option<usize>,
     observer: Box<dyn Observer + Send + Sync>,
 }
 
@@ -103,7 +103,7 @@ impl<M: Model + 'static> Check<M> {
             label: None,
             symmetry: None,
             limits: Limits::default(),
-            most_depth: None,
+            max_depth: None,
             observer: Box::new(()),
         }
     }
@@ -273,7 +273,7 @@ impl<M: Model + 'static> Check<M> {
     /// Most steps to go from an initial state.
     #[must_use]
     pub fn max_depth(mut self, steps: usize) -> Self {
-        self.most_depth = Some(steps);
+        self.max_depth = Some(steps);
         self
     }
 
@@ -306,7 +306,7 @@ impl<M: Model + 'static> Check<M> {
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
         M::Action: Clone + PartialEq + Debug,
     {
-        self.run_with(&Site::Memory).expect(IN_MEMORY)
+        self.run_with(&Backend::Memory).expect(IN_MEMORY)
     }
 
     /// The same for a space beyond [`Check::memory`], or a run that is to resume.
@@ -323,7 +323,7 @@ impl<M: Model + 'static> Check<M> {
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
         M::Action: Clone + PartialEq + Debug,
     {
-        self.run_with(&Site::Disk(disk.clone()))
+        self.run_with(&Backend::Disk(disk.clone()))
     }
 
     /// The same together with other processes that make the same call.
@@ -337,10 +337,10 @@ impl<M: Model + 'static> Check<M> {
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
         M::Action: Clone + PartialEq + Debug,
     {
-        self.run_with(&Site::Distributed(process.clone()))
+        self.run_with(&Backend::Distributed(process.clone()))
     }
 
-    fn run_with(mut self, site: &Site) -> Result<Checked<M>, SearchError>
+    fn run_with(mut self, backend: &Backend) -> Result<Checked<M>, SearchError>
     where
         M: Send + Sync + 'static,
         M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
@@ -355,8 +355,8 @@ impl<M: Model + 'static> Check<M> {
                 variant: CORRECT,
             },
             limits: &limits,
-            site,
-            most_depth: self.most_depth,
+            backend,
+            max_depth: self.max_depth,
             observer: &*observer,
         };
         checked::run(&self.own(), &search)
@@ -420,8 +420,8 @@ impl<M: Model + 'static> Check<M> {
         M::State: Clone + Hash,
         M::Action: Clone,
     {
-        let most_states = self.limits.max_states.unwrap_or(usize::MAX);
-        checker::reached(&self.model, most_states).graph
+        let max_states = self.limits.max_states.unwrap_or(usize::MAX);
+        checker::reached(&self.model, max_states).graph
     }
 
     /// Executes a counterexample that a run of the same program gave.
@@ -465,8 +465,8 @@ impl<M: Model + 'static> From<M> for Check<M> {
 struct Search<'a> {
     origin: Origin<'a>,
     limits: &'a Limits,
-    site: &'a Site,
-    most_depth: Option<usize>,
+    backend: &'a Backend,
+    max_depth: Option<usize>,
     observer: &'a dyn Observer,
 }
 

@@ -9,9 +9,9 @@ use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{
-    self, Bounds, Counterexample, Disk, Drawing, Explanation, FairKinds, IN_MEMORY, Job, Limits,
-    Observer, Outcome, Peer, Picture, Process, Reproduction, Rerun, RerunVerdict, SearchError,
-    Simulated, Site, Trial, Walk, Walks,
+    self, Backend, Bounds, Counterexample, Disk, Drawing, Explanation, FairKinds, IN_MEMORY, Job,
+    Limits, Observer, Outcome, Peer, Picture, Process, Reproduction, Rerun, RerunVerdict,
+    SearchError, Simulated, Trial, Walk, Walks,
 };
 use crate::conformance::Specification;
 use crate::registry::{Budget, Claimed, Property, Subject, Variant, variant_of};
@@ -126,11 +126,11 @@ impl Named {
         variant: Option<&str>,
         budget: Budget,
         limits: &Limits,
-        site: &Site,
+        backend: &Backend,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
         self.judge(variant, budget)
-            .check(self.job(variant), limits, site, observer)
+            .check(self.job(variant), limits, backend, observer)
     }
 
     fn job(&self, variant: Option<&str>) -> Job<'static> {
@@ -156,7 +156,7 @@ trait Judge: Send + Sync {
         &self,
         job: Job<'_>,
         limits: &Limits,
-        site: &Site,
+        backend: &Backend,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError>;
     fn reproduce(
@@ -168,8 +168,8 @@ trait Judge: Send + Sync {
     fn walk(&self, beginning: usize, actions: &[Value]) -> Result<Walk, String>;
     fn trial(&self, steps: &[Value]) -> Trial;
     fn explore(&self, address: &str) -> io::Result<()>;
-    fn draw(&self, most_states: usize) -> Drawing;
-    fn picture(&self, most_states: usize, components: bool) -> Picture;
+    fn draw(&self, max_states: usize) -> Drawing;
+    fn picture(&self, max_states: usize, components: bool) -> Picture;
     fn simulate(
         &self,
         job: Job<'_>,
@@ -214,14 +214,14 @@ where
         &self,
         job: Job<'_>,
         limits: &Limits,
-        site: &Site,
+        backend: &Backend,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
         let search = Search {
             origin: job.origin(),
             limits,
-            site,
-            most_depth: None,
+            backend,
+            max_depth: None,
             observer,
         };
         Ok(checked::run(&self.clone(), &search)?.outcome(job))
@@ -251,12 +251,12 @@ where
         checker::explore(self.clone(), address)
     }
 
-    fn draw(&self, most_states: usize) -> Drawing {
-        checker::draw(self, most_states)
+    fn draw(&self, max_states: usize) -> Drawing {
+        checker::draw(self, max_states)
     }
 
-    fn picture(&self, most_states: usize, components: bool) -> Picture {
-        checker::picture(self, most_states, components)
+    fn picture(&self, max_states: usize, components: bool) -> Picture {
+        checker::picture(self, max_states, components)
     }
 
     fn simulate(
@@ -314,7 +314,7 @@ impl Subject for Named {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        self.check_with(variant, budget, limits, &Site::Memory, observer)
+        self.check_with(variant, budget, limits, &Backend::Memory, observer)
             .expect(IN_MEMORY)
     }
 
@@ -330,7 +330,7 @@ impl Subject for Named {
             variant,
             budget,
             limits,
-            &Site::Distributed(process.clone()),
+            &Backend::Distributed(process.clone()),
             observer,
         )
     }
@@ -343,7 +343,13 @@ impl Subject for Named {
         disk: &Disk,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
-        self.check_with(variant, budget, limits, &Site::Disk(disk.clone()), observer)
+        self.check_with(
+            variant,
+            budget,
+            limits,
+            &Backend::Disk(disk.clone()),
+            observer,
+        )
     }
 
     fn simulate(
@@ -419,18 +425,18 @@ impl Subject for Named {
         self.judge(variant, budget).explore(address)
     }
 
-    fn graph(&self, variant: Option<&str>, budget: Budget, most_states: usize) -> Drawing {
-        self.judge(variant, budget).draw(most_states)
+    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
+        self.judge(variant, budget).draw(max_states)
     }
 
     fn picture(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        most_states: usize,
+        max_states: usize,
         components: bool,
     ) -> Picture {
-        self.judge(variant, budget).picture(most_states, components)
+        self.judge(variant, budget).picture(max_states, components)
     }
 
     fn shape(&self, variant: Option<&str>, budget: Budget) -> String {

@@ -4,8 +4,8 @@
 //! step, as one of a program's own.
 
 use crate::checker::{
-    Bounds, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits, Observer,
-    Outcome, PropertyVerdict, Reproduction, Simulated, Site, Verdict, Walks, expected,
+    Backend, Bounds, Counterexample, Erased, Explanation, IN_MEMORY, Job, Judges as _, Limits,
+    Observer, Outcome, PropertyVerdict, Reproduction, Simulated, Verdict, Walks, expected,
 };
 use crate::registry::Claimed;
 
@@ -38,8 +38,8 @@ pub(crate) fn panicked(
     let search = Search {
         origin: job.origin(),
         limits,
-        site: &Site::Memory,
-        most_depth: None,
+        backend: &Backend::Memory,
+        max_depth: None,
         observer,
     };
     let outcome = checked::run(&watched(model), &search)

@@ -1,5 +1,6 @@
 //! A whole run: search, verdicts, counterexamples.
 
+use super::backend::{Backend, SearchError};
 use super::counterexample::{Counterexample, Origin};
 use super::disk::{self, Disk, Identity, Replayed};
 use super::distributed::{self, Process};
@@ -7,11 +8,10 @@ use super::frontier::Frontier;
 use super::limits::{Clock, Limits, Observer, Stop};
 use super::liveness::{self, Answer, Lasso, Liveness};
 use super::path::Path;
-use super::plan::{Expectation, Plan, Sought};
+use super::plan::{CompiledProperties, Expectation, Plan};
 use super::report::{CORRECT, FairKinds, PropertyVerdict, Reference, Run, Verdict};
 use super::search::{Explored, Setting, explore};
-use super::site::{SearchError, Site};
-use super::threads::Team;
+use super::threads::ThreadPool;
 use super::values::Values;
 use super::{Checkable, Goal, Kind, Tabling};
 
@@ -145,7 +145,7 @@ pub fn check<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Outcome {
-    check_with(&Plan::new(model), job, limits, &Site::Memory, observer).expect(IN_MEMORY)
+    check_with(&Plan::new(model), job, limits, &Backend::Memory, observer).expect(IN_MEMORY)
 }
 
 /// Why a search in memory is expected to give a result.
@@ -168,7 +168,7 @@ pub fn check_on_disk<M: Checkable>(
         &Plan::new(model),
         job,
         limits,
-        &Site::Disk(disk.clone()),
+        &Backend::Disk(disk.clone()),
         observer,
     )
 }
@@ -190,7 +190,7 @@ pub fn check_distributed<M: Checkable>(
         &Plan::new(model),
         job,
         limits,
-        &Site::Distributed(process.clone()),
+        &Backend::Distributed(process.clone()),
         observer,
     )
 }
@@ -200,12 +200,12 @@ pub(crate) fn check_with<M: Checkable>(
     plan: &Plan<'_, M>,
     job: Job<'_>,
     limits: &Limits,
-    site: &Site,
+    backend: &Backend,
     observer: &dyn Observer,
 ) -> Result<Outcome, SearchError> {
     let enough = enough(plan, job);
     let origin = job.origin();
-    let found = search(plan, &origin, &enough, limits, site, observer)?;
+    let found = search(plan, &origin, &enough, limits, backend, observer)?;
     let mut properties = Vec::new();
     let mut counterexamples = Vec::new();
     for (index, (claim, finding)) in plan.claims.iter().zip(&found.claims).enumerate() {
@@ -244,46 +244,46 @@ pub(crate) fn search<M: Checkable>(
     origin: &Origin<'_>,
     enough: &[usize],
     limits: &Limits,
-    site: &Site,
+    backend: &Backend,
     observer: &dyn Observer,
 ) -> Result<Found, SearchError> {
     let limits = &Limits {
         memory: limits
             .memory
-            .or(matches!(site, Site::Disk(_)).then_some(Disk::DEFAULT_MEMORY)),
+            .or(matches!(backend, Backend::Disk(_)).then_some(Disk::DEFAULT_MEMORY)),
         ..limits.clone()
     };
     let clock = Clock::start(limits);
-    Team::run(limits.threads, observer, |team, observer| {
+    ThreadPool::run(limits.threads, observer, |pool, observer| {
         let setting = Setting {
-            sought: &plan.sought,
+            compiled: &plan.compiled,
             enough,
             limits,
             clock: &clock,
             observer,
-            team,
+            pool,
         };
         let questions = questions(plan);
-        let answered = |explored: Explored| (lassos(&explored, &questions, &clock, team), explored);
-        let (lassos, mut explored) = match site {
-            Site::Memory => answered(explore(
-                &mut *frontier_of(plan, team, plan.has_liveness),
+        let answered = |explored: Explored| (lassos(&explored, &questions, &clock, pool), explored);
+        let (lassos, mut explored) = match backend {
+            Backend::Memory => answered(explore(
+                &mut *frontier_of(plan, pool, plan.has_liveness),
                 &setting,
                 None,
             )),
-            Site::Disk(disk) => {
+            Backend::Disk(disk) => {
                 let identity = Identity::of(plan, origin);
                 answered(disk::explore(
-                    &mut Replayed::new(plan, team),
+                    &mut Replayed::new(plan, pool),
                     &setting,
                     disk,
                     &identity,
                 )?)
             }
-            Site::Distributed(process) => {
+            Backend::Distributed(process) => {
                 let identity = Identity::of(plan, origin);
                 distributed::search(
-                    &mut Replayed::new(plan, team),
+                    &mut Replayed::new(plan, pool),
                     &setting,
                     &questions,
                     process,
@@ -293,7 +293,7 @@ pub(crate) fn search<M: Checkable>(
         };
         let mut lassos = lassos.into_iter();
         let claims = (0..plan.claims.len())
-            .map(|claim| judge(&plan.sought, &mut explored, claim, &mut lassos))
+            .map(|claim| judge(&plan.compiled, &mut explored, claim, &mut lassos))
             .collect();
         Ok(Found {
             explored,
@@ -343,12 +343,12 @@ pub(crate) fn expected(name: &str, kind: Kind, job: Job<'_>) -> Option<Verdict> 
 /// step leads, not only the new ones.
 pub(crate) fn frontier_of<'a, M: Checkable>(
     plan: &'a Plan<'_, M>,
-    team: Team,
+    pool: ThreadPool,
     needs_targets: bool,
 ) -> Box<dyn Frontier + 'a> {
-    match plan.model.tabling(plan.wanted(team)) {
-        Some(Tabling(tabled)) => Box::new(tabled),
-        None => Box::new(Values::new(plan, team, needs_targets)),
+    match plan.model.tabling(plan.wanted(pool)) {
+        Some(Tabling(memo)) => Box::new(memo),
+        None => Box::new(Values::new(plan, pool, needs_targets)),
     }
 }
 
@@ -357,21 +357,21 @@ fn lassos(
     explored: &Explored,
     questions: &[Liveness<'_>],
     clock: &Clock<'_>,
-    team: Team,
+    pool: ThreadPool,
 ) -> Vec<Answer> {
     // What a limit cut short may still hold a violation. It is looked for only where the result is the
     // same at every run and nobody waits for the end.
     if explored.edges.is_none() || (!explored.complete && explored.stop != Some(Stop::States)) {
         return Vec::new();
     }
-    liveness::violations(explored, questions, clock, team)
+    liveness::violations(explored, questions, clock, pool)
 }
 
 fn questions<'a, M: Checkable>(plan: &'a Plan<'_, M>) -> Vec<Liveness<'a>> {
-    let claims = plan.sought.claims.iter().zip(&plan.claims);
-    let questions = claims.filter_map(|(sought, claim)| match sought {
+    let claims = plan.compiled.claims.iter().zip(&plan.claims);
+    let questions = claims.filter_map(|(compiled, claim)| match compiled {
         Expectation::LeadsTo(..) | Expectation::Stays(_) => Some(Liveness {
-            sought: *sought,
+            compiled: *compiled,
             fairness: claim.fairness,
             kinds: &plan.kinds,
         }),
@@ -381,13 +381,13 @@ fn questions<'a, M: Checkable>(plan: &'a Plan<'_, M>) -> Vec<Liveness<'a>> {
 }
 
 fn judge(
-    sought: &Sought,
+    compiled: &CompiledProperties,
     explored: &mut Explored,
     claim: usize,
     lassos: &mut impl Iterator<Item = Answer>,
 ) -> Finding {
     let mut lasso = None;
-    let verdict = match (sought.claims[claim], explored.found[claim]) {
+    let verdict = match (compiled.claims[claim], explored.found[claim]) {
         (Expectation::Always(_), None) => settled(explored, Verdict::Holds),
         (Expectation::Always(_), Some(_)) => Verdict::Violated,
         (Expectation::Sometimes(_), None) => settled(explored, Verdict::Unreached),

@@ -97,7 +97,7 @@ impl Partition {
                     }
                     match self.index[target as usize] {
                         0 => path.push((target, edges.row(target))),
-                        seen => self.low[at] = self.low[at].min(seen),
+                        visited => self.low[at] = self.low[at].min(visited),
                     }
                     continue;
                 }

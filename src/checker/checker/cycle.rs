@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use super::edges::{Edge, Edges, PLAIN};
-use super::liveness::Duty;
+use super::liveness::Constraint;
 
 /// The steps of a fair cycle from `entry` back to it, each by its number among those of its state; all
 /// states are `within` the component.
@@ -13,15 +13,15 @@ use super::liveness::Duty;
 /// since what was taken stays taken.
 pub(crate) fn fair_cycle(
     edges: &Edges,
-    duties: &[Duty],
+    constraints: &[Constraint],
     entry: u32,
     within: impl Fn(u32) -> bool,
 ) -> Vec<u32> {
     let mut walk = Walk {
         edges,
-        duties,
-        weak: enabled(edges, duties, entry, Duty::Weak),
-        strong: enabled(edges, duties, entry, Duty::Strong),
+        constraints,
+        weak: enabled(edges, constraints, entry, Constraint::Weak),
+        strong: enabled(edges, constraints, entry, Constraint::Strong),
         taken: BTreeSet::new(),
         at: entry,
         steps: Vec::new(),
@@ -44,7 +44,7 @@ pub(crate) fn fair_cycle(
 
 struct Walk<'a> {
     edges: &'a Edges,
-    duties: &'a [Duty],
+    constraints: &'a [Constraint],
     /// Weakly fair labels enabled in every state so far.
     weak: BTreeSet<u32>,
     /// Strongly fair labels enabled in some state so far.
@@ -81,19 +81,28 @@ impl Walk<'_> {
             self.taken.insert(edge.label);
             self.at = edge.target;
             self.steps.push(step);
-            let weak = enabled(self.edges, self.duties, self.at, Duty::Weak);
+            let weak = enabled(self.edges, self.constraints, self.at, Constraint::Weak);
             self.weak.retain(|label| weak.contains(label));
-            self.strong
-                .extend(enabled(self.edges, self.duties, self.at, Duty::Strong));
+            self.strong.extend(enabled(
+                self.edges,
+                self.constraints,
+                self.at,
+                Constraint::Strong,
+            ));
         }
     }
 }
 
 /// The labels of one duty that are enabled in `state`.
-fn enabled(edges: &Edges, duties: &[Duty], state: u32, duty: Duty) -> BTreeSet<u32> {
+fn enabled(
+    edges: &Edges,
+    constraints: &[Constraint],
+    state: u32,
+    constraint: Constraint,
+) -> BTreeSet<u32> {
     let labels = edges.row(state).map(|edge| edge.label);
     labels
-        .filter(|label| *label != PLAIN && duties[*label as usize] == duty)
+        .filter(|label| *label != PLAIN && constraints[*label as usize] == constraint)
         .collect()
 }
 

@@ -44,9 +44,9 @@ pub struct Edge {
     pub text: String,
 }
 
-/// Draws the first `most_states` states of `model`, breadth first, and all steps between them.
-pub fn draw<M: Checkable>(model: &M, most_states: usize) -> Drawing {
-    let reached = reached(model, most_states);
+/// Draws the first `max_states` states of `model`, breadth first, and all steps between them.
+pub fn draw<M: Checkable>(model: &M, max_states: usize) -> Drawing {
+    let reached = reached(model, max_states);
     let states = reached.graph.node_weights().enumerate();
     let nodes = states.map(|(number, state)| Node {
         digest: digest(state),

@@ -2,7 +2,7 @@
 
 use super::edges::Instance;
 use super::limits::{Clock, Stop};
-use super::seen::{Seen, UNKNOWN};
+use super::visited::{UNKNOWN, Visited};
 
 /// States of a layer that are expanded together, at most.
 pub(crate) const PIECE: usize = 256;
@@ -16,7 +16,7 @@ pub(crate) trait Frontier {
     fn next_layer(&mut self);
 
     /// Expands the next states of the current layer, one [`Steps`] for each piece.
-    fn expand(&mut self, seen: &Seen, clock: &Clock<'_>) -> Vec<Steps>;
+    fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps>;
 
     /// Puts those unknown successors of the last [`Frontier::expand`] (or [`Frontier::begin`]) that are
     /// new into the next layer, and gives the values of their predicates. Only the bits of `open`

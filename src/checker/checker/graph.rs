@@ -8,7 +8,7 @@ use petgraph::graph::{DiGraph, NodeIndex};
 use stateright::Model;
 
 use super::plan::{initial, steps};
-use super::seen::fingerprint;
+use super::visited::fingerprint;
 
 /// The reachable states of a model, or the nearest of them.
 pub(crate) struct Reached<M: Model> {
@@ -21,7 +21,7 @@ pub(crate) struct Reached<M: Model> {
 }
 
 /// Searches `model` breadth first for at most so many states. All steps between these are in the graph.
-pub(crate) fn reached<M>(model: &M, most_states: usize) -> Reached<M>
+pub(crate) fn reached<M>(model: &M, max_states: usize) -> Reached<M>
 where
     M: Model<State: Clone + Hash, Action: Clone>,
 {
@@ -34,7 +34,7 @@ where
     let mut number = |reached: &mut Reached<M>, state: M::State| {
         let node = match numbers.entry(fingerprint(&state)) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(_) if reached.graph.node_count() >= most_states => {
+            Entry::Vacant(_) if reached.graph.node_count() >= max_states => {
                 reached.is_cut = true;
                 return None;
             }

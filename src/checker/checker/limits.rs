@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::memory::Memory;
 use super::progress::Estimate;
-use super::seen::MOST_STATES;
+use super::visited::MAX_STATES;
 
 /// What may end a run before its space is covered.
 #[derive(Clone, Debug)]
@@ -40,8 +40,8 @@ impl Default for Limits {
 
 impl Limits {
     /// Most states that may be kept and can be numbered.
-    pub(crate) fn most_states(&self) -> usize {
-        self.max_states.unwrap_or(MOST_STATES).min(MOST_STATES)
+    pub(crate) fn max_states(&self) -> usize {
+        self.max_states.unwrap_or(MAX_STATES).min(MAX_STATES)
     }
 }
 

@@ -17,11 +17,11 @@ use super::edges::{Edge, Edges, Instance, PLAIN};
 use super::limits::{Clock, Stop};
 use super::plan::Expectation;
 use super::search::Explored;
-use super::threads::Team;
+use super::threads::ThreadPool;
 
 /// What fairness a claim owes to an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Duty {
+pub(crate) enum Constraint {
     /// None.
     None,
     /// It is not enabled for good without being taken.
@@ -32,7 +32,7 @@ pub(crate) enum Duty {
 
 /// A liveness claim, as the search knows its predicates.
 pub(crate) struct Liveness<'a> {
-    pub(crate) sought: Expectation,
+    pub(crate) compiled: Expectation,
     pub(crate) fairness: Fairness,
     /// Names of the kinds of action.
     pub(crate) kinds: &'a [&'static str],
@@ -57,18 +57,18 @@ pub(crate) fn violations(
     explored: &Explored,
     questions: &[Liveness<'_>],
     clock: &Clock<'_>,
-    team: Team,
+    pool: ThreadPool,
 ) -> Vec<Answer> {
     let needs = explored.states() * BYTES;
     // Each takes memory of its own: where that is limited, one comes after the other.
     let together = match clock.memory().is_limited() {
         true => 1,
-        false => team.threads(),
+        false => pool.threads(),
     };
     let mut answers = Vec::with_capacity(questions.len());
     for questions in questions.chunks(together) {
         let stop = clock.memory().stop_before(needs * questions.len());
-        answers.extend(team.share(questions.iter().collect(), |question| {
+        answers.extend(pool.share(questions.iter().collect(), |question| {
             match stop.or_else(|| clock.stop()) {
                 Some(stop) => Err(stop),
                 None => violation(explored, question, clock),
@@ -91,7 +91,7 @@ fn violation(
         .expect("a run with a liveness claim keeps its steps");
     let bit = |state: u32, bit: u32| explored.bits.get(state, bit);
     let initial = |state| explored.is_initial(state);
-    let (region, goal) = match question.sought {
+    let (region, goal) = match question.compiled {
         Expectation::LeadsTo(None, to) => {
             let inside = |state| !bit(state, to);
             (Region::reach(explored, edges, initial, inside), to)
@@ -105,8 +105,8 @@ fn violation(
             unreachable!("safety is judged during the search")
         }
     };
-    let duties = duties(question, &explored.instances);
-    let fair = FairComponents::find(&region, edges, &duties, clock)?;
+    let constraints = constraints(question, &explored.instances);
+    let fair = FairComponents::find(&region, edges, &constraints, clock)?;
     let entry = region
         .order
         .iter()
@@ -118,7 +118,7 @@ fn violation(
             Vec::new()
         } else {
             let set = fair.partition.set(*entry);
-            fair_cycle(edges, &duties, *entry, |state| {
+            fair_cycle(edges, &constraints, *entry, |state| {
                 fair.partition.is_in(state, set)
             })
         },
@@ -126,22 +126,25 @@ fn violation(
 }
 
 /// The duty to each label.
-pub(super) fn duties(question: &Liveness<'_>, instances: &[Option<Instance>]) -> Vec<Duty> {
-    let duty = |instance: &Instance| {
+pub(super) fn constraints(
+    question: &Liveness<'_>,
+    instances: &[Option<Instance>],
+) -> Vec<Constraint> {
+    let constraint = |instance: &Instance| {
         let kind = question.kinds[instance.kind as usize];
         if has(Defect::IgnoredFairness) {
-            Duty::None
+            Constraint::None
         } else if question.fairness.strong.contains(&kind) {
-            Duty::Strong
+            Constraint::Strong
         } else if question.fairness.weak.contains(&kind) {
-            Duty::Weak
+            Constraint::Weak
         } else {
-            Duty::None
+            Constraint::None
         }
     };
     let instances = instances.iter();
     instances
-        .map(|instance| instance.as_ref().map_or(Duty::None, duty))
+        .map(|instance| instance.as_ref().map_or(Constraint::None, constraint))
         .collect()
 }
 
@@ -238,11 +241,11 @@ impl FairComponents {
     fn find(
         region: &Region,
         edges: &Edges,
-        duties: &[Duty],
+        constraints: &[Constraint],
         clock: &Clock<'_>,
     ) -> Result<Self, Stop> {
         let mut partition = Partition::new(edges.rows());
-        let mut tally = Tally::new(duties);
+        let mut tally = Tally::new(constraints);
         let mut fair = Vec::new();
         partition.gather(&region.order);
         let mut undivided = vec![region.order.clone()];
@@ -291,7 +294,7 @@ enum Judgement {
 
 /// Counts, per instance, in how many states of a component it is enabled, and whether it is taken.
 struct Tally<'a> {
-    duties: &'a [Duty],
+    constraints: &'a [Constraint],
     enabled: Vec<u32>,
     taken: Vec<bool>,
     last_state: Vec<u32>,
@@ -299,12 +302,12 @@ struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
-    fn new(duties: &'a [Duty]) -> Self {
+    fn new(constraints: &'a [Constraint]) -> Self {
         Tally {
-            duties,
-            enabled: vec![0; duties.len()],
-            taken: vec![false; duties.len()],
-            last_state: vec![UNSEEN; duties.len()],
+            constraints,
+            enabled: vec![0; constraints.len()],
+            taken: vec![false; constraints.len()],
+            last_state: vec![UNSEEN; constraints.len()],
             touched: Vec::new(),
         }
     }
@@ -317,10 +320,12 @@ impl<'a> Tally<'a> {
             return Judgement::Unfair;
         }
         self.count(partition, edges, states, set);
-        let untaken =
-            |label: u32, duty| self.duties[label as usize] == duty && !self.taken[label as usize];
+        let untaken = |label: u32, constraint| {
+            self.constraints[label as usize] == constraint && !self.taken[label as usize]
+        };
         let starves = |label: &u32| {
-            untaken(*label, Duty::Weak) && self.enabled[*label as usize] as usize == states.len()
+            untaken(*label, Constraint::Weak)
+                && self.enabled[*label as usize] as usize == states.len()
         };
         let judgement = if self.touched.iter().any(starves) {
             // It stays enabled and untaken in every part of the component.
@@ -328,12 +333,12 @@ impl<'a> Tally<'a> {
         } else if self
             .touched
             .iter()
-            .any(|label| untaken(*label, Duty::Strong))
+            .any(|label| untaken(*label, Constraint::Strong))
         {
             let mut rest = Vec::new();
             for state in states {
                 let mut labels = edges.row(*state).map(|edge| edge.label);
-                if labels.any(|label| untaken(label, Duty::Strong)) {
+                if labels.any(|label| untaken(label, Constraint::Strong)) {
                     partition.remove(*state);
                 } else {
                     rest.push(*state);
@@ -351,7 +356,7 @@ impl<'a> Tally<'a> {
         for state in states {
             for edge in edges.row(*state) {
                 let label = edge.label;
-                if label == PLAIN || self.duties[label as usize] == Duty::None {
+                if label == PLAIN || self.constraints[label as usize] == Constraint::None {
                     continue;
                 }
                 let at = label as usize;

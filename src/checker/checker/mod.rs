@@ -10,6 +10,7 @@
 //! those as generated, and print the states of a path where concord counts its steps.
 
 mod ancestry;
+mod backend;
 mod bound;
 mod check;
 mod components;
@@ -26,6 +27,7 @@ mod frontier;
 mod graph;
 mod limits;
 mod liveness;
+pub(crate) mod memo;
 mod memory;
 mod numbers;
 mod path;
@@ -37,20 +39,22 @@ mod progress;
 mod report;
 mod rerun;
 mod search;
-mod seen;
 mod sequence;
 mod shape;
 mod simulation;
-mod site;
 mod stated;
-pub(crate) mod tabled;
-mod telling;
 #[cfg(test)]
 mod tests;
+mod text;
 mod threads;
 mod values;
+mod visited;
 mod walk;
 
+pub(crate) use backend::Backend;
+#[expect(deprecated, reason = "programs may still name it")]
+pub use backend::DiskError;
+pub use backend::SearchError;
 pub use bound::{Bound, set_bound};
 pub(crate) use check::{Found, IN_MEMORY, check_with, expected, frontier_of, search};
 pub use check::{Job, Outcome, check, check_distributed, check_on_disk};
@@ -64,6 +68,8 @@ pub use explanation::{Explained, Explanation, Lane, Mark, MarkKind, Saved};
 pub(crate) use graph::reached;
 pub(crate) use limits::Clock;
 pub use limits::{Limits, Notice, Observer, Progress, Stop};
+#[doc(hidden)]
+pub use memo::{Tabling, Wanted};
 pub(crate) use path::Path;
 pub(crate) use peer::{Judges, conditions};
 pub use peer::{Peer, explore, peer, peer_depth_first, peer_with};
@@ -74,18 +80,12 @@ pub use report::{
     CORRECT, FairKinds, Judgement, Kind, PropertyVerdict, Reference, Report, Run, Verdict,
 };
 pub use rerun::{Reproduction, Rerun, RerunVerdict, Trial, reproduce, rerun, trial};
-pub(crate) use seen::fingerprint;
 pub use sequence::Sequence;
 pub use shape::shape;
 pub use simulation::{Coverage, Simulated, Walks, simulate};
-#[expect(deprecated, reason = "programs may still name it")]
-pub use site::DiskError;
-pub use site::SearchError;
-pub(crate) use site::Site;
 pub use stated::{Stated, claims};
-#[doc(hidden)]
-pub use tabled::{Tabling, Wanted};
-pub use telling::{Line, States, tell, tell_path};
+pub use text::{Line, States, tell, tell_path};
+pub(crate) use visited::fingerprint;
 pub use walk::{Enabled, Walk, explain_found, walk};
 pub(crate) use walk::{explain, mark_of};
 

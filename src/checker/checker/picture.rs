@@ -41,18 +41,18 @@ const LINES: usize = 5;
 const LENGTH: usize = 48;
 
 /// Draws the states of a model. Those that all reach each other are drawn as one if `components` says so, or if there
-/// are more than `most_states` and that makes few enough. Else the nearest states are drawn.
-pub fn picture<M: Checkable>(model: &M, most_states: usize, components: bool) -> Picture {
-    let mut reached_states = reached(model, most_states.max(MOST));
-    let is_large = reached_states.graph.node_count() > most_states;
+/// are more than `max_states` and that makes few enough. Else the nearest states are drawn.
+pub fn picture<M: Checkable>(model: &M, max_states: usize, components: bool) -> Picture {
+    let mut reached_states = reached(model, max_states.max(MOST));
+    let is_large = reached_states.graph.node_count() > max_states;
     if components || is_large && !reached_states.is_cut {
         let groups = kosaraju_scc(&reached_states.graph);
-        if groups.len() <= most_states {
+        if groups.len() <= max_states {
             return condensed(model, &reached_states, &groups);
         }
     }
     if is_large {
-        reached_states = reached(model, most_states);
+        reached_states = reached(model, max_states);
     }
     if components {
         let groups = kosaraju_scc(&reached_states.graph);

@@ -3,12 +3,12 @@
 use stateright::Model;
 
 use super::edges::Instance;
-use super::seen::fingerprint;
-use super::threads::Team;
+use super::threads::ThreadPool;
+use super::visited::fingerprint;
 use super::{Checkable, Claim, Goal, Predicate, Wanted};
 
 /// Most predicates in one model: their values in a state are the bits of one word.
-const MOST_PREDICATES: usize = 64;
+const MAX_PREDICATES: usize = 64;
 
 /// Why a model with both is refused.
 pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with claims about liveness: among \
@@ -24,7 +24,7 @@ pub(crate) struct Plan<'m, M: Checkable> {
     pub(crate) claims: Vec<Claim<M>>,
     predicates: Vec<Predicate<M>>,
     /// The claims as bits.
-    pub(crate) sought: Sought,
+    pub(crate) compiled: CompiledProperties,
     pub(crate) has_liveness: bool,
     /// Kinds to which some claim owes fairness.
     fair: Vec<bool>,
@@ -45,11 +45,11 @@ impl<'m, M: Checkable> Plan<'m, M> {
     fn of_claims(model: &'m M, claims: Vec<Claim<M>>) -> Self {
         let kinds = model.kinds();
         let mut predicates = Vec::new();
-        let mut sought = Vec::new();
+        let mut compiled = Vec::new();
         let mut fair = vec![false; kinds.len()];
         for (index, claim) in claims.iter().enumerate() {
             let bit = predicates.len() as u32;
-            sought.push(match claim.goal {
+            compiled.push(match claim.goal {
                 Goal::Always(_) => Expectation::Always(bit),
                 Goal::Sometimes(_) => Expectation::Sometimes(bit),
                 Goal::Eventually(_) if model.is_for_good(index) => Expectation::Stays(bit),
@@ -72,18 +72,18 @@ impl<'m, M: Checkable> Plan<'m, M> {
             }
         }
         assert!(
-            predicates.len() <= MOST_PREDICATES,
-            "a model has at most {MOST_PREDICATES} predicates, not {}",
+            predicates.len() <= MAX_PREDICATES,
+            "a model has at most {MAX_PREDICATES} predicates, not {}",
             predicates.len()
         );
-        let sought = Sought::new(sought, kinds.len());
+        let compiled = CompiledProperties::new(compiled, kinds.len());
         Plan {
             model,
             kinds,
             claims,
             predicates,
-            has_liveness: sought.has_liveness(),
-            sought,
+            has_liveness: compiled.has_liveness(),
+            compiled,
             fair,
         }
     }
@@ -110,12 +110,12 @@ impl<'m, M: Checkable> Plan<'m, M> {
     }
 
     /// What a model with parts is asked for.
-    pub(crate) fn wanted(&self, team: Team) -> Wanted<M> {
+    pub(crate) fn wanted(&self, pool: ThreadPool) -> Wanted<M> {
         Wanted {
             predicates: self.predicates.clone(),
             fair: self.fair.clone(),
             has_liveness: self.has_liveness,
-            team,
+            pool,
         }
     }
 
@@ -191,14 +191,14 @@ pub(crate) fn initial<M: Model>(model: &M) -> impl Iterator<Item = M::State> {
 }
 
 /// What the search must find out, by the bits of the predicates.
-pub(crate) struct Sought {
+pub(crate) struct CompiledProperties {
     pub(crate) claims: Vec<Expectation>,
     /// Number of kinds of action.
     pub(crate) kinds: usize,
     kept: u64,
     reached: u64,
     /// Steps from an initial state at which the search ends.
-    pub(crate) most_depth: Option<usize>,
+    pub(crate) max_depth: Option<usize>,
 }
 
 /// A claim by the bits of its predicates.
@@ -225,7 +225,7 @@ impl Expectation {
     }
 }
 
-impl Sought {
+impl CompiledProperties {
     fn new(claims: Vec<Expectation>, kinds: usize) -> Self {
         let (mut kept, mut reached) = (0, 0);
         for claim in &claims {
@@ -235,12 +235,12 @@ impl Sought {
                 Expectation::LeadsTo(..) | Expectation::Stays(_) => {}
             }
         }
-        Sought {
+        CompiledProperties {
             claims,
             kinds,
             kept,
             reached,
-            most_depth: None,
+            max_depth: None,
         }
     }
 

@@ -12,18 +12,18 @@ use super::defects::{Defect, has};
 use super::edges::{Edges, Instance};
 use super::frontier::{Frontier, Steps};
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
-use super::plan::Sought;
+use super::plan::CompiledProperties;
 use super::predicates::Kept;
 use super::progress::Reports;
-use super::seen::{Seen, UNKNOWN};
-use super::threads::Team;
+use super::threads::ThreadPool;
+use super::visited::{UNKNOWN, Visited};
 
 /// Unknown states from which on the threads insert them together: below, sharing costs more than it saves.
 const MANY: usize = 1024;
 
 /// What a search found.
 pub(crate) struct Explored {
-    seen: Seen,
+    visited: Visited,
     pub(crate) ancestry: Ancestry,
     /// First id of each layer.
     pub(crate) layers: Vec<u32>,
@@ -46,17 +46,17 @@ pub(crate) struct Explored {
 
 impl Explored {
     /// Nothing yet.
-    pub(crate) fn new(sought: &Sought) -> Self {
+    pub(crate) fn new(compiled: &CompiledProperties) -> Self {
         Explored {
-            seen: Seen::default(),
+            visited: Visited::default(),
             ancestry: Ancestry::default(),
             layers: Vec::new(),
-            edges: sought.has_liveness().then(Edges::new),
+            edges: compiled.has_liveness().then(Edges::new),
             instances: Vec::new(),
-            bits: Kept::of(sought.live()),
-            found: vec![None; sought.claims.len()],
+            bits: Kept::of(compiled.live()),
+            found: vec![None; compiled.claims.len()],
             transitions: 0,
-            actions: vec![0; sought.kinds],
+            actions: vec![0; compiled.kinds],
             complete: false,
             stop: None,
             notices: Vec::new(),
@@ -78,21 +78,21 @@ impl Explored {
 
 /// What a search is to find, and what it has for that.
 pub(crate) struct Setting<'a> {
-    pub(crate) sought: &'a Sought,
+    pub(crate) compiled: &'a CompiledProperties,
     /// Indices of `always` claims: the search ends with the layer in which all are violated. None never suffice.
     pub(crate) enough: &'a [usize],
     pub(crate) limits: &'a Limits,
     pub(crate) clock: &'a Clock<'a>,
     pub(crate) observer: &'a dyn Observer,
-    pub(crate) team: Team,
+    pub(crate) pool: ThreadPool,
 }
 
 impl Setting<'_> {
     /// Whether the last layer, which is whole, need not be expanded.
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
         let is_deep = self
-            .sought
-            .most_depth
+            .compiled
+            .max_depth
             .is_some_and(|most| explored.depth() >= most);
         let is_found = |claim: &usize| explored.found[*claim].is_some();
         is_deep || (!self.enough.is_empty() && self.enough.iter().all(is_found))
@@ -123,11 +123,11 @@ pub(crate) fn explore<'a>(
     setting: &'a Setting<'a>,
     note: Option<Note<'a>>,
 ) -> Explored {
-    let explored = Explored::new(setting.sought);
+    let explored = Explored::new(setting.compiled);
     let mut search = Search {
         note,
         setting,
-        most_states: setting.limits.most_states(),
+        max_states: setting.limits.max_states(),
         reports: Reports::after(&explored),
         next: 0,
         explored,
@@ -143,7 +143,7 @@ type Note<'a> = &'a mut dyn FnMut(&Steps, Range<usize>);
 struct Search<'a> {
     note: Option<Note<'a>>,
     setting: &'a Setting<'a>,
-    most_states: usize,
+    max_states: usize,
     reports: Reports,
     /// States in the next layer.
     next: usize,
@@ -172,7 +172,7 @@ impl Search<'_> {
                 queue = 0;
             }
             while queue > 0 {
-                let mut block = frontier.expand(&self.explored.seen, self.setting.clock);
+                let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
                 queue -= block.iter().map(|steps| steps.counts.len()).sum::<usize>();
                 self.take(frontier, &mut block, queue)?;
             }
@@ -205,7 +205,7 @@ impl Search<'_> {
             fresh.push(new);
         }
         let mut state = (self.explored.states() - count(&fresh)) as u32;
-        let open = self.setting.sought.open(&self.explored.found);
+        let open = self.setting.compiled.open(&self.explored.found);
         for bits in frontier.keep(&fresh, open) {
             for bits in bits {
                 self.judge(state, bits, open);
@@ -227,17 +227,17 @@ impl Search<'_> {
     /// where these are few, somebody asks for their ids, or a limit may lie among them.
     fn insert(&mut self, block: &[Steps]) -> Vec<Vec<bool>> {
         let unknown: usize = block.iter().map(|steps| steps.unknown.len()).sum();
-        let seen = &mut self.explored.seen;
+        let visited = &mut self.explored.visited;
         let needs_order = |steps: &Steps| steps.stop.is_some() || !steps.targets.is_empty();
-        if self.setting.team.threads() == 1
+        if self.setting.pool.threads() == 1
             || unknown < MANY
-            || seen.len() + unknown > self.most_states
+            || visited.len() + unknown > self.max_states
             || block.iter().any(needs_order)
         {
             return Vec::new();
         }
         let lists: Vec<&[u64]> = block.iter().map(|steps| &*steps.unknown).collect();
-        seen.insert_all(self.setting.team, &lists)
+        visited.insert_all(self.setting.pool, &lists)
     }
 
     /// Says of each unknown successor whether it is new, by what [`Search::insert`] found if it did. Ends
@@ -250,7 +250,7 @@ impl Search<'_> {
     ) -> Result<(), Stop> {
         let explored = &mut self.explored;
         if inserted.is_none() {
-            explored.seen.fetch(&steps.unknown);
+            explored.visited.fetch(&steps.unknown);
         }
         let mut full = None;
         // The state that the steps leave, and its first one.
@@ -264,12 +264,12 @@ impl Search<'_> {
             let is_new = if let Some(inserted) = inserted {
                 inserted[at]
             } else {
-                let is_full = explored.seen.len() >= self.most_states;
-                if is_full && explored.seen.find(*fingerprint) == UNKNOWN {
+                let is_full = explored.visited.len() >= self.max_states;
+                if is_full && explored.visited.find(*fingerprint) == UNKNOWN {
                     full = Some(*place as usize);
                     break;
                 }
-                let (id, is_new) = explored.seen.insert(*fingerprint);
+                let (id, is_new) = explored.visited.insert(*fingerprint);
                 if let Some(target) = steps.targets.get_mut(*place as usize) {
                     *target = id;
                 }
@@ -313,7 +313,7 @@ impl Search<'_> {
     /// Settles claims by a new state.
     fn judge(&mut self, state: u32, bits: u64, open: u64) {
         self.setting
-            .sought
+            .compiled
             .settle(&mut self.explored.found, state, bits, open);
         if self.explored.edges.is_some() {
             self.explored.bits.push(bits);

@@ -25,7 +25,7 @@ const TOP: usize = 44;
 const LEFT: usize = 40;
 const LETTER: usize = 7;
 const LEAST_SPACING: usize = 110;
-const MOST_SPACING: usize = 260;
+const MAX_SPACING: usize = 260;
 
 /// Each selector is confined to the diagram, which may stand in a page. Everything can be told apart without colour.
 const STYLE: &str = "\
@@ -317,7 +317,7 @@ impl<'a> Layout<'a> {
             .unwrap_or(0);
         Layout {
             lanes: names.zip(0..).collect(),
-            spacing: (LETTER * longest.max(widest) + 24).clamp(LEAST_SPACING, MOST_SPACING),
+            spacing: (LETTER * longest.max(widest) + 24).clamp(LEAST_SPACING, MAX_SPACING),
         }
     }
 

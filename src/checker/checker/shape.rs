@@ -7,7 +7,7 @@ use super::frontier::Steps;
 use super::limits::{Clock, Limits};
 use super::plan::Plan;
 use super::search::{Setting, explore};
-use super::threads::Team;
+use super::threads::ThreadPool;
 use super::{Checkable, frontier_of};
 
 /// Stands for the graph of `model` within its bounds: the number of steps out of each state, their kinds
@@ -20,15 +20,15 @@ pub fn shape<M: Checkable>(model: &M) -> String {
     let plan = Plan::new(model);
     let limits = Limits::default();
     let clock = Clock::start(&limits);
-    let mut frontier = frontier_of(&plan, Team::ALONE, true);
+    let mut frontier = frontier_of(&plan, ThreadPool::ALONE, true);
     let mut sum = Sum::default();
     let setting = Setting {
-        sought: &plan.sought,
+        compiled: &plan.compiled,
         enough: &[],
         limits: &limits,
         clock: &clock,
         observer: &(),
-        team: Team::ALONE,
+        pool: ThreadPool::ALONE,
     };
     let mut note = |steps: &Steps, row| sum.add(steps, row);
     let explored = explore(&mut *frontier, &setting, Some(&mut note));

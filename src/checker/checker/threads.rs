@@ -14,13 +14,13 @@ use super::progress::Estimate;
 
 /// The threads of a run.
 #[derive(Clone, Copy)]
-pub(crate) struct Team {
+pub(crate) struct ThreadPool {
     threads: usize,
 }
 
-impl Team {
+impl ThreadPool {
     /// The calling thread.
-    pub(crate) const ALONE: Team = Team { threads: 1 };
+    pub(crate) const ALONE: ThreadPool = ThreadPool { threads: 1 };
 
     /// Has so many threads make a run, or the calling one alone if the system gives no more. `observer` is
     /// told on the calling thread.
@@ -30,12 +30,12 @@ impl Team {
     pub(crate) fn run<R: Send>(
         threads: usize,
         observer: &dyn Observer,
-        work: impl FnOnce(Team, &dyn Observer) -> R + Send,
+        work: impl FnOnce(ThreadPool, &dyn Observer) -> R + Send,
     ) -> R {
         let mut found = None;
         let mut work = Some(work);
-        let mut lead = |team: Team, observer: &dyn Observer| {
-            found = work.take().map(|work| work(team, observer));
+        let mut lead = |pool: ThreadPool, observer: &dyn Observer| {
+            found = work.take().map(|work| work(pool, observer));
         };
         run(threads, observer, &mut lead);
         found.expect("a run ends after its work, or with its panic")
@@ -118,16 +118,16 @@ enum Slot<T, R> {
 fn run(
     threads: usize,
     observer: &dyn Observer,
-    work: &mut (dyn FnMut(Team, &dyn Observer) + Send),
+    work: &mut (dyn FnMut(ThreadPool, &dyn Observer) + Send),
 ) {
-    let pool = (threads > 1).then(|| ThreadPoolBuilder::new().num_threads(threads).build());
-    let Some(Ok(pool)) = pool else {
-        return work(Team::ALONE, observer);
+    let workers = (threads > 1).then(|| ThreadPoolBuilder::new().num_threads(threads).build());
+    let Some(Ok(workers)) = workers else {
+        return work(ThreadPool::ALONE, observer);
     };
     let (reporter, reports) = channel();
     let lead = Mutex::new(Some((work, Reporter(reporter))));
     let has_ended = AtomicBool::new(false);
-    pool.in_place_scope(|scope| {
+    workers.in_place_scope(|scope| {
         scope.spawn_broadcast(|_, thread| {
             if thread.index() > 0 {
                 return help(&has_ended);
@@ -135,7 +135,7 @@ fn run(
             let _ended = Ended(&has_ended);
             let lead = lead.lock().ok().and_then(|mut lead| lead.take());
             if let Some((work, reporter)) = lead {
-                work(Team { threads }, &reporter);
+                work(ThreadPool { threads }, &reporter);
             }
         });
         for report in reports {

@@ -9,8 +9,8 @@ use super::edges::{Instance, PLAIN};
 use super::frontier::{Frontier, Steps};
 use super::limits::Clock;
 use super::plan::Plan;
-use super::seen::{Seen, UNKNOWN};
-use super::threads::Team;
+use super::threads::ThreadPool;
+use super::visited::{UNKNOWN, Visited};
 
 /// States that each thread expands before their successors are numbered, if they are small. Large ones
 /// own memory, which is cheapest for the thread that wrote it: most of a layer at once lets each keep to
@@ -34,7 +34,7 @@ const TURNS: usize = 16;
 /// The layers of a search, as values.
 pub(crate) struct Values<'a, 'm, M: Checkable> {
     plan: &'a Plan<'m, M>,
-    team: Team,
+    pool: ThreadPool,
     layer: vec::IntoIter<Vec<M::State>>,
     next: Vec<Vec<M::State>>,
     /// Unknown successors of the last block, by thread and piece.
@@ -51,7 +51,7 @@ pub(crate) struct Values<'a, 'm, M: Checkable> {
 
 impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
     /// If `needs_targets`, the search is told where every step leads, not only the new ones.
-    pub(crate) fn new(plan: &'a Plan<'m, M>, team: Team, needs_targets: bool) -> Self {
+    pub(crate) fn new(plan: &'a Plan<'m, M>, pool: ThreadPool, needs_targets: bool) -> Self {
         let is_large = size_of::<M::State>() > SMALL;
         let recent = if needs_targets && !is_large {
             0
@@ -59,10 +59,10 @@ impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
             RECENT
         };
         Values {
-            recent: vec![vec![0; recent]; team.threads()],
+            recent: vec![vec![0; recent]; pool.threads()],
             needs_targets,
             plan,
-            team,
+            pool,
             layer: Vec::new().into_iter(),
             next: Vec::new(),
             unknown: Vec::new(),
@@ -120,8 +120,8 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
         self.layer = std::mem::take(&mut self.next).into_iter();
     }
 
-    fn expand(&mut self, seen: &Seen, clock: &Clock<'_>) -> Vec<Steps> {
-        let threads = self.team.threads();
+    fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
+        let threads = self.pool.threads();
         let pieces = match threads {
             1 => 1,
             _ if size_of::<M::State>() > SMALL => threads * TURN_OF_LARGE / piece_of::<M::State>(),
@@ -133,11 +133,11 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
         let each = pieces.len().div_ceil(threads);
         let shares = self.recent.iter_mut();
         let shares = shares.map(|recent| (pieces.by_ref().take(each).collect(), recent));
-        let expanded = self.team.each(
+        let expanded = self.pool.each(
             shares.collect(),
             |(pieces, recent): (Vec<_>, &mut Vec<_>)| {
                 let pieces = pieces.into_iter();
-                let expand = |states| expand(plan, seen, clock, states, recent, needs_targets);
+                let expand = |states| expand(plan, visited, clock, states, recent, needs_targets);
                 pieces.map(expand).collect::<Vec<_>>()
             },
         );
@@ -161,7 +161,7 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
             fresh = rest;
             pieces.into_iter().zip(of_these).collect()
         });
-        let kept = self.team.each(shares.collect(), |share: Vec<_>| {
+        let kept = self.pool.each(shares.collect(), |share: Vec<_>| {
             let mut next = Vec::new();
             let keep = |(states, fresh): (_, &Vec<_>)| keep(plan, states, fresh, open, &mut next);
             let bits: Vec<_> = share.into_iter().map(keep).collect();
@@ -197,7 +197,7 @@ fn piece_of<S>() -> usize {
 /// The steps out of some states, the unknown states that they lead to, and what their labels stand for.
 fn expand<M: Checkable>(
     plan: &Plan<'_, M>,
-    seen: &Seen,
+    visited: &Visited,
     clock: &Clock<'_>,
     states: Vec<M::State>,
     recent: &mut [u64],
@@ -241,7 +241,7 @@ fn expand<M: Checkable>(
                 return;
             }
             if size_of::<M::State>() > SMALL {
-                let target = seen.find(fingerprint);
+                let target = visited.find(fingerprint);
                 if needs_targets {
                     steps.targets.push(target);
                 }
@@ -263,10 +263,10 @@ fn expand<M: Checkable>(
         });
         steps.counts.push((steps.kinds.len() - before) as u32);
         if batch.states.len() >= BATCH {
-            batch.look_up(seen, &mut steps, &mut unknown);
+            batch.look_up(visited, &mut steps, &mut unknown);
         }
     }
-    batch.look_up(seen, &mut steps, &mut unknown);
+    batch.look_up(visited, &mut steps, &mut unknown);
     (steps.tally(), unknown, instances)
 }
 
@@ -321,8 +321,8 @@ impl<S> Default for Batch<S> {
 }
 
 impl<S> Batch<S> {
-    fn look_up(&mut self, seen: &Seen, steps: &mut Steps, unknown: &mut Unknown<S>) {
-        seen.find_all(&self.fingerprints, &mut self.ids);
+    fn look_up(&mut self, visited: &Visited, steps: &mut Steps, unknown: &mut Unknown<S>) {
+        visited.find_all(&self.fingerprints, &mut self.ids);
         let found = self.places.drain(..).zip(self.ids.drain(..));
         let states = self.states.drain(..).zip(self.fingerprints.drain(..));
         for ((place, id), (state, fingerprint)) in found.zip(states) {

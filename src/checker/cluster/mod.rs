@@ -23,6 +23,7 @@ use crate::readable;
 mod actions;
 mod bounds;
 mod change;
+mod memo;
 mod network;
 mod predicates;
 mod protocol;
@@ -32,7 +33,6 @@ mod shown;
 mod state;
 mod structural;
 mod symmetry;
-mod tabled;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transition;
@@ -48,7 +48,7 @@ pub use state::{Client, Counts, Host, Running, State};
 #[deprecated(note = "history is a field of `State`")]
 pub type Past<P> = State<P>;
 
-use tabled::Tabled;
+use memo::Memoized;
 
 /// A cluster of nodes that run the protocol `P`.
 #[derive(Debug)]
@@ -219,8 +219,8 @@ impl<P: Protocol> Checkable for Cluster<P> {
         // A representative needs the whole state.
         self.listeners.is_empty().then(|| {
             wanted.tabling(|predicates, fair, machine| {
-                let tabled = Tabled::new(self, predicates, fair, machine);
-                (tabled.width(), Box::new(tabled))
+                let memo = Memoized::new(self, predicates, fair, machine);
+                (memo.width(), Box::new(memo))
             })
         })
     }

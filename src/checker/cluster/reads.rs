@@ -12,9 +12,9 @@ use crate::checker::defects::{Defect, has};
 pub(super) struct View(u8);
 
 /// Most nodes of a cluster.
-pub(super) const MOST_NODES: usize = 8;
+pub(super) const MAX_NODES: usize = 8;
 
-const N: u8 = MOST_NODES as u8;
+const N: u8 = MAX_NODES as u8;
 
 impl View {
     /// History.
@@ -68,7 +68,7 @@ impl View {
         View(10 + 5 * N + node as u8)
     }
 
-    pub(super) const COUNT: usize = 10 + 6 * MOST_NODES;
+    pub(super) const COUNT: usize = 10 + 6 * MAX_NODES;
 
     /// The place of this view among all.
     pub(super) const fn number(self) -> u8 {

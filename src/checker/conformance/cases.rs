@@ -8,9 +8,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
+use super::graph::StateGraph;
 use super::model::Numbers;
 use super::space::Space;
-use super::survey::Survey;
 use super::{Coverage, Specification};
 
 /// A schedule goes on while its next step covers something new, but for so many steps at most: short ones are easier to debug.
@@ -40,13 +40,13 @@ impl Specification {
     /// Schedules that cover the model, shortest first, and what they visit.
     #[must_use]
     pub fn cases(&self, cover: Cover) -> (Cases<'_>, Coverage) {
-        let survey = Survey::of(self);
-        let mut paths: Vec<Numbers> = covering(&survey, cover)
+        let graph = StateGraph::of(self);
+        let mut paths: Vec<Numbers> = covering(&graph, cover)
             .iter()
-            .map(|path| survey.numbers(path))
+            .map(|path| graph.numbers(path))
             .collect();
         paths.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
-        let coverage = self.coverage(survey, &paths);
+        let coverage = self.coverage(graph, &paths);
         (
             Cases {
                 paths: Box::new(paths.into_iter()),
@@ -58,21 +58,21 @@ impl Specification {
 }
 
 /// Goes for the farthest first, since the ways there cover much else.
-fn covering(survey: &Survey, cover: Cover) -> Vec<Vec<usize>> {
-    let (_, kinds) = survey.kinds();
+fn covering(graph: &StateGraph, cover: Cover) -> Vec<Vec<usize>> {
+    let (_, kinds) = graph.kinds();
     let has_pairs = matches!(cover, Cover::KindPairs | Cover::ActionPairs);
-    let class = |step: usize| match (cover, survey.steps[step].label) {
+    let class = |step: usize| match (cover, graph.steps[step].label) {
         (Cover::Kinds | Cover::KindPairs, label) => kinds[label as usize],
         (_, label) => label,
     };
     // A step alone, or with the one that follows it.
     let goal = |first, second: Option<usize>| (class(first), second.map(class));
     let pairs = has_pairs
-        .then(|| survey.pairs().into_values())
+        .then(|| graph.pairs().into_values())
         .into_iter()
         .flatten();
     let mut goals = IndexMap::new();
-    for (first, second) in (0..survey.steps.len())
+    for (first, second) in (0..graph.steps.len())
         .map(|step| (step, None))
         .chain(pairs.map(|[first, second]| (first, Some(second))))
     {
@@ -83,7 +83,7 @@ fn covering(survey: &Survey, cover: Cover) -> Vec<Vec<usize>> {
         if covered.contains(&wanted) {
             continue;
         }
-        let mut path = survey.path_through(first);
+        let mut path = graph.path_through(first);
         path.extend(second);
         covered.extend(path.iter().map(|step| goal(*step, None)));
         covered.extend(path.windows(2).map(|pair| goal(pair[0], Some(pair[1]))));
@@ -93,7 +93,7 @@ fn covering(survey: &Survey, cover: Cover) -> Vec<Vec<usize>> {
                 covered.insert(goal(*next, None))
                     | (has_pairs && covered.insert(goal(last, Some(*next))))
             };
-            let Some(next) = survey.row(survey.steps[last].target).find(is_new) else {
+            let Some(next) = graph.row(graph.steps[last].target).find(is_new) else {
                 break;
             };
             path.push(next);

@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashSet};
 
 use serde::Serialize;
 
+use super::graph::StateGraph;
 use super::model::{DETERMINISTIC, Numbers};
 use super::search::{Search, Ways};
-use super::survey::Survey;
 use super::{Log, LogError, Specification};
 
 /// Most things of one sort that are named as never visited.
-const MOST_MISSED: usize = 1_000;
+const MAX_MISSED: usize = 1_000;
 
 /// What logs or cases visit of a model within its bounds.
 #[derive(Clone, Debug, Serialize)]
@@ -51,7 +51,7 @@ impl Share {
         Share {
             visited,
             all: all.len(),
-            missed: missed.into_iter().take(MOST_MISSED).map(name).collect(),
+            missed: missed.into_iter().take(MAX_MISSED).map(name).collect(),
         }
     }
 }
@@ -69,7 +69,7 @@ impl Specification {
             paths.extend(search.simplest().map(Ways::path));
             is_whole &= search.stop.is_none();
         }
-        let coverage = self.coverage(Survey::of(self), &paths);
+        let coverage = self.coverage(StateGraph::of(self), &paths);
         Ok(Coverage {
             complete: coverage.complete && is_whole,
             ..coverage
@@ -77,7 +77,7 @@ impl Specification {
     }
 
     /// Takes the paths on the model itself, whatever has found them.
-    pub(super) fn coverage(&self, mut survey: Survey, paths: &[Numbers]) -> Coverage {
+    pub(super) fn coverage(&self, mut graph: StateGraph, paths: &[Numbers]) -> Coverage {
         let (model, witnesses) = (&*self.model, self.model.witnesses());
         let (mut states, mut actions, mut pairs, mut reached) = (
             HashSet::new(),
@@ -98,22 +98,22 @@ impl Specification {
                 }
                 let Some(number) = path.get(at) else { break };
                 let action = model.listed(&state).swap_remove(*number as usize);
-                let label = survey.labels.number(model, &action);
+                let label = graph.labels.number(model, &action);
                 actions.insert(label);
                 pairs.extend(last.replace(label).map(|last| [last, label]));
                 state = model.successor(&state, &action).expect(DETERMINISTIC);
             }
         }
-        let ((names, kinds), possible) = (survey.kinds(), survey.pairs());
+        let ((names, kinds), possible) = (graph.kinds(), graph.pairs());
         let kind = |label: u32| names[kinds[label as usize] as usize];
-        let text = |label: u32| survey.labels.all[label as usize].text.clone();
+        let text = |label: u32| graph.labels.all[label as usize].text.clone();
         let (labels, kinds_of) = (0..kinds.len() as u32, |pair: &[u32; 2]| pair.map(kind));
         let beyond = states
             .iter()
-            .filter(|state| !survey.states.contains_key(*state))
+            .filter(|state| !graph.states.contains_key(*state))
             .count();
         Coverage {
-            complete: survey.is_complete,
+            complete: graph.is_complete,
             kinds: Share::of(
                 labels.clone().map(kind),
                 actions.iter().copied().map(kind),
@@ -135,7 +135,7 @@ impl Specification {
             ),
             states: Share {
                 visited: states.len(),
-                all: survey.states.len() + beyond,
+                all: graph.states.len() + beyond,
                 missed: Vec::new(),
             },
         }

@@ -20,7 +20,7 @@ use super::pattern::text;
 use crate::readable::visible;
 
 /// Most nodes of one run.
-const MOST_NODES: usize = 256;
+const MAX_NODES: usize = 256;
 
 /// What a system wrote in one run: JSON Lines, a file for each node unless a [`Mapping`] tells nodes apart.
 #[derive(Clone, Default)]
@@ -189,10 +189,10 @@ impl Log {
 
     fn check_nodes(&self, nodes: usize) -> Result<(), LogError> {
         match nodes {
-            ..=MOST_NODES => Ok(()),
+            ..=MAX_NODES => Ok(()),
             _ => Err(LogError::new(
                 &self.sources[0].0,
-                format!("its run has more than {MOST_NODES} nodes, which are the most"),
+                format!("its run has more than {MAX_NODES} nodes, which are the most"),
             )),
         }
     }

@@ -6,6 +6,7 @@
 mod cases;
 mod coverage;
 mod event;
+mod graph;
 mod import;
 mod log;
 mod mapping;
@@ -15,7 +16,6 @@ mod pattern;
 mod refusal;
 mod search;
 mod space;
-mod survey;
 #[cfg(test)]
 mod tests;
 mod validated;

@@ -19,7 +19,7 @@ use crate::readable::{changes, compact, cut, visible};
 pub(crate) const EXPLAINED: &str = "next_line_is_explained";
 
 /// Most steps of such a counterexample.
-const MOST_STEPS: usize = 100_000;
+const MAX_STEPS: usize = 100_000;
 
 /// Most states that are looked at, and that are shown; most steps that are shown; most characters of a state.
 const EXAMINED: usize = 1_000;
@@ -125,7 +125,7 @@ impl Refusal {
         };
         refusal.examine(&mut search.stepper.space, &states, constraint.as_ref());
         drop(search);
-        if steps <= MOST_STEPS {
+        if steps <= MAX_STEPS {
             refusal.prefix = refusal.find_prefix(specification, log, constraint)?;
         }
         Ok(Some(refusal))

@@ -74,7 +74,7 @@ pub(super) struct Stepper<'a> {
     pub(super) space: Space<'a>,
     hidden: &'a Hidden,
     clock: Clock<'a>,
-    most_states: usize,
+    max_states: usize,
     /// The most states of a set or a layer.
     pub(super) width: usize,
     visits: usize,
@@ -89,7 +89,7 @@ impl<'a> Stepper<'a> {
             space: Space::new(model),
             hidden,
             clock: Clock::start(limits),
-            most_states: limits.max_states.unwrap_or(Specification::DEFAULT_WIDTH),
+            max_states: limits.max_states.unwrap_or(Specification::DEFAULT_WIDTH),
             width: 0,
             visits: 0,
             answers: Vec::new(),
@@ -199,7 +199,7 @@ impl<'a> Stepper<'a> {
 
     fn measure(&mut self, states: usize) -> Result<(), Stop> {
         self.width = self.width.max(states);
-        if states > self.most_states {
+        if states > self.max_states {
             Err(Stop::States)
         } else {
             Ok(())

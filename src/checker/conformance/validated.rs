@@ -10,7 +10,7 @@ use crate::checker::Stop;
 use crate::readable::visible;
 
 /// More ways are not counted, so that every reader of JSON has the same number.
-const MOST_WAYS: u64 = 1_000_000_000;
+const MAX_WAYS: u64 = 1_000_000_000;
 
 /// Whether a log is a behaviour of a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -71,7 +71,7 @@ impl Specification {
             ignored: search.order.ignored,
             ways: search.layer[end]
                 .values()
-                .fold(0, |all, ways| ways.count.saturating_add(all).min(MOST_WAYS)),
+                .fold(0, |all, ways| ways.count.saturating_add(all).min(MAX_WAYS)),
             hidden: search.simplest().map_or(0, |ways| ways.hidden),
             width: search.stepper.width,
             torn,
@@ -118,7 +118,7 @@ impl Display for Validated {
             Conformance::Incomplete => "incomplete,",
             Conformance::Inconclusive => "inconclusive after",
         };
-        let ways = if self.ways < MOST_WAYS {
+        let ways = if self.ways < MAX_WAYS {
             counted(self.ways, "way")
         } else {
             "a billion ways or more".to_owned()

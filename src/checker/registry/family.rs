@@ -7,9 +7,9 @@ use serde_json::Value;
 
 use crate::check::panicked;
 use crate::checker::{
-    self, Bounds, Checkable, Counterexample, Disk, Drawing, Erased, Explanation, FairKinds,
-    IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Plan, Process, Reproduction, Rerun,
-    SearchError, Simulated, Site, Stated, Trial, Walk, Walks,
+    self, Backend, Bounds, Checkable, Counterexample, Disk, Drawing, Erased, Explanation,
+    FairKinds, IN_MEMORY, Job, Limits, Observer, Outcome, Peer, Picture, Plan, Process,
+    Reproduction, Rerun, SearchError, Simulated, Stated, Trial, Walk, Walks,
 };
 use crate::conformance::Specification;
 
@@ -283,7 +283,7 @@ fn check(
     variant: Option<&str>,
     budget: Budget,
     limits: &Limits,
-    site: &Site,
+    backend: &Backend,
     observer: &dyn Observer,
 ) -> Result<Outcome, SearchError> {
     let mut model = model(typed, variant, budget);
@@ -303,7 +303,7 @@ fn check(
             violates.retain(|name| plan.claims.iter().any(|claim| claim.name == *name));
         }
         let variant = job.variant.map(|(name, _)| (name, &*violates));
-        checker::check_with(&plan, Job { variant, ..job }, limits, site, observer)
+        checker::check_with(&plan, Job { variant, ..job }, limits, backend, observer)
     };
     catch_unwind(AssertUnwindSafe(search)).unwrap_or_else(|panic| {
         let bounds = model.bounds();
@@ -342,7 +342,7 @@ impl<T: Typed> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        check(self, variant, budget, limits, &Site::Memory, observer).expect(IN_MEMORY)
+        check(self, variant, budget, limits, &Backend::Memory, observer).expect(IN_MEMORY)
     }
 
     fn check_distributed(
@@ -358,7 +358,7 @@ impl<T: Typed> Subject for T {
             variant,
             budget,
             limits,
-            &Site::Distributed(process.clone()),
+            &Backend::Distributed(process.clone()),
             observer,
         )
     }
@@ -376,7 +376,7 @@ impl<T: Typed> Subject for T {
             variant,
             budget,
             limits,
-            &Site::Disk(disk.clone()),
+            &Backend::Disk(disk.clone()),
             observer,
         )
     }
@@ -478,18 +478,18 @@ impl<T: Typed> Subject for T {
         checker::explore(model(self, variant, budget), address)
     }
 
-    fn graph(&self, variant: Option<&str>, budget: Budget, most_states: usize) -> Drawing {
-        checker::draw(&model(self, variant, budget), most_states)
+    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
+        checker::draw(&model(self, variant, budget), max_states)
     }
 
     fn picture(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        most_states: usize,
+        max_states: usize,
         components: bool,
     ) -> Picture {
-        checker::picture(&model(self, variant, budget), most_states, components)
+        checker::picture(&model(self, variant, budget), max_states, components)
     }
 
     fn shape(&self, variant: Option<&str>, budget: Budget) -> String {

@@ -283,18 +283,18 @@ pub trait Subject: Send + Sync {
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial;
     /// Serves stateright's Explorer at `address`, for as long as the process lives.
     fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()>;
-    /// Draws the first `most_states` states with the steps between them.
-    fn graph(&self, variant: Option<&str>, budget: Budget, most_states: usize) -> Drawing;
+    /// Draws the first `max_states` states with the steps between them.
+    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing;
     /// The same, with what matters of each state; states that all reach each other are drawn as one if
     /// `components` says so, or if there are too many.
     fn picture(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        most_states: usize,
+        max_states: usize,
         _components: bool,
     ) -> Picture {
-        self.graph(variant, budget, most_states).into()
+        self.graph(variant, budget, max_states).into()
     }
     /// Stands for the explored graph: see [`checker::shape()`].
     fn shape(&self, _variant: Option<&str>, _budget: Budget) -> String {

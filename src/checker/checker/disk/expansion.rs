@@ -4,14 +4,14 @@ use super::replayed::{Reloading, Tree};
 use crate::checker::edges::Edges;
 use crate::checker::frontier::{Frontier, Steps};
 use crate::checker::limits::{Clock, Limits};
-use crate::checker::plan::Sought;
+use crate::checker::plan::CompiledProperties;
 use crate::checker::search::Explored;
-use crate::checker::seen::Seen;
+use crate::checker::visited::Visited;
 
 /// The states that were met lately, and what was expanded in this round.
 pub(crate) struct Expansion {
     /// Gives numbers of its own, and lasts for as many rounds as there is room.
-    pub(crate) table: Seen,
+    pub(crate) table: Visited,
     /// The latest states of the table, in its order.
     pub(crate) candidates: Vec<Candidate>,
     /// Families that have ended, with those of this round.
@@ -35,7 +35,7 @@ impl Expansion {
     /// With an empty table.
     pub(crate) fn after(explored: &Explored) -> Self {
         Expansion {
-            table: Seen::default(),
+            table: Visited::default(),
             candidates: Vec::new(),
             families: explored.ancestry.families(),
             actions: explored.actions.clone(),
@@ -50,9 +50,9 @@ impl Expansion {
     }
 
     /// Makes the initial states candidates.
-    pub(crate) fn begin(&mut self, frontier: &mut dyn Frontier, sought: &Sought) {
+    pub(crate) fn begin(&mut self, frontier: &mut dyn Frontier, compiled: &CompiledProperties) {
         let initial = frontier.begin();
-        self.take_block(frontier, vec![initial], sought);
+        self.take_block(frontier, vec![initial], compiled);
     }
 
     /// Expands the next states. Gives what [`Reloading::load`] does.
@@ -61,7 +61,7 @@ impl Expansion {
         model: &mut dyn Reloading,
         tree: &Tree<'_>,
         states: u32,
-        sought: &Sought,
+        compiled: &CompiledProperties,
     ) -> Option<u64> {
         let end = self.expanded() + states;
         let sum = model.load(self.expanded()..end, tree)?;
@@ -70,7 +70,7 @@ impl Expansion {
         let clock = Clock::start(&unlimited);
         while self.expanded() < end {
             let block = model.frontier().expand(&self.table, &clock);
-            self.take_block(model.frontier(), block, sought);
+            self.take_block(model.frontier(), block, compiled);
         }
         Some(sum)
     }
@@ -81,10 +81,15 @@ impl Expansion {
         Some(std::mem::replace(graph, (Vec::new(), Edges::new())))
     }
 
-    fn take_block(&mut self, frontier: &mut dyn Frontier, block: Vec<Steps>, sought: &Sought) {
+    fn take_block(
+        &mut self,
+        frontier: &mut dyn Frontier,
+        block: Vec<Steps>,
+        compiled: &CompiledProperties,
+    ) {
         let fresh: Vec<_> = block.into_iter().map(|steps| self.take(steps)).collect();
-        let bits = frontier.keep(&fresh, sought.open(&self.found));
-        self.judge(sought, &bits.concat());
+        let bits = frontier.keep(&fresh, compiled.open(&self.found));
+        self.judge(compiled, &bits.concat());
     }
 
     /// Takes the steps of the next states, and says of each unknown successor whether it is a candidate.
@@ -123,13 +128,13 @@ impl Expansion {
     }
 
     /// Takes the predicates of the latest candidates. One that settles an open claim is new: else it had done so before.
-    fn judge(&mut self, sought: &Sought, bits: &[u64]) {
+    fn judge(&mut self, compiled: &CompiledProperties, bits: &[u64]) {
         let (first, open) = (
             (self.table.len() - bits.len()) as u32,
-            sought.open(&self.found),
+            compiled.open(&self.found),
         );
         for (number, bits) in (first..).zip(bits) {
-            sought.settle(&mut self.found, number, *bits, open);
+            compiled.settle(&mut self.found, number, *bits, open);
         }
         if let Some((all, _)) = &mut self.graph {
             all.extend(bits);

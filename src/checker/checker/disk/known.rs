@@ -7,7 +7,7 @@ use std::io::{self, Read as _};
 use std::sync::{Mutex, PoisonError};
 
 use super::log::Log;
-use crate::checker::threads::Team;
+use crate::checker::threads::ThreadPool;
 
 const RECORD: usize = 12;
 
@@ -47,7 +47,7 @@ pub(super) fn pass(
     log: &mut Log,
     states: usize,
     wanted: impl ExactSizeIterator<Item = u64>,
-    team: Team,
+    pool: ThreadPool,
     meet: impl Fn(&[u64], &[u32]) + Sync,
 ) -> io::Result<()> {
     if states == 0 || wanted.len() == 0 {
@@ -55,7 +55,7 @@ pub(super) fn pass(
     }
     let filter = Filter::of(wanted);
     let file = Mutex::new((log.read(states as u64 * RECORD as u64)?, states));
-    let passed = team.each(vec![(); team.threads()], |()| {
+    let passed = pool.each(vec![(); pool.threads()], |()| {
         let mut records = vec![[0; RECORD]; SHARE.min(states)];
         let (mut fingerprints, mut ids) = (vec![0; records.len()], vec![0; records.len()]);
         loop {

@@ -29,8 +29,8 @@ pub(super) use store::{SAVE_EVERY, Store};
 #[derive(Clone, Debug)]
 pub struct Disk {
     directory: Option<PathBuf>,
-    most_bytes: u64,
-    most_in_memory: usize,
+    max_bytes: u64,
+    max_in_memory: usize,
 }
 
 impl Disk {
@@ -42,8 +42,8 @@ impl Disk {
     pub fn temporary() -> Self {
         Disk {
             directory: None,
-            most_bytes: u64::MAX,
-            most_in_memory: usize::MAX,
+            max_bytes: u64::MAX,
+            max_in_memory: usize::MAX,
         }
     }
 
@@ -59,14 +59,14 @@ impl Disk {
     /// Most bytes that the files of a search may have.
     #[must_use]
     pub fn limit(mut self, bytes: u64) -> Self {
-        self.most_bytes = bytes;
+        self.max_bytes = bytes;
         self
     }
 
     /// Forgets the fingerprints in memory once they are so many, even if there is room for more.
     #[must_use]
     pub fn spill_at(mut self, states: usize) -> Self {
-        self.most_in_memory = states;
+        self.max_in_memory = states;
         self
     }
 

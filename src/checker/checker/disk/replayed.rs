@@ -10,7 +10,7 @@ use crate::checker::ancestry::Ancestry;
 use crate::checker::edges::Instance;
 use crate::checker::frontier::Frontier;
 use crate::checker::plan::Plan;
-use crate::checker::threads::Team;
+use crate::checker::threads::ThreadPool;
 use crate::checker::values::Values;
 
 /// What the search on disk asks of a model.
@@ -42,7 +42,7 @@ pub(crate) struct Tree<'a> {
 
 pub(crate) struct Replayed<'a, 'm, M: Checkable> {
     plan: &'a Plan<'m, M>,
-    team: Team,
+    pool: ThreadPool,
     values: Values<'a, 'm, M>,
     /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
     base: Option<Layer<M::State>>,
@@ -73,11 +73,11 @@ struct Ancestor<S> {
 }
 
 impl<'a, 'm, M: Checkable> Replayed<'a, 'm, M> {
-    pub(crate) fn new(plan: &'a Plan<'m, M>, team: Team) -> Self {
+    pub(crate) fn new(plan: &'a Plan<'m, M>, pool: ThreadPool) -> Self {
         Replayed {
             plan,
-            team,
-            values: Values::new(plan, team, plan.has_liveness),
+            pool,
+            values: Values::new(plan, pool, plan.has_liveness),
             base: None,
             kept: None,
             ways: Vec::new(),
@@ -97,7 +97,7 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
             states: Vec::new(),
         });
         self.ways.clear();
-        self.ways.resize_with(self.team.threads(), || Way {
+        self.ways.resize_with(self.pool.threads(), || Way {
             ancestors: Vec::new(),
             actions: Vec::new(),
         });
@@ -107,7 +107,7 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
         let (plan, base) = (self.plan, self.base.as_ref());
         let share = ids.len().div_ceil(self.ways.len()).max(1);
         let shares = ids.clone().step_by(share).zip(&mut self.ways);
-        let loaded = self.team.each(shares.collect(), |(first, way)| {
+        let loaded = self.pool.each(shares.collect(), |(first, way)| {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
             for id in (first..ids.end).take(share) {
                 let state = way.to(id, plan, tree, base)?;

@@ -8,8 +8,8 @@ use super::journal::Entry;
 use super::known;
 use super::store::Store;
 use crate::checker::search::Explored;
-use crate::checker::seen::UNKNOWN;
-use crate::checker::threads::Team;
+use crate::checker::threads::ThreadPool;
+use crate::checker::visited::UNKNOWN;
 
 /// What a state in the table takes: a slot, an id, a candidate, its bits in the filter, and what allocators lose.
 const BYTES: usize = 56;
@@ -51,7 +51,7 @@ impl Round {
     }
 
     /// Finds the candidates that are known, and says how many others there are.
-    pub(super) fn look_up(&mut self, store: &mut Store<'_>, team: Team) -> io::Result<usize> {
+    pub(super) fn look_up(&mut self, store: &mut Store<'_>, pool: ThreadPool) -> io::Result<usize> {
         let first = self.ids.len();
         self.ids
             .resize_with(self.expansion.table.len(), || AtomicU32::new(UNKNOWN));
@@ -64,7 +64,7 @@ impl Round {
             &mut store.known,
             self.spilled,
             wanted,
-            team,
+            pool,
             |fingerprints, ids| {
                 let mut numbers = Vec::with_capacity(ids.len());
                 self.expansion.table.find_all(fingerprints, &mut numbers);
@@ -87,7 +87,7 @@ impl Round {
         &mut self,
         store: &mut Store<'_>,
         explored: &mut Explored,
-        team: Team,
+        pool: ThreadPool,
     ) -> u64 {
         self.number(store, explored);
         let id = |number: u32| self.ids[number as usize].load(Ordering::Relaxed);
@@ -108,9 +108,9 @@ impl Round {
             .expansion
             .candidates
             .len()
-            .div_ceil(team.threads())
+            .div_ceil(pool.threads())
             .max(1);
-        team.each(
+        pool.each(
             self.expansion.candidates.chunks_mut(share).collect(),
             |run| {
                 run.sort_unstable_by_key(|new| new.fingerprint);

@@ -34,10 +34,10 @@ pub(crate) fn explore(
     let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
     // What the process has beyond this is mostly left over from earlier runs, and is used again.
     let program = setting.clock.memory().look().min(PROGRAM.max(memory / 4));
-    let mut explored = Explored::new(setting.sought);
+    let mut explored = Explored::new(setting.compiled);
     explored
         .ancestry
-        .reserve(memory.min(setting.limits.most_states()));
+        .reserve(memory.min(setting.limits.max_states()));
     let (store, standing) = Store::open(disk, identity, &mut explored, Ok)?;
     let mut search = Search {
         model,
@@ -50,7 +50,7 @@ pub(crate) fn explore(
         sums: Sums::default(),
         memory,
         room: room(memory.saturating_sub(program)),
-        most_in_memory: disk.most_in_memory,
+        max_in_memory: disk.max_in_memory,
         saved: None,
     };
     search.explored.stop = match search.run(standing) {
@@ -97,7 +97,7 @@ struct Search<'a> {
     /// Bytes that the process may have, and of these the bytes for what is explored and for the round.
     memory: usize,
     room: usize,
-    most_in_memory: usize,
+    max_in_memory: usize,
     saved: Option<Instant>,
     reports: Reports,
 }
@@ -109,7 +109,7 @@ impl Search<'_> {
             None => self.begin()?,
         }
         while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
-            let is_small = layer.len() <= (self.memory / FOR_KEPT).min(self.most_in_memory);
+            let is_small = layer.len() <= (self.memory / FOR_KEPT).min(self.max_in_memory);
             self.model.enter(layer.start, is_whole && is_small);
             self.explored.ancestry.index(&mut self.index);
             self.expand_layer(layer.end)?;
@@ -121,7 +121,7 @@ impl Search<'_> {
         self.spill();
         self.round
             .expansion
-            .begin(self.model.frontier(), self.setting.sought);
+            .begin(self.model.frontier(), self.setting.compiled);
         self.end_round(true)
     }
 
@@ -144,8 +144,8 @@ impl Search<'_> {
 
     /// Expands what is left of the layer that ends before this id.
     fn expand_layer(&mut self, end: u32) -> Result<(), End> {
-        let at_once = (self.memory / FOR_EXPANDED).min(self.most_in_memory);
-        let at_once = at_once.clamp(1, TURN * self.setting.team.threads()) as u32;
+        let at_once = (self.memory / FOR_EXPANDED).min(self.max_in_memory);
+        let at_once = at_once.clamp(1, TURN * self.setting.pool.threads()) as u32;
         loop {
             if let Some(stop) = self.stop() {
                 self.end_round(false)?;
@@ -179,7 +179,7 @@ impl Search<'_> {
         let sum = self
             .round
             .expansion
-            .expand(self.model, &tree, states, self.setting.sought);
+            .expand(self.model, &tree, states, self.setting.compiled);
         self.sums.current = self.sums.current.wrapping_sub(sum.ok_or(End::Unstable)?);
         Ok(())
     }
@@ -188,12 +188,12 @@ impl Search<'_> {
         if ends_layer && self.sums.current != 0 {
             return Err(End::Unstable);
         }
-        let team = self.setting.team;
-        let new = self.round.look_up(&mut self.store, team)?;
-        if self.explored.states() + new > self.setting.limits.most_states() {
+        let pool = self.setting.pool;
+        let new = self.round.look_up(&mut self.store, pool)?;
+        if self.explored.states() + new > self.setting.limits.max_states() {
             return Err(End::Limit(Stop::States));
         }
-        let sum = self.round.commit(&mut self.store, &mut self.explored, team);
+        let sum = self.round.commit(&mut self.store, &mut self.explored, pool);
         self.setting.clock.memory().look();
         self.store.written()?;
         self.sums.next = self.sums.next.wrapping_add(sum);
@@ -251,7 +251,7 @@ impl Search<'_> {
 
     fn is_full(&self) -> bool {
         self.round.bytes() >= self.room_for_round()
-            || self.round.expansion.table.len() >= self.most_in_memory
+            || self.round.expansion.table.len() >= self.max_in_memory
     }
 
     fn room_for_round(&self) -> usize {
@@ -267,6 +267,6 @@ impl Search<'_> {
     }
 
     fn lacks_liveness(&self) -> bool {
-        self.setting.sought.has_liveness() && self.explored.edges.is_none()
+        self.setting.compiled.has_liveness() && self.explored.edges.is_none()
     }
 }

@@ -97,7 +97,7 @@ impl<'a> Store<'a> {
             .as_ref()
             .map_or(0, |resumable| resumable.journal.len());
         Store {
-            room: disk.most_bytes.saturating_sub(known.len() + journal),
+            room: disk.max_bytes.saturating_sub(known.len() + journal),
             known,
             resumable,
             failure: None,

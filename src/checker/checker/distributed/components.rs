@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::End;
 use super::graph::Graph;
-use crate::checker::liveness::Duty;
+use crate::checker::liveness::Constraint;
 
 /// The colour of a state that is trimmed, and the component of one that is in no fair one.
 pub(super) const NONE: u32 = u32::MAX;
@@ -23,11 +23,11 @@ const BATCH: u32 = 1 << 18;
 pub(super) fn fair_components(
     graph: &Graph<'_>,
     region: &[bool],
-    duties: &[Duty],
+    constraints: &[Constraint],
 ) -> Result<Vec<u32>, End> {
     let mut trimming = Trimming {
         graph,
-        duties,
+        constraints,
         colours: region
             .iter()
             .map(|is_in| if *is_in { 0 } else { NONE })
@@ -57,7 +57,7 @@ pub(super) fn fair_components(
 
 struct Trimming<'a> {
     graph: &'a Graph<'a>,
-    duties: &'a [Duty],
+    constraints: &'a [Constraint],
     /// No cycle has two colours, so only steps within one count.
     colours: Vec<u32>,
     fair: Vec<u32>,
@@ -212,7 +212,7 @@ impl Trimming<'_> {
         let judged = roots.iter().map(|roots| {
             roots
                 .iter()
-                .map(|root| wholes[root].judge(self.duties))
+                .map(|root| wholes[root].judge(self.constraints))
                 .collect()
         });
         let judged: Vec<Vec<Judgement>> = process.exchange(&judged.collect::<Vec<_>>())?;
@@ -248,7 +248,7 @@ impl Trimming<'_> {
                 .extend(at(arrivals, place).map(|arrival| arrival.label));
             let labels = self.graph.row(place).map(|edge| edge.label);
             for label in labels
-                .filter(|label| self.duties[*label as usize] != Duty::None)
+                .filter(|label| self.constraints[*label as usize] != Constraint::None)
                 .collect::<BTreeSet<_>>()
             {
                 *tally.enabled.entry(label).or_default() += 1;
@@ -285,7 +285,7 @@ impl Tally {
         }
     }
 
-    fn judge(&self, duties: &[Duty]) -> Judgement {
+    fn judge(&self, constraints: &[Constraint]) -> Judgement {
         let untaken = || {
             self.enabled
                 .iter()
@@ -296,7 +296,7 @@ impl Tally {
         }
         let starved = untaken()
             .map(|(label, _)| *label)
-            .filter(|label| duties[*label as usize] == Duty::Strong);
+            .filter(|label| constraints[*label as usize] == Constraint::Strong);
         match starved.collect::<BTreeSet<_>>() {
             labels if labels.is_empty() => Judgement::Fair,
             labels => Judgement::Without(labels),

@@ -11,7 +11,7 @@ use crate::checker::SearchError;
 use crate::checker::cycle::fair_cycle;
 use crate::checker::edges::Edges;
 use crate::checker::limits::Clock;
-use crate::checker::liveness::{Answer, Duty, Lasso, Liveness, duties};
+use crate::checker::liveness::{Answer, Constraint, Lasso, Liveness, constraints};
 use crate::checker::plan::Expectation;
 use crate::checker::search::Explored;
 
@@ -31,13 +31,13 @@ pub(super) fn violations(
         clock,
     };
     let answers = questions.iter().map(|question| {
-        let duties = duties(question, &explored.instances);
+        let constraints = constraints(question, &explored.instances);
         End::apart(
             Question {
                 graph,
                 explored,
-                sought: question.sought,
-                duties,
+                compiled: question.compiled,
+                constraints,
             }
             .violation(),
         )
@@ -48,8 +48,8 @@ pub(super) fn violations(
 struct Question<'a> {
     graph: &'a Graph<'a>,
     explored: &'a Explored,
-    sought: Expectation,
-    duties: Vec<Duty>,
+    compiled: Expectation,
+    constraints: Vec<Constraint>,
 }
 
 /// How a walk through the region comes to a state. Of two ways the lesser is the one that a single process takes.
@@ -77,7 +77,7 @@ impl Question<'_> {
                 self.is_inside(place) && !std::mem::replace(&mut region[place], true)
             },
         )?;
-        let fair = fair_components(graph, &region, &self.duties)?;
+        let fair = fair_components(graph, &region, &self.constraints)?;
         let is_end = |place: usize| fair[place] != NONE || graph.edges.is_terminal(place as u32);
         let is_entry = |place: usize| region[place] && !self.meets_goal(place) && is_end(place);
         if !graph.any(places().any(is_entry))? {
@@ -95,16 +95,16 @@ impl Question<'_> {
     }
 
     fn meets_goal(&self, place: usize) -> bool {
-        matches!(self.sought, Expectation::LeadsTo(_, goal) | Expectation::Stays(goal) if self.explored.bits.get(place as u32, goal))
+        matches!(self.compiled, Expectation::LeadsTo(_, goal) | Expectation::Stays(goal) if self.explored.bits.get(place as u32, goal))
     }
 
     fn is_inside(&self, place: usize) -> bool {
-        matches!(self.sought, Expectation::Stays(_)) || !self.meets_goal(place)
+        matches!(self.compiled, Expectation::Stays(_)) || !self.meets_goal(place)
     }
 
     fn is_start(&self, place: usize) -> bool {
         self.is_inside(place)
-            && match self.sought {
+            && match self.compiled {
                 Expectation::LeadsTo(Some(from), _) => self.explored.bits.get(place as u32, from),
                 _ => self.explored.is_initial(self.graph.id(place)),
             }
@@ -203,9 +203,12 @@ impl Question<'_> {
                 .unzip();
             edges.push_row(&targets, &labels);
         }
-        Ok(fair_cycle(&edges, &self.duties, number(entry), |state| {
-            state != NONE
-        }))
+        Ok(fair_cycle(
+            &edges,
+            &self.constraints,
+            number(entry),
+            |state| state != NONE,
+        ))
     }
 
     /// What the home of a state says of it.

@@ -17,7 +17,7 @@ use crate::checker::disk::{
 use crate::checker::edges::{Edges, Instance};
 use crate::checker::progress::Reports;
 use crate::checker::search::{Explored, Setting};
-use crate::checker::seen::Seen;
+use crate::checker::visited::Visited;
 use crate::checker::{Notice, SearchError, Stop};
 
 /// States that a process expands in a round, and at once.
@@ -29,7 +29,7 @@ const REMEMBERED: usize = 1 << 20;
 
 /// One layer in so many is kept by all if it is small, since ways to later states begin there.
 const KEEP_EVERY: usize = 8;
-const MOST_KEPT: usize = 2048;
+const MAX_KEPT: usize = 2048;
 
 /// As [`explore`](crate::checker::search::explore) in one process. Steps and predicates are kept for the states whose
 /// [home](Process::home) this is.
@@ -41,7 +41,7 @@ pub(super) fn explore(
 ) -> Result<Explored, SearchError> {
     let identity = identity.of_process(process.index, process.count);
     agree_on_search(process, setting, &identity)?;
-    let mut explored = Explored::new(setting.sought);
+    let mut explored = Explored::new(setting.compiled);
     let (store, standing) = match &process.checkpoint {
         Some(disk) => {
             let (store, standing) = Store::open(disk, &identity, &mut explored, |saves| {
@@ -58,7 +58,7 @@ pub(super) fn explore(
         store,
         expansion: Expansion::after(&explored),
         ids: Vec::new(),
-        owned: Seen::default(),
+        owned: Visited::default(),
         owned_ids: Vec::new(),
         instances: IndexSet::from([None]),
         index: Vec::new(),
@@ -98,7 +98,7 @@ fn agree_on_search(
         "limits of states and depth",
         format!(
             "{:?}",
-            (setting.limits.max_states, setting.sought.most_depth)
+            (setting.limits.max_states, setting.compiled.max_depth)
         ),
     ));
     let values: Vec<String> = fields.iter().map(|(_, value)| value.clone()).collect();
@@ -183,7 +183,7 @@ struct Search<'a> {
     /// For liveness: the id for each number of its table.
     ids: Vec<u32>,
     /// The fingerprints that this process owns and, for liveness, their ids.
-    owned: Seen,
+    owned: Visited,
     owned_ids: Vec<u32>,
     /// By the labels that all processes have for them.
     instances: IndexSet<Option<Instance>>,
@@ -202,14 +202,14 @@ impl Search<'_> {
                 if search.process.index == 0 {
                     search
                         .expansion
-                        .begin(search.model.frontier(), search.setting.sought);
+                        .begin(search.model.frontier(), search.setting.compiled);
                 }
                 Some(0)
             })?,
         }
         while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
             let is_kept = is_whole
-                && layer.len() <= MOST_KEPT
+                && layer.len() <= MAX_KEPT
                 && self.explored.depth().is_multiple_of(KEEP_EVERY);
             self.model.enter(layer.start, is_kept);
             self.explored.ancestry.index(&mut self.index);
@@ -280,7 +280,7 @@ impl Search<'_> {
                 self.model,
                 &tree,
                 states,
-                self.setting.sought,
+                self.setting.compiled,
             )?);
         }
         if is_kept {
@@ -306,7 +306,7 @@ impl Search<'_> {
             Err(Trouble::Panicked) => resume_unwind(Box::new(ModelPanicked)),
         };
         let new: usize = all.iter().map(|findings| findings.children.len()).sum();
-        if self.explored.states() + new > self.setting.limits.most_states() {
+        if self.explored.states() + new > self.setting.limits.max_states() {
             return Err(End::Limit(Stop::States));
         }
         let mut owned = asked.new.into_iter();

@@ -4,14 +4,14 @@ use foldhash::HashMap;
 
 use super::Coverage;
 use super::random_walk::RandomWalk;
-use crate::checker::seen::Seen;
+use crate::checker::visited::Visited;
 
 /// No more are counted, so that memory does not grow with the walks.
-const MOST_STATES: usize = 10_000_000;
+const MAX_STATES: usize = 10_000_000;
 
 pub(super) struct Covered {
     walks: u64,
-    states: Seen,
+    states: Visited,
     /// Steps by kind of action.
     pub(super) actions: Vec<u64>,
     /// How often one [class](crate::checker::Checkable::class_of) followed another.
@@ -24,7 +24,7 @@ impl Covered {
     pub(super) fn new(kinds: usize) -> Self {
         Covered {
             walks: 0,
-            states: Seen::default(),
+            states: Visited::default(),
             actions: vec![0; kinds],
             pairs: HashMap::default(),
             longest: 0,
@@ -35,7 +35,7 @@ impl Covered {
         self.walks += 1;
         self.longest = self.longest.max(walk.kinds.len());
         for state in &walk.states {
-            if self.states() < MOST_STATES {
+            if self.states() < MAX_STATES {
                 self.states.insert(*state);
             }
         }
@@ -59,7 +59,7 @@ impl Covered {
         Coverage {
             walks: self.walks,
             pairs: self.pairs.len(),
-            counts_all_states: self.states() < MOST_STATES,
+            counts_all_states: self.states() < MAX_STATES,
         }
     }
 }

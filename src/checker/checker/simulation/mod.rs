@@ -13,9 +13,9 @@ use super::Checkable;
 use super::check::{Job, Outcome, expected};
 use super::counterexample::{Counterexample, Origin};
 use super::limits::{Clock, Limits, Observer, Progress, Stop};
-use super::plan::{Plan, Sought};
+use super::plan::{CompiledProperties, Plan};
 use super::report::{FairKinds, Kind, PropertyVerdict, Reference, Run, Verdict};
-use super::threads::Team;
+use super::threads::ThreadPool;
 use coverage::Covered;
 use random_walk::{Policy, RandomWalk};
 
@@ -81,7 +81,7 @@ pub fn simulate<M: Checkable>(
         counterexample: None,
     });
     let mut simulation = Simulation {
-        sought: &plan.sought,
+        compiled: &plan.compiled,
         walks,
         clock: &clock,
         properties: properties.collect(),
@@ -117,7 +117,7 @@ pub fn simulate<M: Checkable>(
 type Make<'a> = &'a (dyn Fn(Policy<'_>, u64) -> RandomWalk + Sync);
 
 struct Simulation<'a> {
-    sought: &'a Sought,
+    compiled: &'a CompiledProperties,
     walks: Walks,
     clock: &'a Clock<'a>,
     properties: Vec<PropertyVerdict>,
@@ -131,13 +131,13 @@ impl Simulation<'_> {
         let Walks { seed, count, depth } = self.walks;
         let batch = (BATCH / depth.max(1)).clamp(16, 256);
         let mut found = vec![None; self.properties.len()];
-        Team::run(threads, observer, |team, observer| {
+        ThreadPool::run(threads, observer, |pool, observer| {
             for first in (0..count).step_by(batch) {
                 if let Some(stop) = self.clock.stop() {
                     return Some(stop);
                 }
-                let open = self.sought.open(&found) & !self.sought.live();
-                let made = team.share((first..count).take(batch).collect(), |number| {
+                let open = self.compiled.open(&found) & !self.compiled.live();
+                let made = pool.share((first..count).take(batch).collect(), |number| {
                     make(Policy::new(seed, number, &self.covered), open)
                 });
                 for walk in made {

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use super::coverage::Covered;
 use crate::checker::Checkable;
 use crate::checker::plan::{Plan, successor};
-use crate::checker::seen::fingerprint;
+use crate::checker::visited::fingerprint;
 
 /// What a walk of a swarm draws for each class of action: the first nearly leaves it out.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
@@ -100,7 +100,7 @@ pub(super) fn make<M: Checkable>(
         let steps = walk.choices.len();
         walk.choices.push(choice as u32);
         walk.states.push(fingerprint(&state));
-        plan.sought.settle(
+        plan.compiled.settle(
             &mut walk.found,
             steps as u32,
             plan.evaluate(&state, open),

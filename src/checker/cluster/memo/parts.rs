@@ -9,9 +9,9 @@ use indexmap::IndexSet;
 use super::super::bounds::{ClusterBounds, Faults};
 use super::super::network::Network;
 use super::super::protocol::Protocol;
-use super::super::reads::{MOST_NODES, View};
+use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
-use crate::checker::tabled::{Machine, View as Seen};
+use crate::checker::memo::{Machine, View as Seen};
 
 /// Different values by number.
 pub(super) struct Numbered<T>(IndexSet<T, FixedState>);
@@ -49,9 +49,9 @@ pub(super) struct Parts<P: Protocol> {
 
 /// Classes of a host, of an inbox and of counts, in the tables of a machine.
 const DISK: usize = 0;
-const RUNS: usize = MOST_NODES;
-const SENDERS: usize = 2 * MOST_NODES;
-const LEFT: usize = 3 * MOST_NODES;
+const RUNS: usize = MAX_NODES;
+const SENDERS: usize = 2 * MAX_NODES;
+const LEFT: usize = 3 * MAX_NODES;
 const NODE_FAULTS: usize = LEFT + 1;
 const ISOLATED: usize = LEFT + 2;
 const CLIENTS: usize = LEFT + 3;

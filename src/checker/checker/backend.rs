@@ -6,19 +6,19 @@ use std::path::PathBuf;
 use super::{Disk, Process};
 
 /// Where a search is made.
-pub(crate) enum Site {
+pub(crate) enum Backend {
     Memory,
     Disk(Disk),
     Distributed(Process),
 }
 
-impl Site {
+impl Backend {
     /// The same for a further search of one model.
     pub(crate) fn below(&self, name: &str) -> Self {
         match self {
-            Site::Memory => Site::Memory,
-            Site::Disk(disk) => Site::Disk(disk.below(name)),
-            Site::Distributed(process) => Site::Distributed(process.below(name)),
+            Backend::Memory => Backend::Memory,
+            Backend::Disk(disk) => Backend::Disk(disk.below(name)),
+            Backend::Distributed(process) => Backend::Distributed(process.below(name)),
         }
     }
 }

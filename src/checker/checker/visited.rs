@@ -7,10 +7,10 @@ use foldhash::quality::FixedState;
 
 use super::defects::{Defect, has};
 use super::numbers::{First, NONE, Numbers};
-use super::threads::Team;
+use super::threads::ThreadPool;
 
 /// Ids are `u32` with one value to spare.
-pub(crate) const MOST_STATES: usize = u32::MAX as usize - 1;
+pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;
 
 /// No id.
 pub(crate) const UNKNOWN: u32 = NONE;
@@ -29,7 +29,7 @@ pub(crate) fn fingerprint<S: Hash>(state: &S) -> u64 {
 ///
 /// The set is divided by the low bits of the fingerprints, so that it grows part by part: what it
 /// takes is never much more than what it holds.
-pub(crate) struct Seen {
+pub(crate) struct Visited {
     parts: Vec<Numbers>,
     len: usize,
 }
@@ -42,16 +42,16 @@ const FULL: usize = 85;
 /// States that are looked for together: their loads do not wait for each other.
 const AT_ONCE: usize = 16;
 
-impl Default for Seen {
+impl Default for Visited {
     fn default() -> Self {
-        Seen {
+        Visited {
             parts: (0..PARTS).map(|_| Numbers::default()).collect(),
             len: 0,
         }
     }
 }
 
-impl Seen {
+impl Visited {
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -80,7 +80,7 @@ impl Seen {
 
     /// The id of a state, and whether it is new: then it has the next one.
     pub(crate) fn insert(&mut self, fingerprint: u64) -> (u32, bool) {
-        debug_assert!(self.len <= MOST_STATES);
+        debug_assert!(self.len <= MAX_STATES);
         let next = self.len as u32;
         let part = &mut self.parts[fingerprint as usize % PARTS];
         let id = part.get_or_insert(fingerprint, next, FULL);
@@ -90,13 +90,13 @@ impl Seen {
 
     /// Inserts many states at once, each thread those of some parts, and says of each whether it is new:
     /// of equal ones the first. They get any ids. There is room for all of them.
-    pub(crate) fn insert_all(&mut self, team: Team, lists: &[&[u64]]) -> Vec<Vec<bool>> {
+    pub(crate) fn insert_all(&mut self, pool: ThreadPool, lists: &[&[u64]]) -> Vec<Vec<bool>> {
         let news = |list: &&[u64]| list.iter().map(|_| AtomicBool::new(false)).collect();
         let news: Vec<Vec<AtomicBool>> = lists.iter().map(news).collect();
-        let each = PARTS.div_ceil(team.threads());
+        let each = PARTS.div_ceil(pool.threads());
         let first = self.len as u32;
         let shares: Vec<_> = self.parts.chunks_mut(each).enumerate().collect();
-        let inserted = team.each(shares, |(share, parts)| {
+        let inserted = pool.each(shares, |(share, parts)| {
             // The part among those of this thread, or a number beyond them.
             let part = |key: u64| (key as usize % PARTS).wrapping_sub(share * each);
             let mut next = first;

@@ -22,14 +22,14 @@ use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::{Host, State};
 use super::transition::{Step, Told, at_rest_cause, first_pair};
 use crate::checker::edges::{Instance, PLAIN};
-use crate::checker::tabled::{
+use crate::checker::memo::{
     Asked, Becomes, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
 };
 use crate::checker::{Checkable as _, Predicate};
 use parts::Parts;
 
 /// Knows what to compute for each question.
-pub(super) struct Tabled<'a, P: Protocol> {
+pub(super) struct Memoized<'a, P: Protocol> {
     cluster: &'a Cluster<P>,
     predicates: Vec<Predicate<Cluster<P>>>,
     /// The predicates that are asked for, one bit each.
@@ -113,7 +113,7 @@ struct Event<P: Protocol> {
     tally: Tally,
 }
 
-impl<'a, P: Protocol> Tabled<'a, P> {
+impl<'a, P: Protocol> Memoized<'a, P> {
     /// Adds to `machine` what can be asked of every state.
     pub(super) fn new(
         cluster: &'a Cluster<P>,
@@ -123,7 +123,7 @@ impl<'a, P: Protocol> Tabled<'a, P> {
     ) -> Self {
         let nodes = cluster.bounds.replicas;
         let state = cluster.initial();
-        let mut tabled = Tabled {
+        let mut memo = Memoized {
             cluster,
             open: u64::MAX,
             read: vec![0; predicates.len()],
@@ -142,24 +142,24 @@ impl<'a, P: Protocol> Tabled<'a, P> {
             events: Vec::new(),
             survey: 0,
         };
-        tabled.survey = tabled.ask(Asks::Survey, machine);
+        memo.survey = memo.ask(Asks::Survey, machine);
         let each = || 0..nodes as u8;
         for node in each() {
-            let takes = tabled.ask(Asks::Takes(node), machine);
-            tabled.show(View::takes(usize::from(node)), takes, machine);
+            let takes = memo.ask(Asks::Takes(node), machine);
+            memo.show(View::takes(usize::from(node)), takes, machine);
         }
-        let senders = tabled.ask(Asks::Senders, machine);
-        tabled.show(View::SENDERS, senders, machine);
-        let pair = tabled.ask(Asks::NextPair, machine);
-        tabled.show(View::NEXT_PAIR, pair, machine);
+        let senders = memo.ask(Asks::Senders, machine);
+        memo.show(View::SENDERS, senders, machine);
+        let pair = memo.ask(Asks::NextPair, machine);
+        memo.show(View::NEXT_PAIR, pair, machine);
         let first = each().map(Asks::Node);
         let first = first.chain([Asks::Calls]).chain(each().map(Asks::Arrivals));
-        machine.first = first.map(|asks| tabled.ask(asks, machine)).collect();
+        machine.first = first.map(|asks| memo.ask(asks, machine)).collect();
         if cluster.bounds.faults.crashes > 0 {
-            machine.has_later = Some(tabled.ask(Asks::MayCrash, machine));
+            machine.has_later = Some(memo.ask(Asks::MayCrash, machine));
         }
-        tabled.group(machine);
-        tabled
+        memo.group(machine);
+        memo
     }
 
     pub(super) fn width(&self) -> usize {
@@ -201,7 +201,7 @@ impl<'a, P: Protocol> Tabled<'a, P> {
         }
     }
 
-    /// Makes [`Tabled::state`] the state of a row, but for what is in flight.
+    /// Makes [`Memoized::state`] the state of a row, but for what is in flight.
     fn load(&mut self, row: &[u32]) {
         let is_loaded = |part: u8| self.row.get(usize::from(part)) == row.get(usize::from(part));
         let nodes = self.cluster.bounds.replicas;
@@ -223,7 +223,7 @@ impl<'a, P: Protocol> Tabled<'a, P> {
         self.row.extend_from_slice(row);
     }
 
-    /// Adds to [`Tabled::state`] what is in flight: few questions are about it.
+    /// Adds to [`Memoized::state`] what is in flight: few questions are about it.
     fn load_network(&mut self, row: &[u32]) {
         let nodes = self.cluster.bounds.replicas;
         let first = usize::from(self.parts.inbox(0));
@@ -487,7 +487,7 @@ impl<'a, P: Protocol> Tabled<'a, P> {
     }
 }
 
-impl<P: Protocol> Learner for Tabled<'_, P> {
+impl<P: Protocol> Learner for Memoized<'_, P> {
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32> {
         let (protocol, state) = (&self.cluster.protocol, self.cluster.initial());
         self.parts.row(protocol, &state, machine)

@@ -16,8 +16,8 @@ use super::defects::{Defect, has};
 use super::edges::Instance;
 use super::frontier::{Frontier, PIECE, Steps};
 use super::limits::Clock;
-use super::seen::{Seen, UNKNOWN, fingerprint};
-use super::threads::Team;
+use super::threads::ThreadPool;
+use super::visited::{UNKNOWN, Visited, fingerprint};
 use super::{Checkable, Predicate};
 
 /// Pieces that each thread expands before their successors are numbered.
@@ -49,12 +49,12 @@ pub struct Wanted<M: Checkable> {
     /// Kinds to which some claim owes fairness.
     pub(crate) fair: Vec<bool>,
     pub(crate) has_liveness: bool,
-    pub(crate) team: Team,
+    pub(crate) pool: ThreadPool,
 }
 
 /// A model whose steps are looked up.
 #[doc(hidden)]
-pub struct Tabling<'a>(pub(crate) Tabled<'a>);
+pub struct Tabling<'a>(pub(crate) Memoized<'a>);
 
 impl<M: Checkable> Wanted<M> {
     /// Has `learner` answer questions; it is made with the number of the parts of a state.
@@ -68,11 +68,11 @@ impl<M: Checkable> Wanted<M> {
     ) -> Tabling<'a> {
         let mut machine = Machine::default();
         let (width, learner) = learner(self.predicates, self.fair, &mut machine);
-        Tabling(Tabled {
+        Tabling(Memoized {
             known: Known { machine, learner },
             width,
             has_liveness: self.has_liveness,
-            team: self.team,
+            pool: self.pool,
             layer: VecDeque::new(),
             next: VecDeque::new(),
             block: Vec::new(),
@@ -94,11 +94,11 @@ pub(crate) struct Sample {
 }
 
 /// The layers of a search, as rows.
-pub(crate) struct Tabled<'a> {
+pub(crate) struct Memoized<'a> {
     known: Known<'a>,
     width: usize,
     has_liveness: bool,
-    team: Team,
+    pool: ThreadPool,
     layer: VecDeque<Piece>,
     next: VecDeque<Piece>,
     block: Vec<Expanded>,
@@ -139,7 +139,7 @@ struct Moves {
     missing: Vec<usize>,
 }
 
-impl Tabled<'_> {
+impl Memoized<'_> {
     /// Completes the steps of those states of which some were missing.
     fn complete(&mut self, rows: &[u32], moves: Moves) -> Moves {
         if moves.missing.is_empty() {
@@ -270,7 +270,7 @@ impl Moves {
     }
 }
 
-impl Frontier for Tabled<'_> {
+impl Frontier for Memoized<'_> {
     fn begin(&mut self) -> Steps {
         let unknown = self.known.learner.initial(&mut self.known.machine);
         let fingerprints = unknown
@@ -289,7 +289,7 @@ impl Frontier for Tabled<'_> {
         self.layer = std::mem::take(&mut self.next);
     }
 
-    fn expand(&mut self, seen: &Seen, clock: &Clock<'_>) -> Vec<Steps> {
+    fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
         if let Some(stop) = clock.stop() {
             self.block.clear();
             return vec![Steps {
@@ -299,7 +299,7 @@ impl Frontier for Tabled<'_> {
         }
         let width = self.width;
         let mut complete = Vec::new();
-        if self.team.threads() == 1 {
+        if self.pool.threads() == 1 {
             let piece = self.layer.pop_front().unwrap_or_default();
             let mut moves = Moves::default();
             let mut state = Begun::default();
@@ -309,10 +309,10 @@ impl Frontier for Tabled<'_> {
             }
             complete.push((piece, moves));
         } else {
-            let pieces = self.team.threads() * PIECES;
+            let pieces = self.pool.threads() * PIECES;
             let pieces: Vec<Piece> = self.layer.drain(..pieces.min(self.layer.len())).collect();
             let machine = &self.known.machine;
-            let moves = self.team.share(pieces.iter().collect(), |piece: &Piece| {
+            let moves = self.pool.share(pieces.iter().collect(), |piece: &Piece| {
                 expand(machine, &piece.rows, width)
             });
             for (piece, moves) in pieces.into_iter().zip(moves) {
@@ -324,8 +324,8 @@ impl Frontier for Tabled<'_> {
             self.verify(piece, moves);
         }
         let has_liveness = self.has_liveness;
-        let looked_up = self.team.share(complete, |(piece, moves)| {
-            look_up(seen, piece, moves, width, has_liveness)
+        let looked_up = self.pool.share(complete, |(piece, moves)| {
+            look_up(visited, piece, moves, width, has_liveness)
         });
         let (steps, block) = looked_up.into_iter().unzip();
         self.block = block;
@@ -341,7 +341,7 @@ impl Frontier for Tabled<'_> {
         let width = self.width;
         let block: Vec<_> = self.block.drain(..).zip(fresh).collect();
         let mut kept = Vec::with_capacity(block.len());
-        if self.team.threads() == 1 {
+        if self.pool.threads() == 1 {
             for (expanded, fresh) in block {
                 let known = &mut self.known;
                 kept.push(expanded.keep(fresh, width, |row, from| {
@@ -351,7 +351,7 @@ impl Frontier for Tabled<'_> {
         } else {
             let machine = &self.known.machine;
             let tried = self
-                .team
+                .pool
                 .share(block, |(expanded, fresh): (Expanded, &Vec<bool>)| {
                     let mut missing = Vec::new();
                     let mut at = 0;
@@ -405,7 +405,7 @@ fn expand(machine: &Machine, rows: &[u32], width: usize) -> Moves {
 }
 
 fn look_up(
-    seen: &Seen,
+    visited: &Visited,
     from: Piece,
     moves: Moves,
     width: usize,
@@ -424,7 +424,7 @@ fn look_up(
         targets: Vec::with_capacity(fingerprints.len()),
         ..Steps::default()
     };
-    seen.find_all(&fingerprints, &mut steps.targets);
+    visited.find_all(&fingerprints, &mut steps.targets);
     let mut unknown = Vec::new();
     let mut parents = Vec::new();
     let (mut parent, mut end) = (0, steps.counts.first().copied().unwrap_or(0));

@@ -10,7 +10,7 @@ use super::Specification;
 use super::model::{Labels, Numbers};
 use crate::checker::Clock;
 
-pub(super) struct Survey {
+pub(super) struct StateGraph {
     /// By fingerprint, nearest first.
     pub(super) states: IndexMap<u64, Arrival, FixedState>,
     /// In the order of their sources.
@@ -37,14 +37,14 @@ pub(super) struct Step {
     pub(super) target: u32,
 }
 
-impl Survey {
+impl StateGraph {
     pub(super) fn of(specification: &Specification) -> Self {
         let (model, limits) = (&*specification.model, &specification.limits);
         let (clock, most) = (
             Clock::start(limits),
             limits.max_states.unwrap_or(Specification::DEFAULT_STATES),
         );
-        let mut survey = Survey {
+        let mut graph = StateGraph {
             states: IndexMap::default(),
             steps: Vec::new(),
             starts: vec![0],
@@ -53,38 +53,38 @@ impl Survey {
         };
         let mut queue = VecDeque::new();
         for (number, state) in (0..).zip(model.initial()) {
-            survey.states.entry(state.fingerprint).or_insert_with(|| {
+            graph.states.entry(state.fingerprint).or_insert_with(|| {
                 queue.push_back(state);
                 Arrival::Initial(number)
             });
         }
         while let Some(state) = queue.pop_front() {
-            if survey.states.len() > most || clock.stop_growing().is_some() {
-                return survey;
+            if graph.states.len() > most || clock.stop_growing().is_some() {
+                return graph;
             }
-            let source = survey.starts.len() as u32 - 1;
+            let source = graph.starts.len() as u32 - 1;
             for (number, action) in (0..).zip(model.listed(&state)) {
                 let Some(next) = model.successor(&state, &action) else {
                     continue;
                 };
-                let entry = survey.states.entry(next.fingerprint);
+                let entry = graph.states.entry(next.fingerprint);
                 let target = entry.index() as u32;
                 entry.or_insert_with(|| {
                     queue.push_back(next);
-                    Arrival::Step(survey.steps.len())
+                    Arrival::Step(graph.steps.len())
                 });
-                survey.steps.push(Step {
+                graph.steps.push(Step {
                     source,
                     number,
-                    label: survey.labels.number(model, &action),
+                    label: graph.labels.number(model, &action),
                     target,
                 });
             }
-            survey.starts.push(survey.steps.len());
+            graph.starts.push(graph.steps.len());
         }
-        Survey {
+        StateGraph {
             is_complete: true,
-            ..survey
+            ..graph
         }
     }
 
