@@ -11,9 +11,14 @@ pub mod check;
 pub mod checker;
 pub mod cluster;
 pub mod conformance;
+mod counterexample;
+mod engine;
+mod graph;
 pub mod laws;
+mod model;
 pub mod readable;
 pub mod registry;
+mod search;
 
 pub use check::{Check, Checked, model};
 pub use checker::{Disk, Verdict};

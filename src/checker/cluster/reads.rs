@@ -5,7 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 
-use crate::checker::defects::{Defect, has};
+use crate::search::defects::{Defect, has};
 
 /// A part of a state, or something that follows from a part and has fewer values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -21,11 +21,11 @@ use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::{Host, State};
 use super::transition::{Step, Told, at_rest_cause, first_pair};
-use crate::checker::edges::{Instance, PLAIN};
-use crate::checker::memo::{
+use crate::checker::{Checkable as _, Predicate};
+use crate::search::edges::{Instance, PLAIN};
+use crate::search::memo::{
     Asked, Becomes, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
 };
-use crate::checker::{Checkable as _, Predicate};
 use parts::Parts;
 
 /// Knows what to compute for each question.

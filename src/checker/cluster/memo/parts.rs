@@ -11,7 +11,7 @@ use super::super::network::Network;
 use super::super::protocol::Protocol;
 use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
-use crate::checker::memo::{Machine, View as Seen};
+use crate::search::memo::{Machine, View as Seen};
 
 /// Different values by number.
 pub(super) struct Numbered<T>(IndexSet<T, FixedState>);

@@ -1,0 +1,205 @@
+//! What people are shown of a path beside its actions. It is saved with a counterexample, so that this can be
+//! shown without the model.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::checker::Counterexample;
+use crate::readable;
+
+/// A path for people: what it violates, who takes part, and what each step does.
+#[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// What is claimed, in one sentence.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub statement: String,
+    /// Id of the claim in the spec, if it has one: `CTR-S3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// Who takes part, in the order of a sequence diagram.
+    pub lanes: Vec<Lane>,
+    /// The initial state as a [`readable`] value.
+    pub start: Value,
+    pub steps: Vec<Explained>,
+    /// Of the explained part of a log: what its next line says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) unexplained: Option<Value>,
+}
+
+/// One who takes part: a node, a thread, a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lane {
+    pub name: String,
+    /// Whether it runs in the initial state.
+    pub runs: bool,
+}
+
+/// What a step does.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explained {
+    /// How it changes the readable state, as a JSON merge patch.
+    pub change: Value,
+    /// What a sequence diagram shows of it.
+    pub marks: Vec<Mark>,
+}
+
+/// Something that a sequence diagram shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Mark {
+    pub kind: MarkKind,
+    /// The lane where it happens.
+    pub lane: String,
+    /// The lane where it came from, of a message or an answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// What a message says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+    /// How many steps had been taken when a message was sent: 0 of what was under way from the start. None of what
+    /// arrives at once, or if nobody knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sent: Option<usize>,
+}
+
+/// What a [`Mark`] stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum MarkKind {
+    /// A message arrives.
+    Message,
+    /// A message arrives and stays under way, to arrive again.
+    Repeated,
+    /// A message is lost.
+    Lost,
+    /// A message arrives damaged.
+    Damaged,
+    /// A question is answered at once.
+    Answer,
+    /// Something is written to the disk.
+    Write,
+    /// It begins to run.
+    Start,
+    /// It stops in order.
+    Stop,
+    /// It stops in the midst of what it does.
+    Crash,
+    /// Something goes wrong.
+    Fault,
+    /// Something else happens on one lane; so does what only later releases tell apart.
+    #[serde(other)]
+    Local,
+}
+
+impl Mark {
+    /// Something that happens on one lane.
+    #[must_use]
+    pub fn new(kind: MarkKind, lane: impl Into<String>) -> Self {
+        Mark {
+            kind,
+            lane: lane.into(),
+            from: None,
+            text: None,
+            sent: None,
+        }
+    }
+
+    /// Something that comes from another lane.
+    #[must_use]
+    pub fn from(mut self, lane: impl Into<String>) -> Self {
+        self.from = Some(lane.into());
+        self
+    }
+
+    /// What it says.
+    #[must_use]
+    pub fn saying(mut self, text: impl Into<String>) -> Self {
+        self.text = Some(text.into());
+        self
+    }
+
+    /// How many steps had been taken when it was sent.
+    #[must_use]
+    pub fn sent(mut self, after: usize) -> Self {
+        self.sent = Some(after);
+        self
+    }
+}
+
+impl Explanation {
+    /// What a diagram alone needs.
+    pub(crate) fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
+        let steps = marks.into_iter().map(|marks| Explained {
+            change: Value::Null,
+            marks,
+        });
+        Explanation {
+            lanes,
+            steps: steps.collect(),
+            ..Explanation::default()
+        }
+    }
+
+    /// The whole state before the first step and after each, as readable values.
+    #[must_use]
+    pub fn states(&self) -> Vec<Value> {
+        let mut states = vec![self.start.clone()];
+        for step in &self.steps {
+            let mut next = states.last().cloned().unwrap_or_default();
+            readable::apply(&mut next, &step.change);
+            states.push(next);
+        }
+        states
+    }
+
+    /// What each step changed, one difference a line.
+    #[must_use]
+    pub fn changes(&self) -> Vec<Vec<String>> {
+        let states = self.states();
+        let pairs = states.windows(2);
+        pairs
+            .map(|pair| readable::changes(&pair[0], &pair[1]))
+            .collect()
+    }
+}
+
+/// A counterexample as it is saved, with what people are shown of it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Saved {
+    #[serde(flatten)]
+    pub counterexample: Counterexample,
+    /// None in files of releases that saved none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<Explanation>,
+}
+
+impl Saved {
+    /// Reads a file that `concord check --out` wrote, in whatever release.
+    pub fn read(bytes: &[u8]) -> Result<Self, String> {
+        let text = decoded(bytes)?;
+        serde_json::from_str(&text)
+            .map_err(|error| format!("not a counterexample `{}`: {error}", crate::checker::SCHEMA))
+    }
+}
+
+/// The text of a file that an editor may have saved in another encoding than concord did.
+fn decoded(bytes: &[u8]) -> Result<String, String> {
+    let units = |read: fn([u8; 2]) -> u16, bytes: &[u8]| {
+        let units = bytes.chunks(2).map(|pair| match pair {
+            [one, other] => read([*one, *other]),
+            // Half a unit is no character.
+            _ => 0xd800,
+        });
+        String::from_utf16(&units.collect::<Vec<_>>())
+            .map_err(|_| "the file begins as UTF-16 and does not go on as such".to_owned())
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
+        [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec())
+            .map_err(|_| "the file is no text in UTF-8 or UTF-16".to_owned()),
+    }
+}

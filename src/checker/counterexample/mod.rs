@@ -1,0 +1,9 @@
+//! Counterexamples: their file format, replay, text and diagrams.
+
+pub(crate) mod explanation;
+pub(crate) mod format;
+pub(crate) mod path;
+pub(crate) mod rerun;
+pub(crate) mod sequence;
+pub(crate) mod text;
+pub(crate) mod walk;

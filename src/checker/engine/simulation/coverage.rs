@@ -1,0 +1,65 @@
+//! What the walks so far have visited.
+
+use foldhash::HashMap;
+
+use super::Coverage;
+use super::random_walk::RandomWalk;
+use crate::search::visited::Visited;
+
+/// No more are counted, so that memory does not grow with the walks.
+const MAX_STATES: usize = 10_000_000;
+
+pub(super) struct Covered {
+    walks: u64,
+    states: Visited,
+    /// Steps by kind of action.
+    pub(super) actions: Vec<u64>,
+    /// How often one [class](crate::checker::Checkable::class_of) followed another.
+    pairs: HashMap<[u64; 2], u64>,
+    /// Steps of the longest walk.
+    pub(super) longest: usize,
+}
+
+impl Covered {
+    pub(super) fn new(kinds: usize) -> Self {
+        Covered {
+            walks: 0,
+            states: Visited::default(),
+            actions: vec![0; kinds],
+            pairs: HashMap::default(),
+            longest: 0,
+        }
+    }
+
+    pub(super) fn add(&mut self, walk: &RandomWalk) {
+        self.walks += 1;
+        self.longest = self.longest.max(walk.kinds.len());
+        for state in &walk.states {
+            if self.states() < MAX_STATES {
+                self.states.insert(*state);
+            }
+        }
+        for kind in &walk.kinds {
+            self.actions[*kind] += 1;
+        }
+        for pair in walk.classes.array_windows() {
+            *self.pairs.entry(*pair).or_default() += 1;
+        }
+    }
+
+    pub(super) fn states(&self) -> usize {
+        self.states.len()
+    }
+
+    pub(super) fn times(&self, pair: [u64; 2]) -> u64 {
+        self.pairs.get(&pair).copied().unwrap_or(0)
+    }
+
+    pub(super) fn coverage(&self) -> Coverage {
+        Coverage {
+            walks: self.walks,
+            pairs: self.pairs.len(),
+            counts_all_states: self.states() < MAX_STATES,
+        }
+    }
+}

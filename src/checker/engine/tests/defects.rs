@@ -1,0 +1,77 @@
+//! Every defect of the search is noticed, by the comparison with stateright or by the sample of steps
+//! that each run executes again.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::{gossip, run, threads, two_phase};
+use crate::checker::{Checkable, Verdict, peer};
+use crate::cluster::tests::restarting as cluster;
+use crate::search::defects::{Defect, with};
+
+/// A model whose states are values.
+fn values() -> impl Checkable {
+    two_phase::of_managers(4)
+}
+
+/// How concord's search of a correct model differs from stateright's, or from what must hold.
+fn difference<M: Checkable>(model: fn() -> M) -> Option<String> {
+    let run = match catch_unwind(AssertUnwindSafe(|| run(&model(), &threads(1)).run)) {
+        Ok(run) => run,
+        Err(panic) => {
+            let text = panic.downcast_ref::<String>().cloned();
+            return Some(text.unwrap_or_else(|| "a panic".to_owned()));
+        }
+    };
+    let peer = peer(model());
+    let counts = (run.states, run.transitions, run.depth);
+    let theirs = (peer.states, peer.generated as u64 - 1, peer.depth - 1);
+    if counts != theirs {
+        return Some(format!("{counts:?}, but stateright {theirs:?}"));
+    }
+    let wrong = run.properties.iter().find(|property| {
+        let theirs = peer.verdicts.get(&*property.name);
+        property.verdict != *theirs.unwrap_or(&Verdict::Holds)
+    });
+    wrong.map(|property| format!("{} is {:?}", property.name, property.verdict))
+}
+
+fn assert_noticed<M: Checkable>(defect: Defect, model: fn() -> M) {
+    assert_eq!(difference(model), None);
+    let difference = with(defect, || difference(model));
+    let difference = difference.unwrap_or_else(|| panic!("{defect:?} escaped"));
+    println!("{defect:?}: {difference}");
+}
+
+#[test]
+fn skipped_successor_is_noticed() {
+    assert_noticed(Defect::SkippedSuccessor, cluster);
+    assert_noticed(Defect::SkippedSuccessor, values);
+}
+
+#[test]
+fn dropped_layer_is_noticed() {
+    assert_noticed(Defect::DroppedLayer, cluster);
+    assert_noticed(Defect::DroppedLayer, values);
+}
+
+#[test]
+fn stale_answer_is_noticed() {
+    assert_noticed(Defect::StaleAnswer, cluster);
+}
+
+#[test]
+fn forgotten_read_is_noticed() {
+    assert_noticed(Defect::ForgottenRead, cluster);
+}
+
+#[test]
+fn merged_states_are_noticed() {
+    assert_noticed(Defect::MergedStates, cluster);
+    assert_noticed(Defect::MergedStates, values);
+}
+
+#[test]
+fn ignored_fairness_is_noticed() {
+    assert_noticed(Defect::IgnoredFairness, cluster);
+    assert_noticed(Defect::IgnoredFairness, gossip::fair);
+}

@@ -1,0 +1,139 @@
+//! The search by several processes against that by one.
+
+use std::fs;
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+
+use super::disk::JOB;
+use super::line::Line;
+use super::two_phase::of_managers;
+use super::{gossip, run, stable, threads};
+use crate::checker::{Checkable, Limits, Outcome, Process, SearchError, Stop, check_distributed};
+
+/// Does `work` for each process at once.
+pub(super) fn together<R: Send>(
+    processes: &[Process],
+    work: impl Fn(usize, &Process) -> R + Sync,
+) -> Vec<R> {
+    let work = &work;
+    thread::scope(|scope| {
+        let started = processes
+            .iter()
+            .enumerate()
+            .map(|(index, process)| scope.spawn(move || work(index, process)));
+        started
+            .collect::<Vec<_>>()
+            .into_iter()
+            .map(|thread| thread.join().unwrap())
+            .collect()
+    })
+}
+
+pub(super) fn outcomes(
+    model: &impl Checkable,
+    limits: &Limits,
+    processes: &[Process],
+) -> Vec<Result<Outcome, SearchError>> {
+    together(processes, |_, process| {
+        check_distributed(model, JOB, limits, process, &())
+    })
+}
+
+fn assert_same(model: &impl Checkable, limits: &Limits, processes: &[Process]) {
+    let expected = stable(&run(model, &threads(1)));
+    for outcome in outcomes(model, limits, processes) {
+        assert_eq!(stable(&outcome.unwrap()), expected);
+    }
+}
+
+fn resuming(count: usize, directory: &Path) -> Vec<Process> {
+    Process::workers(count)
+        .into_iter()
+        .map(|process| process.checkpoint(directory))
+        .collect()
+}
+
+/// Makes one more round, since the time of the last process is up.
+fn advance(model: &impl Checkable, directory: &Path) -> usize {
+    let outcomes = together(&resuming(2, directory), |index, process| {
+        let limits = Limits {
+            timeout: (index == 1).then_some(Duration::ZERO),
+            ..threads(1)
+        };
+        check_distributed(model, JOB, &limits, process, &()).unwrap()
+    });
+    assert_eq!(outcomes[0].stop, Some(Stop::Time));
+    outcomes[0].run.depth
+}
+
+#[test]
+fn every_process_has_the_result_of_a_single_one() {
+    for (count, used) in [(1, 2), (2, 1), (5, 1)] {
+        let processes = Process::workers(count);
+        assert_same(&of_managers(5), &threads(used), &processes);
+        assert_same(&gossip::fair(), &threads(used), &processes);
+        assert_same(&Line::to(100), &threads(used), &processes);
+    }
+}
+
+#[test]
+fn all_go_back_to_the_checkpoint_of_one_that_was_killed_before_it_saved() {
+    let (model, folder) = (gossip::fair(), tempfile::tempdir().unwrap());
+    let file = folder
+        .path()
+        .join("process-1/fixture-model@correct/checkpoint.json");
+    assert_eq!(advance(&model, folder.path()), 0);
+    fs::remove_file(&file).unwrap();
+    assert_eq!(advance(&model, folder.path()), 0);
+    assert_eq!(advance(&model, folder.path()), 1);
+    let earlier = fs::read(&file).unwrap();
+    assert_eq!(advance(&model, folder.path()), 2);
+    fs::write(&file, earlier).unwrap();
+    assert_eq!(advance(&model, folder.path()), 2);
+    assert_same(&model, &threads(1), &resuming(2, folder.path()));
+}
+
+#[test]
+fn a_checkpoint_needs_all_of_its_parts_and_as_many_processes() {
+    let (model, folder) = (Line::to(30), tempfile::tempdir().unwrap());
+    advance(&model, folder.path());
+    advance(&model, folder.path());
+    let errors = |count| {
+        outcomes(&model, &threads(1), &resuming(count, folder.path()))
+            .into_iter()
+            .map(Result::unwrap_err)
+            .collect::<Vec<_>>()
+    };
+    let more = errors(3);
+    assert!(
+        matches!(
+            more[..],
+            [
+                SearchError::Foreign { .. },
+                _,
+                SearchError::Lost { process: 0, .. }
+            ]
+        ),
+        "{more:?}"
+    );
+    fs::remove_dir_all(folder.path().join("process-1")).unwrap();
+    let partial = errors(2);
+    assert!(
+        matches!(partial[0], SearchError::Absent { process: 1, .. }),
+        "{partial:?}"
+    );
+}
+
+#[test]
+fn processes_with_other_bounds_refuse_each_other() {
+    let models = [Line::to(30), Line::to(31)];
+    for error in together(&Process::workers(2), |index, process| {
+        check_distributed(&models[index], JOB, &threads(1), process, &()).unwrap_err()
+    }) {
+        assert!(
+            matches!(&error, SearchError::Unlike { what, .. } if what == "bounds"),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,168 @@
+//! Random graphs against the oracle.
+
+use petgraph::algo::tarjan_scc;
+use petgraph::graph::DiGraph;
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use proptest::test_runner::RngSeed;
+
+use super::disk::on_disk;
+use super::distributed::{outcomes, together};
+use super::graph::{Arrow, Form, Graph, KINDS};
+use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
+use crate::Check;
+use crate::checker::{Disk, Fairness, Process, Trial, Verdict, trial};
+use crate::search::components::Partition;
+use crate::search::edges::{Edges, PLAIN};
+
+const FAIRNESS: [Fairness; 6] = [
+    Fairness {
+        weak: &[],
+        strong: &[],
+    },
+    Fairness {
+        weak: &["a"],
+        strong: &[],
+    },
+    Fairness {
+        weak: &[],
+        strong: &["a"],
+    },
+    Fairness {
+        weak: &["a"],
+        strong: &["b"],
+    },
+    Fairness {
+        weak: &["a", "b", "c"],
+        strong: &[],
+    },
+    Fairness {
+        weak: &[],
+        strong: &["a", "b", "c"],
+    },
+];
+
+fn graphs() -> impl Strategy<Value = Graph> {
+    (2_u32..8).prop_flat_map(|count| {
+        let states: Vec<u32> = (0..count).collect();
+        let some = |most| subsequence(states.clone(), 0..=most);
+        let arrow = (0..count, 0..count, 0..KINDS.len(), 0_u64..2);
+        let arrow = arrow.prop_map(|(from, to, kind, instance)| Arrow {
+            from,
+            to,
+            kind,
+            instance,
+        });
+        let initial = subsequence(states.clone(), 1..=2);
+        let form = select(vec![Form::Eventually, Form::LeadsTo]);
+        let fairness = select(FAIRNESS.to_vec());
+        let arrows = vec(arrow, 0..20);
+        (
+            initial,
+            arrows,
+            some(count as usize),
+            some(2),
+            form,
+            fairness,
+        )
+            .prop_map(|(initial, arrows, p, q, form, fairness)| Graph {
+                initial,
+                arrows,
+                p,
+                q,
+                form,
+                fairness,
+            })
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 3000,
+        failure_persistence: None,
+        rng_seed: RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn verdicts_and_lassos_agree_with_the_oracle(graph in graphs()) {
+        let outcome = run(&graph, &threads(1));
+        match oracle::distance_to_violation(&graph) {
+            None => prop_assert_eq!(verdict(&outcome, "live"), Verdict::Holds),
+            Some(_) => {
+                prop_assert_eq!(verdict(&outcome, "live"), Verdict::Violated);
+                let found = counterexample(&outcome, "live");
+                oracle::assert_violates(&graph, found);
+                assert_reproduces(&graph, &outcome);
+                let violated = vec!["live"];
+                prop_assert_eq!(trial(&graph, &found.actions()), Trial::Executed { violated });
+            }
+        }
+        prop_assert_eq!(stable(&outcome), stable(&run(&graph, &threads(2))));
+        let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
+        prop_assert_eq!(stable(&outcome), stable(&spilled));
+    }
+
+    #[test]
+    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
+        let expected = stable(&run(&graph, &threads(1)));
+        let processes = Process::workers(count);
+        for outcome in outcomes(&graph, &threads(1), &processes) {
+            prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
+        }
+        let stays = || Check::new(graph.clone()).eventually_always("stays", |graph, at| graph.p.contains(at));
+        let told = together(&processes, |_, process| stays().run_distributed(process).unwrap().to_string());
+        prop_assert_eq!(told, vec![stays().run().to_string(); count]);
+    }
+
+    #[test]
+    fn components_are_those_of_petgraph(steps in vec((0_u32..12, 0_u32..12), 0..40)) {
+        let mut edges = Edges::new();
+        for state in 0..12 {
+            let targets = steps.iter().filter(|(from, _)| *from == state).map(|(_, to)| *to);
+            let targets: Vec<u32> = targets.collect();
+            edges.push_row(&targets, &vec![PLAIN; targets.len()]);
+        }
+        let states: Vec<u32> = (0..12).collect();
+        let mut partition = Partition::new(12);
+        partition.gather(&states);
+        let mut found = Vec::new();
+        partition.divide(&states, &edges, || false, |_, component| found.push(component));
+
+        let mut graph = DiGraph::<(), (), u32>::from_edges(&steps);
+        while graph.node_count() < 12 {
+            graph.add_node(());
+        }
+        let expected = tarjan_scc(&graph).into_iter();
+        let expected = expected.map(|nodes| nodes.iter().map(|node| node.index() as u32).collect());
+        let sorted = |mut components: Vec<Vec<u32>>| {
+            components.iter_mut().for_each(|component| component.sort_unstable());
+            components.sort_unstable();
+            components
+        };
+        prop_assert_eq!(sorted(found), sorted(expected.collect()));
+    }
+
+    #[test]
+    fn violation_found_in_part_of_the_space_is_one(graph in graphs(), most in 0_usize..8) {
+        let limits = crate::checker::Limits { max_states: Some(most), ..threads(1) };
+        let outcome = run(&graph, &limits);
+        match verdict(&outcome, "live") {
+            Verdict::Violated => {
+                // The part may not contain the shortest stem.
+                assert_reproduces(&graph, &outcome);
+                prop_assert!(oracle::distance_to_violation(&graph).is_some());
+            }
+            Verdict::Holds => {
+                prop_assert!(outcome.run.complete);
+                prop_assert_eq!(oracle::distance_to_violation(&graph), None);
+            }
+            verdict => {
+                prop_assert_eq!(verdict, Verdict::Unknown);
+                prop_assert!(!outcome.run.complete);
+                prop_assert_eq!(outcome.run.states, most);
+            }
+        }
+    }
+}

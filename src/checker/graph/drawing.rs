@@ -1,0 +1,155 @@
+//! A state space as a drawing.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use petgraph::algo::condensation;
+use petgraph::graph::DiGraph;
+use petgraph::visit::EdgeRef as _;
+
+use crate::checker::Checkable;
+use crate::counterexample::format::digest;
+use crate::graph::reachable::reached;
+
+/// States and the steps between them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Drawing {
+    /// States in the order in which they were found.
+    pub nodes: Vec<Node>,
+    /// Steps between them.
+    pub edges: Vec<Edge>,
+    /// Whether states were left out because there are too many.
+    pub is_cut: bool,
+}
+
+/// One state of a drawing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// Digest of the state, as in counterexamples.
+    pub digest: String,
+    /// The state for people.
+    pub text: String,
+    /// Whether it is an initial state.
+    pub is_initial: bool,
+}
+
+/// One step of a drawing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edge {
+    /// Index of the node it leaves.
+    pub from: usize,
+    /// Index of the node it reaches.
+    pub to: usize,
+    /// The action for people.
+    pub text: String,
+}
+
+/// Draws the first `max_states` states of `model`, breadth first, and all steps between them.
+pub fn draw<M: Checkable>(model: &M, max_states: usize) -> Drawing {
+    let reached = reached(model, max_states);
+    let states = reached.graph.node_weights().enumerate();
+    let nodes = states.map(|(number, state)| Node {
+        digest: digest(state),
+        text: format!("{state:?}"),
+        is_initial: number < reached.initial,
+    });
+    let edges = reached.graph.edge_references().map(|step| Edge {
+        from: step.source().index(),
+        to: step.target().index(),
+        text: model.describe(step.weight()),
+    });
+    Drawing {
+        nodes: nodes.collect(),
+        edges: edges.collect(),
+        is_cut: reached.is_cut,
+    }
+}
+
+impl Drawing {
+    /// The same with one node for each strongly connected component, whose states all reach each other.
+    /// Steps within a component of several states are left out.
+    #[must_use]
+    pub fn components(self) -> Self {
+        let mut graph = DiGraph::new();
+        let nodes = self.nodes.into_iter().map(|node| graph.add_node(node));
+        let nodes: Vec<_> = nodes.collect();
+        for Edge { from, to, text } in self.edges {
+            graph.add_edge(nodes[from], nodes[to], text);
+        }
+        let graph = condensation(graph, false);
+        let edges = graph.edge_references().map(|step| Edge {
+            from: step.source().index(),
+            to: step.target().index(),
+            text: step.weight().clone(),
+        });
+        let is_shown =
+            |edge: &Edge| edge.from != edge.to || graph.raw_nodes()[edge.from].weight.len() == 1;
+        Drawing {
+            edges: edges.filter(is_shown).collect(),
+            nodes: graph.node_weights().map(|nodes| together(nodes)).collect(),
+            is_cut: self.is_cut,
+        }
+    }
+
+    /// The same with one step at most from each node to each other.
+    #[must_use]
+    pub fn merged(mut self) -> Self {
+        let mut texts: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
+        for Edge { from, to, text } in self.edges {
+            texts.entry((from, to)).or_default().push(text);
+        }
+        let edges = texts.into_iter().map(|((from, to), texts)| Edge {
+            from,
+            to,
+            text: texts.join("\n"),
+        });
+        self.edges = edges.collect();
+        self
+    }
+
+    /// The drawing in Graphviz's language; initial states have a double frame.
+    pub fn to_dot(&self, name: &str) -> String {
+        let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
+        for (number, node) in self.nodes.iter().enumerate() {
+            let frames = if node.is_initial {
+                ", peripheries=2"
+            } else {
+                ""
+            };
+            let (label, tooltip) = (quoted(&node.digest), quoted(&node.text));
+            writeln!(
+                dot,
+                "  {number} [label={label}, tooltip={tooltip}{frames}];"
+            )
+            .expect("a string can be written to");
+        }
+        for Edge { from, to, text } in &self.edges {
+            writeln!(dot, "  {from} -> {to} [label={}];", quoted(text))
+                .expect("a string can be written to");
+        }
+        dot.push_str("}\n");
+        dot
+    }
+}
+
+/// States that are shown as one.
+fn together(nodes: &[Node]) -> Node {
+    if let [node] = nodes {
+        return node.clone();
+    }
+    let texts = nodes.iter().take(TOGETHER).map(|node| &*node.text);
+    let more = (nodes.len() > TOGETHER).then_some("…");
+    Node {
+        digest: format!("{} states", nodes.len()),
+        text: texts.chain(more).collect::<Vec<_>>().join("\n"),
+        is_initial: nodes.iter().any(|node| node.is_initial),
+    }
+}
+
+/// Most states of a component that a tooltip lists.
+const TOGETHER: usize = 20;
+
+pub(crate) fn quoted(text: &str) -> String {
+    let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
+    format!("\"{}\"", escaped.replace('\n', "\\n"))
+}

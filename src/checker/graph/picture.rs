@@ -1,0 +1,228 @@
+//! A state space as a picture that says what matters of each state.
+
+use std::fmt::Write as _;
+
+use petgraph::algo::kosaraju_scc;
+use petgraph::graph::NodeIndex;
+use petgraph::visit::EdgeRef as _;
+
+use crate::checker::{Checkable, Goal};
+use crate::counterexample::format::digest;
+use crate::graph::drawing::{Drawing, Edge, Node, quoted};
+use crate::graph::reachable::{Reached, reached};
+use crate::readable;
+
+/// States with what matters of them, and the steps between them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Picture {
+    /// Their digests, whole texts and steps.
+    pub drawing: Drawing,
+    /// What is said of each node.
+    pub states: Vec<Pictured>,
+    /// How many states were looked at, where those that reach each other are drawn as one.
+    pub condensed: Option<usize>,
+}
+
+/// What is said of a state, or of several that are drawn as one.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Pictured {
+    /// What matters, by lines.
+    pub label: String,
+    /// The `always` that it violates.
+    pub violated: Vec<&'static str>,
+}
+
+/// Most states that are looked at to draw components.
+const MOST: usize = 50_000;
+/// Most differences from the initial state that a label has, and how long each may be.
+const LINES: usize = 5;
+const LENGTH: usize = 48;
+
+/// Draws the states of a model. Those that all reach each other are drawn as one if `components` says so, or if there
+/// are more than `max_states` and that makes few enough. Else the nearest states are drawn.
+pub fn picture<M: Checkable>(model: &M, max_states: usize, components: bool) -> Picture {
+    let mut reached_states = reached(model, max_states.max(MOST));
+    let is_large = reached_states.graph.node_count() > max_states;
+    if components || is_large && !reached_states.is_cut {
+        let groups = kosaraju_scc(&reached_states.graph);
+        if groups.len() <= max_states {
+            return condensed(model, &reached_states, &groups);
+        }
+    }
+    if is_large {
+        reached_states = reached(model, max_states);
+    }
+    if components {
+        let groups = kosaraju_scc(&reached_states.graph);
+        return condensed(model, &reached_states, &groups);
+    }
+    let alone = reached_states.graph.node_indices().map(|state| vec![state]);
+    described(model, &reached_states, &alone.collect::<Vec<_>>())
+}
+
+fn condensed<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIndex>]) -> Picture {
+    Picture {
+        condensed: Some(reached.graph.node_count()),
+        ..described(model, reached, groups)
+    }
+}
+
+/// Draws each group of states as one.
+fn described<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIndex>]) -> Picture {
+    let graph = &reached.graph;
+    let first = graph.node_weights().next();
+    let first = first.map(|state| model.readable(state)).unwrap_or_default();
+    let claims = model.claims();
+    let mut group_of = vec![0; graph.node_count()];
+    let mut drawing = Drawing {
+        nodes: Vec::new(),
+        edges: Vec::new(),
+        is_cut: reached.is_cut,
+    };
+    let mut states = Vec::new();
+    for (number, group) in groups.iter().enumerate() {
+        for state in group {
+            group_of[state.index()] = number;
+        }
+        let is_initial = group.iter().any(|state| state.index() < reached.initial);
+        let state = &graph[group[0]];
+        let shown = model.readable(state);
+        let violated = claims.iter().filter_map(|claim| match claim.goal {
+            Goal::Always(p) if !group.iter().all(|state| p(model, &graph[*state])) => {
+                Some(claim.name)
+            }
+            _ => None,
+        });
+        let label = match group.len() {
+            1 => model.label(state).unwrap_or_else(|| match is_initial {
+                true => "initially".to_owned(),
+                false => differences(&first, &shown),
+            }),
+            several => format!("{several} states that reach each other"),
+        };
+        states.push(Pictured {
+            label,
+            violated: violated.collect(),
+        });
+        drawing.nodes.push(Node {
+            digest: digest(state),
+            text: readable::lines(&shown).join("\n"),
+            is_initial,
+        });
+    }
+    for step in graph.edge_references() {
+        let [from, to] = [step.source(), step.target()].map(|state| group_of[state.index()]);
+        if from != to || groups[from].len() == 1 {
+            drawing.edges.push(Edge {
+                from,
+                to,
+                text: model.describe(step.weight()),
+            });
+        }
+    }
+    Picture {
+        drawing,
+        states,
+        condensed: None,
+    }
+}
+
+fn differences(first: &serde_json::Value, state: &serde_json::Value) -> String {
+    let all = readable::changes(first, state);
+    let more = all.len().saturating_sub(LINES);
+    let lines = all.into_iter().take(LINES);
+    let mut lines: Vec<String> = lines.map(|line| readable::cut(line, LENGTH)).collect();
+    if more > 0 {
+        lines.push(format!("and {more} more"));
+    }
+    match lines.is_empty() {
+        true => "as initially".to_owned(),
+        false => lines.join("\n"),
+    }
+}
+
+/// What a registry of an earlier kind draws.
+impl From<Drawing> for Picture {
+    fn from(drawing: Drawing) -> Self {
+        let states = drawing.nodes.iter().map(|node| Pictured {
+            label: node.digest.clone(),
+            violated: Vec::new(),
+        });
+        Picture {
+            states: states.collect(),
+            drawing,
+            condensed: None,
+        }
+    }
+}
+
+impl Picture {
+    /// The picture in Graphviz's language. Initial states have a double frame, and those that violate something an
+    /// octagonal one.
+    #[must_use]
+    pub fn to_dot(&self, name: &str) -> String {
+        let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
+        for (number, (node, state)) in self.nodes().enumerate() {
+            let (label, tooltip) = (quoted(&text(state)), quoted(&readable_text(node)));
+            let mut frame = String::new();
+            if !state.violated.is_empty() {
+                frame.push_str(", shape=octagon, color=red, penwidth=2");
+            }
+            if node.is_initial {
+                frame.push_str(", peripheries=2");
+            }
+            let line = format!("  {number} [label={label}, tooltip={tooltip}{frame}];\n");
+            dot.push_str(&line);
+        }
+        for edge in &self.drawing.edges {
+            let label = quoted(&readable::visible_lines(&edge.text));
+            let line = format!("  {} -> {} [label={label}];\n", edge.from, edge.to);
+            dot.push_str(&line);
+        }
+        dot.push_str("}\n");
+        dot
+    }
+
+    /// The picture as text that Mermaid draws.
+    #[must_use]
+    pub fn to_mermaid(&self) -> String {
+        let mut mermaid = String::from("flowchart TD\n");
+        for (number, (node, state)) in self.nodes().enumerate() {
+            let label =
+                crate::counterexample::sequence::quoted(&text(state)).replace("\\n", "<br>");
+            let (open, close) = match (state.violated.is_empty(), node.is_initial) {
+                (false, _) => ("{{", "}}"),
+                (true, true) => ("[[", "]]"),
+                (true, false) => ("[", "]"),
+            };
+            writeln!(mermaid, "  s{number}{open}\"{label}\"{close}").expect(WRITABLE);
+        }
+        for edge in &self.drawing.edges {
+            let label = crate::counterexample::sequence::quoted(&edge.text).replace("\\n", "<br>");
+            let (from, to) = (edge.from, edge.to);
+            writeln!(mermaid, "  s{from} -->|\"{label}\"| s{to}").expect(WRITABLE);
+        }
+        mermaid
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = (&Node, &Pictured)> {
+        self.drawing.nodes.iter().zip(&self.states)
+    }
+}
+
+const WRITABLE: &str = "a string can be written to";
+
+fn text(state: &Pictured) -> String {
+    let violated = state
+        .violated
+        .iter()
+        .map(|claim| format!("✗ violates {claim}"));
+    let lines = [state.label.clone()].into_iter().chain(violated);
+    readable::visible_lines(&lines.collect::<Vec<_>>().join("\n"))
+}
+
+fn readable_text(node: &Node) -> String {
+    readable::visible_lines(&node.text)
+}

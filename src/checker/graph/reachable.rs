@@ -1,0 +1,62 @@
+//! A state space as a graph.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::hash::Hash;
+
+use petgraph::graph::{DiGraph, NodeIndex};
+use stateright::Model;
+
+use crate::model::plan::{initial, steps};
+use crate::search::visited::fingerprint;
+
+/// The reachable states of a model, or the nearest of them.
+pub(crate) struct Reached<M: Model> {
+    /// States in the order in which they were found, and steps in the order of their first states.
+    pub(crate) graph: DiGraph<M::State, M::Action>,
+    /// How many of the states are initial: they come first.
+    pub(crate) initial: usize,
+    /// Whether states were left out because there are too many.
+    pub(crate) is_cut: bool,
+}
+
+/// Searches `model` breadth first for at most so many states. All steps between these are in the graph.
+pub(crate) fn reached<M>(model: &M, max_states: usize) -> Reached<M>
+where
+    M: Model<State: Clone + Hash, Action: Clone>,
+{
+    let mut numbers: HashMap<u64, NodeIndex> = HashMap::new();
+    let mut reached = Reached::<M> {
+        graph: DiGraph::new(),
+        initial: 0,
+        is_cut: false,
+    };
+    let mut number = |reached: &mut Reached<M>, state: M::State| {
+        let node = match numbers.entry(fingerprint(&state)) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(_) if reached.graph.node_count() >= max_states => {
+                reached.is_cut = true;
+                return None;
+            }
+            Entry::Vacant(new) => *new.insert(reached.graph.add_node(state)),
+        };
+        Some(node)
+    };
+    for state in initial(model) {
+        number(&mut reached, state);
+    }
+    reached.initial = reached.graph.node_count();
+    let mut actions = Vec::new();
+    for from in 0.. {
+        let from = NodeIndex::new(from);
+        let Some(state) = reached.graph.node_weight(from).cloned() else {
+            break;
+        };
+        steps(model, &state, &mut actions, |action, next| {
+            if let Some(to) = number(&mut reached, next) {
+                reached.graph.add_edge(from, to, action.clone());
+            }
+        });
+    }
+    reached
+}

@@ -1,0 +1,90 @@
+//! A claim together with what people read about it.
+
+use stateright::Model;
+
+use crate::checker::Claim;
+
+/// A claim and its documentation, said in one place.
+///
+/// ```
+/// # use concord_checker::checker::Claim;
+/// # use stateright::{Model, Property};
+/// # struct Count;
+/// # impl Model for Count {
+/// #     type State = u8;
+/// #     type Action = ();
+/// #     fn init_states(&self) -> Vec<u8> { vec![0] }
+/// #     fn actions(&self, _: &u8, actions: &mut Vec<()>) { actions.push(()) }
+/// #     fn next_state(&self, last: &u8, _: ()) -> Option<u8> { Some((last + 1) % 3) }
+/// #     fn properties(&self) -> Vec<Property<Self>> { Vec::new() }
+/// # }
+/// let claim = Claim::<Count>::always("bounded", |_, count| *count < 3)
+///     .stated("The count stays below three.")
+///     .id("CNT-S1")
+///     .witness("full");
+/// assert_eq!(claim.claim.name, "bounded");
+/// ```
+pub struct Stated<M: Model> {
+    /// What is claimed.
+    pub claim: Claim<M>,
+    /// One sentence.
+    pub statement: &'static str,
+    /// Id of the invariant in the spec, if it has one: `CTR-S3`.
+    pub id: Option<&'static str>,
+    /// The `sometimes` that shows that its interesting case is reached.
+    pub witness: Option<&'static str>,
+    is_claimed: bool,
+}
+
+impl<M: Model> Claim<M> {
+    /// Says in one sentence what is claimed.
+    pub fn stated(self, statement: &'static str) -> Stated<M> {
+        Stated {
+            claim: self,
+            statement,
+            id: None,
+            witness: None,
+            is_claimed: true,
+        }
+    }
+}
+
+impl<M: Model> Stated<M> {
+    /// Names the invariant of the spec.
+    #[must_use]
+    pub fn id(mut self, id: &'static str) -> Self {
+        self.id = Some(id);
+        self
+    }
+
+    /// The claim has the name of the invariant.
+    #[must_use]
+    pub fn named_in_spec(self) -> Self {
+        let name = self.claim.name;
+        self.id(name)
+    }
+
+    /// Names the `sometimes` that shows that the interesting case is reached.
+    #[must_use]
+    pub fn witness(mut self, name: &'static str) -> Self {
+        self.witness = Some(name);
+        self
+    }
+
+    /// Claims it only if this is so, for what the bounds of a model decide.
+    #[must_use]
+    pub fn when(mut self, is_claimed: bool) -> Self {
+        self.is_claimed &= is_claimed;
+        self
+    }
+
+    pub(crate) fn is_claimed(&self) -> bool {
+        self.is_claimed
+    }
+}
+
+/// The claims alone, as [`Checkable::claims`](crate::checker::Checkable::claims) gives them.
+pub fn claims<M: Model>(properties: Vec<Stated<M>>) -> Vec<Claim<M>> {
+    let claimed = properties.into_iter().filter(Stated::is_claimed);
+    claimed.map(|stated| stated.claim).collect()
+}

@@ -1,0 +1,94 @@
+//! Where a search is made, and what can fail there.
+
+use std::io;
+use std::path::PathBuf;
+
+use crate::checker::{Disk, Process};
+
+/// Where a search is made.
+pub(crate) enum Backend {
+    Memory,
+    Disk(Disk),
+    Distributed(Process),
+}
+
+impl Backend {
+    /// The same for a further search of one model.
+    pub(crate) fn below(&self, name: &str) -> Self {
+        match self {
+            Backend::Memory => Backend::Memory,
+            Backend::Disk(disk) => Backend::Disk(disk.below(name)),
+            Backend::Distributed(process) => Backend::Distributed(process.below(name)),
+        }
+    }
+}
+
+/// Why a search on disk or by several processes gave no result.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SearchError {
+    /// A file or directory cannot be made or read.
+    #[error("cannot use {}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    /// Another search has the checkpoint.
+    #[error("the checkpoint {} is in use by another run; nothing was changed", path.display())]
+    InUse { path: PathBuf },
+    /// The checkpoint is that of another search.
+    #[error(
+        "the checkpoint {} has the {what} {found}, expected {expected}; nothing was changed. Resume it with what \
+         wrote it, or begin anew in another directory",
+        path.display()
+    )]
+    Foreign {
+        path: PathBuf,
+        what: String,
+        found: String,
+        expected: String,
+    },
+    /// A file of the checkpoint is not as it was written.
+    #[error("{} is damaged: {why}; nothing was changed. Begin anew in another directory", path.display())]
+    Damaged { path: PathBuf, why: String },
+    /// The model is no function of its state, or not the one that wrote the checkpoint.
+    #[error(
+        "the same steps lead to other states when they are taken again: such a search needs `actions`, \
+         `next_state` and `Hash` to give the same at every call and in every process"
+    )]
+    Unstable,
+    /// The model has a search of its own.
+    #[error("{model} cannot be searched on disk or by several processes")]
+    Unsupported { model: String },
+    /// A process is not there when the search is to begin.
+    #[error("process {process} cannot take part: {why}")]
+    Absent { process: usize, why: String },
+    /// A process makes another search.
+    #[error(
+        "process {process} has the {what} {found}, and this one {expected}: all need the same program and arguments"
+    )]
+    Unlike {
+        process: usize,
+        what: String,
+        found: String,
+        expected: String,
+    },
+    /// A process has ended or cannot be reached. A checkpoint can be resumed by all.
+    #[error("process {process} is lost: {why}")]
+    Lost { process: usize, why: String },
+}
+
+/// The earlier name of [`SearchError`].
+#[deprecated(note = "it is named `SearchError` now")]
+pub type DiskError = SearchError;
+
+impl SearchError {
+    pub(crate) fn io(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        let path = path.into();
+        |source| SearchError::Io { path, source }
+    }
+
+    pub(crate) fn damaged(path: impl Into<PathBuf>, why: impl ToString) -> Self {
+        SearchError::Damaged {
+            path: path.into(),
+            why: why.to_string(),
+        }
+    }
+}

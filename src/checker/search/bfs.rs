@@ -1,0 +1,327 @@
+//! Breadth-first search, layer by layer, over whatever form the states of a model have.
+//!
+//! Threads expand pieces of the current layer and look up which successors are known; the leading thread
+//! then numbers the new ones in the order of (parent, action). All that is counted is counted there,
+//! so the result is the same for any number of threads. Nothing here depends on a model: this is
+//! compiled once.
+
+use std::ops::Range;
+
+use crate::model::plan::CompiledProperties;
+use crate::search::ancestry::Ancestry;
+use crate::search::defects::{Defect, has};
+use crate::search::edges::{Edges, Instance};
+use crate::search::frontier::{Frontier, Steps};
+use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
+use crate::search::pool::ThreadPool;
+use crate::search::predicates::Kept;
+use crate::search::progress::Reports;
+use crate::search::visited::{UNKNOWN, Visited};
+
+/// Unknown states from which on the threads insert them together: below, sharing costs more than it saves.
+const MANY: usize = 1024;
+
+/// What a search found.
+pub(crate) struct Explored {
+    visited: Visited,
+    pub(crate) ancestry: Ancestry,
+    /// First id of each layer.
+    pub(crate) layers: Vec<u32>,
+    /// Steps, if some claim is about liveness.
+    pub(crate) edges: Option<Edges>,
+    /// What each label of a step stands for.
+    pub(crate) instances: Vec<Option<Instance>>,
+    /// Values in each state of the predicates that liveness is about, kept with the steps.
+    pub(crate) bits: Kept,
+    /// Of each `always` the first state without, of each `sometimes` the first state with it.
+    pub(crate) found: Vec<Option<u32>>,
+    pub(crate) transitions: u64,
+    /// Transitions by kind of action.
+    pub(crate) actions: Vec<u64>,
+    /// Whether every reachable state was expanded.
+    pub(crate) complete: bool,
+    pub(crate) stop: Option<Stop>,
+    pub(crate) notices: Vec<Notice>,
+}
+
+impl Explored {
+    /// Nothing yet.
+    pub(crate) fn new(compiled: &CompiledProperties) -> Self {
+        Explored {
+            visited: Visited::default(),
+            ancestry: Ancestry::default(),
+            layers: Vec::new(),
+            edges: compiled.has_liveness().then(Edges::new),
+            instances: Vec::new(),
+            bits: Kept::of(compiled.live()),
+            found: vec![None; compiled.claims.len()],
+            transitions: 0,
+            actions: vec![0; compiled.kinds],
+            complete: false,
+            stop: None,
+            notices: Vec::new(),
+        }
+    }
+
+    pub(crate) fn states(&self) -> usize {
+        self.ancestry.states()
+    }
+
+    pub(crate) fn depth(&self) -> usize {
+        self.layers.len().saturating_sub(1)
+    }
+
+    pub(crate) fn is_initial(&self, state: u32) -> bool {
+        self.layers.get(1).is_none_or(|second| state < *second)
+    }
+}
+
+/// What a search is to find, and what it has for that.
+pub(crate) struct Setting<'a> {
+    pub(crate) compiled: &'a CompiledProperties,
+    /// Indices of `always` claims: the search ends with the layer in which all are violated. None never suffice.
+    pub(crate) enough: &'a [usize],
+    pub(crate) limits: &'a Limits,
+    pub(crate) clock: &'a Clock<'a>,
+    pub(crate) observer: &'a dyn Observer,
+    pub(crate) pool: ThreadPool,
+}
+
+impl Setting<'_> {
+    /// Whether the last layer, which is whole, need not be expanded.
+    pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
+        let is_deep = self
+            .compiled
+            .max_depth
+            .is_some_and(|most| explored.depth() >= most);
+        let is_found = |claim: &usize| explored.found[*claim].is_some();
+        is_deep || (!self.enough.is_empty() && self.enough.iter().all(is_found))
+    }
+
+    /// The states of one layer that are to be expanded next, and whether they are all of it. None if the search ends.
+    pub(crate) fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
+        let (first, states) = (explored.ancestry.families() - 1, explored.states() as u32);
+        let last = explored.layers.last().copied().unwrap_or(0);
+        explored.complete = first == states;
+        let ends = explored.complete || (first == last && self.is_enough(explored));
+        (!ends).then_some((
+            first..if first < last { last } else { states },
+            first == last,
+        ))
+    }
+
+    /// Tells the observer, and whoever reads the result.
+    pub(crate) fn tell(&self, notice: Notice, explored: &mut Explored) {
+        self.observer.notice(&notice);
+        explored.notices.push(notice);
+    }
+}
+
+/// Searches until the space is covered, a limit is reached, or enough is found.
+pub(crate) fn explore<'a>(
+    frontier: &mut dyn Frontier,
+    setting: &'a Setting<'a>,
+    note: Option<Note<'a>>,
+) -> Explored {
+    let explored = Explored::new(setting.compiled);
+    let mut search = Search {
+        note,
+        setting,
+        max_states: setting.limits.max_states(),
+        reports: Reports::after(&explored),
+        next: 0,
+        explored,
+    };
+    search.explored.stop = search.run(frontier).err();
+    search.explored.instances = frontier.instances();
+    search.explored
+}
+
+/// Is shown the steps of each state, once it is known where they lead.
+type Note<'a> = &'a mut dyn FnMut(&Steps, Range<usize>);
+
+struct Search<'a> {
+    note: Option<Note<'a>>,
+    setting: &'a Setting<'a>,
+    max_states: usize,
+    reports: Reports,
+    /// States in the next layer.
+    next: usize,
+    explored: Explored,
+}
+
+impl Search<'_> {
+    fn run(&mut self, frontier: &mut dyn Frontier) -> Result<(), Stop> {
+        let mut block = vec![frontier.begin()];
+        // Initial states are the children of nobody; the ways to them are no steps.
+        self.take(frontier, &mut block, 0)?;
+        self.explored.transitions = 0;
+        self.explored.actions.fill(0);
+        loop {
+            let mut queue = std::mem::take(&mut self.next);
+            if queue == 0 {
+                self.explored.complete = true;
+                return Ok(());
+            }
+            if self.setting.is_enough(&self.explored) {
+                return Ok(());
+            }
+            frontier.next_layer();
+            if self.explored.depth() == 4 && has(Defect::DroppedLayer) {
+                frontier.next_layer();
+                queue = 0;
+            }
+            while queue > 0 {
+                let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
+                queue -= block.iter().map(|steps| steps.counts.len()).sum::<usize>();
+                self.take(frontier, &mut block, queue)?;
+            }
+        }
+    }
+
+    /// Counts the steps of a block, numbers the states that they lead to, and has these judged.
+    fn take(
+        &mut self,
+        frontier: &mut dyn Frontier,
+        block: &mut [Steps],
+        queue: usize,
+    ) -> Result<(), Stop> {
+        let mut stop = None;
+        let mut fresh = Vec::with_capacity(block.len());
+        let mut inserted = self.insert(block).into_iter();
+        for steps in block {
+            let mut new = Vec::with_capacity(steps.unknown.len());
+            if stop.is_none() {
+                let first = self.explored.states();
+                let inserted = inserted.next();
+                let numbered = self.number(steps, inserted.as_deref(), &mut new);
+                stop = numbered.err().or(steps.stop);
+                let found = self.explored.states() - first;
+                if self.next == 0 && found > 0 {
+                    self.explored.layers.push(first as u32);
+                }
+                self.next += found;
+            }
+            fresh.push(new);
+        }
+        let mut state = (self.explored.states() - count(&fresh)) as u32;
+        let open = self.setting.compiled.open(&self.explored.found);
+        for bits in frontier.keep(&fresh, open) {
+            for bits in bits {
+                self.judge(state, bits, open);
+                state += 1;
+            }
+        }
+        if let Some(stop) = stop.or_else(|| self.setting.clock.memory().stop()) {
+            return Err(stop);
+        }
+        let Setting {
+            clock, observer, ..
+        } = self.setting;
+        self.reports
+            .tell(&self.explored, queue + self.next, clock, *observer);
+        Ok(())
+    }
+
+    /// Has all threads insert the unknown successors of a block, and says which are new. Gives nothing
+    /// where these are few, somebody asks for their ids, or a limit may lie among them.
+    fn insert(&mut self, block: &[Steps]) -> Vec<Vec<bool>> {
+        let unknown: usize = block.iter().map(|steps| steps.unknown.len()).sum();
+        let visited = &mut self.explored.visited;
+        let needs_order = |steps: &Steps| steps.stop.is_some() || !steps.targets.is_empty();
+        if self.setting.pool.threads() == 1
+            || unknown < MANY
+            || visited.len() + unknown > self.max_states
+            || block.iter().any(needs_order)
+        {
+            return Vec::new();
+        }
+        let lists: Vec<&[u64]> = block.iter().map(|steps| &*steps.unknown).collect();
+        visited.insert_all(self.setting.pool, &lists)
+    }
+
+    /// Says of each unknown successor whether it is new, by what [`Search::insert`] found if it did. Ends
+    /// where a limit does.
+    fn number(
+        &mut self,
+        steps: &mut Steps,
+        inserted: Option<&[bool]>,
+        new: &mut Vec<bool>,
+    ) -> Result<(), Stop> {
+        let explored = &mut self.explored;
+        if inserted.is_none() {
+            explored.visited.fetch(&steps.unknown);
+        }
+        let mut full = None;
+        // The state that the steps leave, and its first one.
+        let (mut parent, mut begun) = (0, 0);
+        for (at, (fingerprint, place)) in steps.unknown.iter().zip(&steps.places).enumerate() {
+            while *place >= begun + steps.counts[parent] {
+                begun += steps.counts[parent];
+                parent += 1;
+                explored.ancestry.end_family();
+            }
+            let is_new = if let Some(inserted) = inserted {
+                inserted[at]
+            } else {
+                let is_full = explored.visited.len() >= self.max_states;
+                if is_full && explored.visited.find(*fingerprint) == UNKNOWN {
+                    full = Some(*place as usize);
+                    break;
+                }
+                let (id, is_new) = explored.visited.insert(*fingerprint);
+                if let Some(target) = steps.targets.get_mut(*place as usize) {
+                    *target = id;
+                }
+                is_new
+            };
+            new.push(is_new);
+            if is_new {
+                explored.ancestry.child(place - begun);
+            }
+        }
+        if full.is_none() {
+            for _ in parent..steps.counts.len() {
+                explored.ancestry.end_family();
+            }
+            parent = steps.counts.len();
+        }
+        if !steps.is_beginning && (explored.edges.is_some() || self.note.is_some()) {
+            let mut begun = 0;
+            for count in &steps.counts[..parent] {
+                let row = begun..begun + *count as usize;
+                begun = row.end;
+                if let Some(edges) = &mut explored.edges {
+                    edges.push_row(&steps.targets[row.clone()], &steps.labels[row.clone()]);
+                }
+                if let Some(note) = &mut self.note {
+                    note(steps, row);
+                }
+            }
+        }
+        if let Some(full) = full {
+            steps.kinds.truncate(full);
+            *steps = std::mem::take(steps).tally();
+        }
+        explored.transitions += steps.kinds.len() as u64;
+        for (all, of_these) in explored.actions.iter_mut().zip(&steps.tally) {
+            *all += of_these;
+        }
+        full.map_or(Ok(()), |_| Err(Stop::States))
+    }
+
+    /// Settles claims by a new state.
+    fn judge(&mut self, state: u32, bits: u64, open: u64) {
+        self.setting
+            .compiled
+            .settle(&mut self.explored.found, state, bits, open);
+        if self.explored.edges.is_some() {
+            self.explored.bits.push(bits);
+        }
+    }
+}
+
+fn count(fresh: &[Vec<bool>]) -> usize {
+    let new = fresh.iter().flatten().filter(|is_new| **is_new);
+    new.count()
+}

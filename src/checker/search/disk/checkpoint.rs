@@ -1,0 +1,211 @@
+//! The document that makes two logs a checkpoint: whose they are, and how much of them counts.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::path::Path;
+use std::sync::OnceLock;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use super::SearchError;
+use super::log::Extent;
+use crate::checker::{Bounds, Checkable};
+use crate::counterexample::format::{Origin, digest, first_digits};
+use crate::model::plan::Plan;
+use crate::search::bfs::Explored;
+use crate::search::edges::Instance;
+
+const NAME: &str = "checkpoint.json";
+const SCHEMA: &str = "concord.checkpoint/1";
+
+/// Which search it is.
+pub(crate) struct Identity {
+    /// With its variant.
+    model: String,
+    bounds: Bounds,
+    /// Of the claims, the initial states and the steps out of these.
+    digest: String,
+    /// Which of how many, if several search.
+    pub(super) process: Option<String>,
+}
+
+/// How far a search has come, beside what its logs say.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    pub(crate) actions: Vec<u64>,
+    pub(crate) found: Vec<Option<u32>>,
+    /// None without liveness.
+    pub(crate) instances: Option<Vec<Option<Instance>>>,
+    pub(crate) sums: Sums,
+    /// See [`Checkable::notes`].
+    pub(crate) notes: u64,
+}
+
+/// Sums of fingerprints, which show whether the states that are computed again are those that were found.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Sums {
+    /// Of the states of the current layer that are not expanded.
+    pub(crate) current: u64,
+    /// Of the next layer.
+    pub(crate) next: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Checkpoint {
+    pub(super) known: Extent,
+    pub(super) journal: Extent,
+    pub(super) standing: Standing,
+    /// How many there were, with this one.
+    pub(super) saves: u64,
+    /// The last before it, where another process may not have come as far as this one.
+    pub(super) before: Option<Box<Checkpoint>>,
+}
+
+impl Standing {
+    pub(crate) fn of(
+        explored: &Explored,
+        instances: Vec<Option<Instance>>,
+        sums: Sums,
+        notes: u64,
+    ) -> Self {
+        Standing {
+            actions: explored.actions.clone(),
+            found: explored.found.clone(),
+            instances: explored.edges.is_some().then_some(instances),
+            sums,
+            notes,
+        }
+    }
+
+    pub(crate) fn restore(self, explored: &mut Explored) {
+        explored.transitions = self.actions.iter().sum();
+        explored.actions = self.actions;
+        explored.found = self.found;
+    }
+}
+
+impl Identity {
+    pub(crate) fn of<M: Checkable>(plan: &Plan<'_, M>, origin: &Origin<'_>) -> Self {
+        let mut first = Vec::new();
+        for state in plan.initial() {
+            first.push(plan.model.representative(&state).is_some().into());
+            first.push(plan.fingerprint(&state));
+            plan.steps(&state, &mut Vec::new(), |_, next| {
+                first.push(plan.fingerprint(&next))
+            });
+        }
+        let claims = plan.claims.iter();
+        let claims = claims.map(|claim| {
+            (
+                claim.name,
+                claim.goal.kind(),
+                claim.fairness.weak,
+                claim.fairness.strong,
+            )
+        });
+        Identity {
+            model: format!("{}@{}", origin.model, origin.variant),
+            bounds: plan.model.bounds(),
+            digest: digest(&(claims.collect::<Vec<_>>(), &plan.kinds, first)),
+            process: None,
+        }
+    }
+
+    pub(crate) fn of_process(self, index: usize, count: usize) -> Self {
+        Identity {
+            process: Some(format!("{index} of {count}")),
+            ..self
+        }
+    }
+
+    /// The name of its directory.
+    pub(super) fn directory(&self) -> String {
+        let is_plain = |c: char| c.is_alphanumeric() || "@_".contains(c);
+        self.model.replace(|c| !is_plain(c), "-")
+    }
+
+    /// What a checkpoint must agree in, the most telling first.
+    pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 7], SearchError> {
+        let program = program().map_err(SearchError::io("the file of this program"))?;
+        Ok([
+            ("schema", SCHEMA.into()),
+            ("version", env!("CARGO_PKG_VERSION").into()),
+            ("model", self.model.as_str().into()),
+            ("bounds", self.bounds.clone().into()),
+            ("program", program.into()),
+            ("digest", self.digest.as_str().into()),
+            ("process", self.process.clone().into()),
+        ])
+    }
+}
+
+/// The digest of the running program. Nothing less tells that no step and no predicate has changed.
+fn program() -> io::Result<&'static str> {
+    static DIGEST: OnceLock<String> = OnceLock::new();
+    if let Some(digest) = DIGEST.get() {
+        return Ok(digest);
+    }
+    let mut program = File::open(std::env::current_exe()?)?;
+    let (mut sum, mut buffer) = (Sha256::new(), vec![0; 1 << 16]);
+    while let read @ 1.. = program.read(&mut buffer)? {
+        sum.update(&buffer[..read]);
+    }
+    Ok(DIGEST.get_or_init(|| first_digits(&sum.finalize())))
+}
+
+impl Checkpoint {
+    /// The one in this directory, if there is one.
+    pub(super) fn read(directory: &Path, identity: &Identity) -> Result<Option<Self>, SearchError> {
+        let fields = identity.fields()?;
+        let path = directory.join(NAME);
+        let text = match fs::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            read => read.map_err(SearchError::io(&path))?,
+        };
+        let damaged = |error| SearchError::damaged(&path, error);
+        let document: Value = serde_json::from_slice(&text).map_err(damaged)?;
+        if let Some((what, expected)) = fields.iter().find(|(name, value)| document[name] != *value)
+        {
+            return Err(SearchError::Foreign {
+                path: directory.to_owned(),
+                what: (*what).to_owned(),
+                found: document[what].to_string(),
+                expected: expected.to_string(),
+            });
+        }
+        let checkpoint = Self::deserialize(&document).map_err(damaged)?;
+        if document["checksum"] != digest(&checkpoint) {
+            return Err(SearchError::damaged(path, "its checksum is wrong"));
+        }
+        Ok(Some(checkpoint))
+    }
+
+    /// Makes the one before it that of this directory, since the logs are about to be written over.
+    pub(super) fn take_back(
+        self,
+        directory: &Path,
+        identity: &Identity,
+    ) -> io::Result<Option<Self>> {
+        match &self.before {
+            Some(before) => before.write(directory, identity)?,
+            None => fs::remove_file(directory.join(NAME))?,
+        }
+        Ok(self.before.map(|before| *before))
+    }
+
+    /// Replaces the one in this directory. A crash leaves one of both, and the logs have what either needs.
+    pub(super) fn write(&self, directory: &Path, identity: &Identity) -> io::Result<()> {
+        let mut document = serde_json::to_value(self)?;
+        document["checksum"] = digest(self).into();
+        for (name, value) in identity.fields().map_err(io::Error::other)? {
+            document[name] = value;
+        }
+        let draft = directory.join(NAME).with_extension("new");
+        let mut file = File::create(&draft)?;
+        file.write_all(format!("{document:#}\n").as_bytes())?;
+        file.sync_all()?;
+        fs::rename(draft, directory.join(NAME))
+    }
+}

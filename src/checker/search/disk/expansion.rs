@@ -1,0 +1,144 @@
+//! Successors of states that were computed again, before it is known which of them are new.
+
+use super::replayed::{Reloading, Tree};
+use crate::model::plan::CompiledProperties;
+use crate::search::bfs::Explored;
+use crate::search::edges::Edges;
+use crate::search::frontier::{Frontier, Steps};
+use crate::search::limits::{Clock, Limits};
+use crate::search::visited::Visited;
+
+/// The states that were met lately, and what was expanded in this round.
+pub(crate) struct Expansion {
+    /// Gives numbers of its own, and lasts for as many rounds as there is room.
+    pub(crate) table: Visited,
+    /// The latest states of the table, in its order.
+    pub(crate) candidates: Vec<Candidate>,
+    /// Families that have ended, with those of this round.
+    pub(crate) families: u32,
+    pub(crate) actions: Vec<u64>,
+    /// As [`Explored::found`]; what this round found is a number of the table.
+    pub(crate) found: Vec<Option<u32>>,
+    /// For liveness: the predicates of each candidate, and the steps by numbers of the table.
+    pub(crate) graph: Option<(Vec<u64>, Edges)>,
+}
+
+/// A state that the table did not have.
+pub(crate) struct Candidate {
+    pub(crate) fingerprint: u64,
+    /// The family that it would belong to; once it does, its id.
+    pub(crate) place: u32,
+    pub(crate) step: u32,
+}
+
+impl Expansion {
+    /// With an empty table.
+    pub(crate) fn after(explored: &Explored) -> Self {
+        Expansion {
+            table: Visited::default(),
+            candidates: Vec::new(),
+            families: explored.ancestry.families(),
+            actions: explored.actions.clone(),
+            found: explored.found.clone(),
+            graph: explored.edges.as_ref().map(|_| (Vec::new(), Edges::new())),
+        }
+    }
+
+    /// The id of the next state to expand.
+    pub(crate) fn expanded(&self) -> u32 {
+        self.families - 1
+    }
+
+    /// Makes the initial states candidates.
+    pub(crate) fn begin(&mut self, frontier: &mut dyn Frontier, compiled: &CompiledProperties) {
+        let initial = frontier.begin();
+        self.take_block(frontier, vec![initial], compiled);
+    }
+
+    /// Expands the next states. Gives what [`Reloading::load`] does.
+    pub(crate) fn expand(
+        &mut self,
+        model: &mut dyn Reloading,
+        tree: &Tree<'_>,
+        states: u32,
+        compiled: &CompiledProperties,
+    ) -> Option<u64> {
+        let end = self.expanded() + states;
+        let sum = model.load(self.expanded()..end, tree)?;
+        // A checkpoint is made between whole loads.
+        let unlimited = Limits::default();
+        let clock = Clock::start(&unlimited);
+        while self.expanded() < end {
+            let block = model.frontier().expand(&self.table, &clock);
+            self.take_block(model.frontier(), block, compiled);
+        }
+        Some(sum)
+    }
+
+    /// Leaves an empty one for the next round.
+    pub(crate) fn take_graph(&mut self) -> Option<(Vec<u64>, Edges)> {
+        let graph = self.graph.as_mut()?;
+        Some(std::mem::replace(graph, (Vec::new(), Edges::new())))
+    }
+
+    fn take_block(
+        &mut self,
+        frontier: &mut dyn Frontier,
+        block: Vec<Steps>,
+        compiled: &CompiledProperties,
+    ) {
+        let fresh: Vec<_> = block.into_iter().map(|steps| self.take(steps)).collect();
+        let bits = frontier.keep(&fresh, compiled.open(&self.found));
+        self.judge(compiled, &bits.concat());
+    }
+
+    /// Takes the steps of the next states, and says of each unknown successor whether it is a candidate.
+    fn take(&mut self, mut steps: Steps) -> Vec<bool> {
+        self.table.fetch(&steps.unknown);
+        let mut fresh = Vec::with_capacity(steps.unknown.len());
+        let mut unknown = steps.unknown.iter().zip(&steps.places).peekable();
+        let mut begun = 0;
+        for count in steps.counts {
+            let end = begun + count;
+            while let Some((&fingerprint, &at)) = unknown.next_if(|(_, at)| **at < end) {
+                let (number, is_candidate) = self.table.insert(fingerprint);
+                if let Some(target) = steps.targets.get_mut(at as usize) {
+                    *target = number;
+                }
+                fresh.push(is_candidate);
+                if is_candidate {
+                    self.candidates.push(Candidate {
+                        fingerprint,
+                        place: self.families,
+                        step: at - begun,
+                    });
+                }
+            }
+            if let (Some((_, rows)), false) = (&mut self.graph, steps.is_beginning) {
+                let row = begun as usize..end as usize;
+                rows.push_row(&steps.targets[row.clone()], &steps.labels[row]);
+            }
+            self.families += 1;
+            begun = end;
+        }
+        for (all, of_these) in self.actions.iter_mut().zip(steps.tally) {
+            *all += of_these;
+        }
+        fresh
+    }
+
+    /// Takes the predicates of the latest candidates. One that settles an open claim is new: else it had done so before.
+    fn judge(&mut self, compiled: &CompiledProperties, bits: &[u64]) {
+        let (first, open) = (
+            (self.table.len() - bits.len()) as u32,
+            compiled.open(&self.found),
+        );
+        for (number, bits) in (first..).zip(bits) {
+            compiled.settle(&mut self.found, number, *bits, open);
+        }
+        if let Some((all, _)) = &mut self.graph {
+            all.extend(bits);
+            assert_eq!(all.len(), self.candidates.len(), "each candidate is judged");
+        }
+    }
+}

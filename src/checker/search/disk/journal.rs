@@ -1,0 +1,100 @@
+//! What a search adds to its spanning tree and its graph, as a checkpoint keeps it: numbers of seven bits a byte.
+
+use std::io::{self, BufRead};
+
+use crate::search::bfs::Explored;
+
+/// One addition.
+#[derive(Clone, Copy)]
+pub(crate) enum Entry<'a> {
+    /// A new state, which this step of the current parent leads to.
+    Child(u32),
+    /// The current parent has no more children.
+    EndOfFamily,
+    /// For liveness: the values of the predicates in the next state.
+    Bits(u64),
+    /// For liveness: the steps out of the next state.
+    Row {
+        targets: &'a [u32],
+        labels: &'a [u32],
+    },
+}
+
+/// The number that each kind begins with. A child adds its step to it.
+const END_OF_FAMILY: u64 = 0;
+const BITS: u64 = 1;
+const ROW: u64 = 2;
+const CHILD: u64 = 3;
+
+impl Entry<'_> {
+    #[inline]
+    pub(crate) fn apply(self, explored: &mut Explored) {
+        match (self, &mut explored.edges) {
+            (Entry::Child(step), _) => {
+                let families = explored.ancestry.families();
+                // The parent is in the last layer.
+                if explored.layers.last().is_none_or(|last| families > *last) {
+                    explored.layers.push(explored.states() as u32);
+                }
+                explored.ancestry.child(step);
+            }
+            (Entry::EndOfFamily, _) => explored.ancestry.end_family(),
+            (Entry::Bits(bits), Some(_)) => explored.bits.push(bits),
+            (Entry::Row { targets, labels }, Some(edges)) => edges.push_row(targets, labels),
+            // Liveness was given up later.
+            (Entry::Bits(_) | Entry::Row { .. }, None) => {}
+        }
+    }
+
+    pub(super) fn encode(self, out: &mut Vec<u8>) {
+        let mut put = |number| prost::encoding::encode_varint(number, out);
+        match self {
+            Entry::Child(step) => put(CHILD + u64::from(step)),
+            Entry::EndOfFamily => put(END_OF_FAMILY),
+            Entry::Bits(bits) => [BITS, bits].into_iter().for_each(put),
+            Entry::Row { targets, labels } => {
+                put(ROW);
+                put(targets.len() as u64);
+                targets
+                    .iter()
+                    .chain(labels)
+                    .for_each(|number| put((*number).into()));
+            }
+        }
+    }
+}
+
+/// Applies all entries of a journal.
+pub(super) fn replay(mut journal: impl BufRead, explored: &mut Explored) -> io::Result<()> {
+    let mut row = Vec::new();
+    while !journal.fill_buf()?.is_empty() {
+        let entry = match number(&mut journal)? {
+            END_OF_FAMILY => Entry::EndOfFamily,
+            BITS => Entry::Bits(number(&mut journal)?),
+            ROW => {
+                row.clear();
+                for _ in 0..2 * number(&mut journal)? {
+                    row.push(number(&mut journal)? as u32);
+                }
+                let (targets, labels) = row.split_at(row.len() / 2);
+                Entry::Row { targets, labels }
+            }
+            child => Entry::Child((child - CHILD) as u32),
+        };
+        entry.apply(explored);
+    }
+    Ok(())
+}
+
+fn number(journal: &mut impl BufRead) -> io::Result<u64> {
+    let mut number = 0;
+    for shift in (0..u64::BITS).step_by(7) {
+        let mut byte = [0];
+        journal.read_exact(&mut byte)?;
+        number |= u64::from(byte[0] & 0x7f) << shift;
+        if byte[0] & 0x80 == 0 {
+            break;
+        }
+    }
+    Ok(number)
+}

@@ -1,0 +1,106 @@
+//! The file of known states: a fingerprint and an id for each, little-endian.
+//!
+//! Each round appends a sorted run. Runs are never merged: their order only lets a pass go through its filter from end
+//! to end, without waiting for memory.
+
+use std::io::{self, Read as _};
+use std::sync::{Mutex, PoisonError};
+
+use super::log::Log;
+use crate::search::pool::ThreadPool;
+
+const RECORD: usize = 12;
+
+/// Records that a thread takes at once.
+const SHARE: usize = 1 << 14;
+
+pub(super) fn record(fingerprint: u64, id: u32) -> [u8; RECORD] {
+    let mut record = [0; RECORD];
+    record[..8].copy_from_slice(&fingerprint.to_le_bytes());
+    record[8..].copy_from_slice(&id.to_le_bytes());
+    record
+}
+
+#[inline]
+fn parts([fingerprint @ .., a, b, c, d]: [u8; RECORD]) -> (u64, u32) {
+    (
+        u64::from_le_bytes(fingerprint),
+        u32::from_le_bytes([a, b, c, d]),
+    )
+}
+
+/// Shows all records in their order.
+pub(super) fn each(log: &mut Log, mut each: impl FnMut(u64, u32)) -> io::Result<()> {
+    let bytes = log.len();
+    let (mut reader, mut record) = (log.read(bytes)?, [0; RECORD]);
+    for _ in 0..bytes / RECORD as u64 {
+        reader.read_exact(&mut record)?;
+        let (fingerprint, id) = parts(record);
+        each(fingerprint, id);
+    }
+    Ok(())
+}
+
+/// Passes over the first `states` records. Shows `meet` the fingerprints and ids of all that are `wanted`, and of few
+/// others.
+pub(super) fn pass(
+    log: &mut Log,
+    states: usize,
+    wanted: impl ExactSizeIterator<Item = u64>,
+    pool: ThreadPool,
+    meet: impl Fn(&[u64], &[u32]) + Sync,
+) -> io::Result<()> {
+    if states == 0 || wanted.len() == 0 {
+        return Ok(());
+    }
+    let filter = Filter::of(wanted);
+    let file = Mutex::new((log.read(states as u64 * RECORD as u64)?, states));
+    let passed = pool.each(vec![(); pool.threads()], |()| {
+        let mut records = vec![[0; RECORD]; SHARE.min(states)];
+        let (mut fingerprints, mut ids) = (vec![0; records.len()], vec![0; records.len()]);
+        loop {
+            let mut file = file.lock().unwrap_or_else(PoisonError::into_inner);
+            let (reader, left) = &mut *file;
+            if *left == 0 {
+                return Ok(());
+            }
+            records.truncate(*left);
+            *left -= records.len();
+            reader.read_exact(records.as_flattened_mut())?;
+            drop(file);
+            let mut met = 0;
+            for record in &records {
+                // No branch could foresee which are wanted.
+                (fingerprints[met], ids[met]) = parts(*record);
+                met += usize::from(filter.may_have(fingerprints[met]));
+            }
+            meet(&fingerprints[..met], &ids[..met]);
+        }
+    });
+    passed.into_iter().collect()
+}
+
+/// A Bloom filter of 16 bits for each fingerprint, whose high bits choose a word and whose low bits three bits in it.
+struct Filter(Vec<u64>);
+
+impl Filter {
+    fn of(fingerprints: impl ExactSizeIterator<Item = u64>) -> Self {
+        let mut filter = Filter(vec![0; fingerprints.len().div_ceil(4)]);
+        for fingerprint in fingerprints {
+            let (word, bits) = filter.place(fingerprint);
+            filter.0[word] |= bits;
+        }
+        filter
+    }
+
+    fn may_have(&self, fingerprint: u64) -> bool {
+        let (word, bits) = self.place(fingerprint);
+        self.0[word] & bits == bits
+    }
+
+    fn place(&self, fingerprint: u64) -> (usize, u64) {
+        let word = (u128::from(fingerprint) * self.0.len() as u128) >> 64;
+        let bit = |from: u32| 1 << (fingerprint >> from & 63);
+        (word as usize, bit(0) | bit(6) | bit(12))
+    }
+}

@@ -1,0 +1,209 @@
+//! A frontier that keeps no layer, but computes its states again.
+//!
+//! Neighbours in a layer share most of their way from an initial state. So a thread keeps the way to its last state, and
+//! expands each ancestor of its states once.
+
+use std::ops::Range;
+
+use crate::checker::Checkable;
+use crate::model::plan::Plan;
+use crate::search::ancestry::Ancestry;
+use crate::search::edges::Instance;
+use crate::search::frontier::Frontier;
+use crate::search::pool::ThreadPool;
+use crate::search::values::Values;
+
+/// What the search on disk asks of a model.
+pub(crate) trait Reloading {
+    fn frontier(&mut self) -> &mut dyn Frontier;
+
+    /// A layer begins, or goes on after a checkpoint. If it `is_kept`, all of it will be loaded, and later ways begin there.
+    fn enter(&mut self, first: u32, is_kept: bool);
+
+    /// Makes the next states of the layer those that the frontier expands. Gives the sum of their fingerprints; none if a
+    /// step is no longer there.
+    fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64>;
+
+    /// The table was emptied: a successor that was met before may be asked for again.
+    fn spilled(&mut self);
+
+    /// See [`Checkable::notes`].
+    fn notes(&self) -> u64;
+
+    /// Goes on with the labels and notes of a checkpoint.
+    fn recall(&mut self, instances: &[Option<Instance>], notes: u64);
+}
+
+/// The spanning tree, with its [`Ancestry::index`].
+pub(crate) struct Tree<'a> {
+    pub(crate) ancestry: &'a Ancestry,
+    pub(crate) index: &'a [u32],
+}
+
+pub(crate) struct Replayed<'a, 'm, M: Checkable> {
+    plan: &'a Plan<'m, M>,
+    pool: ThreadPool,
+    values: Values<'a, 'm, M>,
+    /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
+    base: Option<Layer<M::State>>,
+    /// The current layer so far, if it is kept.
+    kept: Option<Layer<M::State>>,
+    /// Of each thread.
+    ways: Vec<Way<M>>,
+}
+
+struct Layer<S> {
+    first: u32,
+    states: Vec<S>,
+}
+
+/// The ancestors of a state, the parent first.
+struct Way<M: Checkable> {
+    ancestors: Vec<Ancestor<M::State>>,
+    actions: Vec<M::Action>,
+}
+
+struct Ancestor<S> {
+    /// None for the parent of the initial states.
+    id: Option<u32>,
+    /// The number of its step on the way.
+    step: u32,
+    /// Each is taken once at most, since ids ascend.
+    successors: Vec<Option<S>>,
+}
+
+impl<'a, 'm, M: Checkable> Replayed<'a, 'm, M> {
+    pub(crate) fn new(plan: &'a Plan<'m, M>, pool: ThreadPool) -> Self {
+        Replayed {
+            plan,
+            pool,
+            values: Values::new(plan, pool, plan.has_liveness),
+            base: None,
+            kept: None,
+            ways: Vec::new(),
+        }
+    }
+}
+
+impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
+    fn frontier(&mut self) -> &mut dyn Frontier {
+        &mut self.values
+    }
+
+    fn enter(&mut self, first: u32, is_kept: bool) {
+        self.base = self.kept.take().or(self.base.take());
+        self.kept = is_kept.then(|| Layer {
+            first,
+            states: Vec::new(),
+        });
+        self.ways.clear();
+        self.ways.resize_with(self.pool.threads(), || Way {
+            ancestors: Vec::new(),
+            actions: Vec::new(),
+        });
+    }
+
+    fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
+        let (plan, base) = (self.plan, self.base.as_ref());
+        let share = ids.len().div_ceil(self.ways.len()).max(1);
+        let shares = ids.clone().step_by(share).zip(&mut self.ways);
+        let loaded = self.pool.each(shares.collect(), |(first, way)| {
+            let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
+            for id in (first..ids.end).take(share) {
+                let state = way.to(id, plan, tree, base)?;
+                sum = sum.wrapping_add(plan.fingerprint(&state));
+                states.push(state);
+            }
+            Some((states, sum))
+        });
+        let (mut all, mut sum) = (Vec::with_capacity(ids.len()), 0_u64);
+        for share in loaded {
+            let (mut states, of_these) = share?;
+            all.append(&mut states);
+            sum = sum.wrapping_add(of_these);
+        }
+        if let Some(kept) = &mut self.kept {
+            kept.states.extend_from_slice(&all);
+        }
+        self.values.replace(all);
+        Some(sum)
+    }
+
+    fn spilled(&mut self) {
+        self.values.forget_recent();
+    }
+
+    fn notes(&self) -> u64 {
+        self.plan.model.notes()
+    }
+
+    fn recall(&mut self, instances: &[Option<Instance>], notes: u64) {
+        for instance in instances.iter().flatten() {
+            self.values.label(*instance);
+        }
+        self.plan.model.recall(notes);
+    }
+}
+
+impl<M: Checkable> Way<M> {
+    /// The state with this id, which is in the same layer as the last one and behind it.
+    fn to(
+        &mut self,
+        id: u32,
+        plan: &Plan<'_, M>,
+        tree: &Tree<'_>,
+        base: Option<&Layer<M::State>>,
+    ) -> Option<M::State> {
+        // Up to an ancestor whose successors can be had.
+        let (mut child, mut height) = (id, 0);
+        loop {
+            let id = tree.ancestry.parent(tree.index, child);
+            let step = tree.ancestry.step(child);
+            let is_expanded = self.ancestors.get(height).is_some_and(|last| last.id == id);
+            if height == self.ancestors.len() {
+                let successors = Vec::new();
+                self.ancestors.push(Ancestor {
+                    id,
+                    step,
+                    successors,
+                });
+            }
+            let ancestor = &mut self.ancestors[height];
+            (ancestor.id, ancestor.step) = (id, step);
+            if is_expanded {
+                break;
+            }
+            let Some(parent) = id else {
+                ancestor.successors = plan.initial().map(Some).collect();
+                break;
+            };
+            if let Some(state) =
+                base.and_then(|base| base.states.get((parent - base.first) as usize))
+            {
+                self.expand(height, state, plan);
+                break;
+            }
+            (child, height) = (parent, height + 1);
+        }
+        loop {
+            let ancestor = &mut self.ancestors[height];
+            let state = ancestor
+                .successors
+                .get_mut(ancestor.step as usize)?
+                .take()?;
+            if height == 0 {
+                return Some(state);
+            }
+            height -= 1;
+            self.expand(height, &state, plan);
+        }
+    }
+
+    fn expand(&mut self, height: usize, state: &M::State, plan: &Plan<'_, M>) {
+        let successors = &mut self.ancestors[height].successors;
+        successors.clear();
+        plan.steps(state, &mut self.actions, |_, next| {
+            successors.push(Some(next))
+        });
+    }
+}

@@ -1,0 +1,272 @@
+//! Layers and rounds of the search on disk, within its memory. Nothing here depends on a model.
+
+use std::io;
+use std::time::Instant;
+
+use super::checkpoint::{Identity, Standing, Sums};
+use super::replayed::{Reloading, Tree};
+use super::round::Round;
+use super::store::{SAVE_EVERY, Store};
+use super::{Disk, SearchError};
+use crate::search::bfs::{Explored, Setting};
+use crate::search::limits::{Notice, Stop};
+use crate::search::liveness;
+use crate::search::progress::Reports;
+
+/// Bytes of memory for each state that is expanded at once, and for each state of a layer that is kept. The size of
+/// states is not known, so these are generous.
+const FOR_EXPANDED: usize = 1 << 19;
+const FOR_KEPT: usize = 1 << 17;
+
+/// Bytes that a program may well have before it has searched anything.
+const PROGRAM: usize = 64 << 20;
+
+/// States that a thread expands at once, at most.
+const TURN: usize = 1024;
+
+/// As [`explore`](crate::search::bfs::explore) in memory.
+pub(crate) fn explore(
+    model: &mut dyn Reloading,
+    setting: &Setting<'_>,
+    disk: &Disk,
+    identity: &Identity,
+) -> Result<Explored, SearchError> {
+    let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
+    // What the process has beyond this is mostly left over from earlier runs, and is used again.
+    let program = setting.clock.memory().look().min(PROGRAM.max(memory / 4));
+    let mut explored = Explored::new(setting.compiled);
+    explored
+        .ancestry
+        .reserve(memory.min(setting.limits.max_states()));
+    let (store, standing) = Store::open(disk, identity, &mut explored, Ok)?;
+    let mut search = Search {
+        model,
+        setting,
+        store,
+        round: Round::after(&explored, 0),
+        reports: Reports::after(&explored),
+        explored,
+        index: Vec::new(),
+        sums: Sums::default(),
+        memory,
+        room: room(memory.saturating_sub(program)),
+        max_in_memory: disk.max_in_memory,
+        saved: None,
+    };
+    search.explored.stop = match search.run(standing) {
+        Ok(()) => search.lacks_liveness().then_some(Stop::Memory),
+        Err(End::Limit(stop)) => Some(stop),
+        Err(End::Disk(error)) => {
+            search.tell(Notice::DiskFailed(error.to_string()));
+            Some(Stop::Memory)
+        }
+        Err(End::Unstable) => return Err(SearchError::Unstable),
+    };
+    search.explored.instances = search.model.frontier().instances();
+    Ok(search.explored)
+}
+
+/// How much of the free memory is planned with. Allocators keep for a moment what was freed, which of a small table is all.
+fn room(free: usize) -> usize {
+    free - (free / 2).min(256 << 20).max(free / 8)
+}
+
+/// Why a search ends early.
+enum End {
+    Limit(Stop),
+    Disk(io::Error),
+    Unstable,
+}
+
+impl From<io::Error> for End {
+    fn from(error: io::Error) -> Self {
+        End::Disk(error)
+    }
+}
+
+struct Search<'a> {
+    model: &'a mut dyn Reloading,
+    setting: &'a Setting<'a>,
+    store: Store<'a>,
+    round: Round,
+    /// Up to the last round.
+    explored: Explored,
+    /// Of its spanning tree.
+    index: Vec<u32>,
+    sums: Sums,
+    /// Bytes that the process may have, and of these the bytes for what is explored and for the round.
+    memory: usize,
+    room: usize,
+    max_in_memory: usize,
+    saved: Option<Instant>,
+    reports: Reports,
+}
+
+impl Search<'_> {
+    fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
+        match standing {
+            Some(standing) => self.resume(standing),
+            None => self.begin()?,
+        }
+        while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
+            let is_small = layer.len() <= (self.memory / FOR_KEPT).min(self.max_in_memory);
+            self.model.enter(layer.start, is_whole && is_small);
+            self.explored.ancestry.index(&mut self.index);
+            self.expand_layer(layer.end)?;
+        }
+        Ok(self.save()?)
+    }
+
+    fn begin(&mut self) -> Result<(), End> {
+        self.spill();
+        self.round
+            .expansion
+            .begin(self.model.frontier(), self.setting.compiled);
+        self.end_round(true)
+    }
+
+    fn resume(&mut self, standing: Standing) {
+        self.model.recall(
+            standing.instances.as_deref().unwrap_or_default(),
+            standing.notes,
+        );
+        self.sums = standing.sums;
+        standing.restore(&mut self.explored);
+        self.spill();
+        self.tell(Notice::Resumed {
+            states: self.explored.states(),
+            depth: self.explored.depth(),
+        });
+        if self.lacks_liveness() {
+            self.tell(Notice::LivenessGivenUp);
+        }
+    }
+
+    /// Expands what is left of the layer that ends before this id.
+    fn expand_layer(&mut self, end: u32) -> Result<(), End> {
+        let at_once = (self.memory / FOR_EXPANDED).min(self.max_in_memory);
+        let at_once = at_once.clamp(1, TURN * self.setting.pool.threads()) as u32;
+        loop {
+            if let Some(stop) = self.stop() {
+                self.end_round(false)?;
+                self.save()?;
+                return Err(End::Limit(stop));
+            }
+            self.expand(at_once.min(end - self.round.expansion.expanded()))?;
+            let ends_layer = self.round.expansion.expanded() == end;
+            let is_full = self.is_full();
+            if ends_layer || is_full {
+                self.end_round(ends_layer)?;
+                self.make_room(is_full);
+            }
+            let queue = self.explored.states() - self.round.expansion.expanded() as usize;
+            let Setting {
+                clock, observer, ..
+            } = self.setting;
+            self.reports.tell(&self.explored, queue, clock, *observer);
+            if ends_layer {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Expands the next states.
+    fn expand(&mut self, states: u32) -> Result<(), End> {
+        let tree = Tree {
+            ancestry: &self.explored.ancestry,
+            index: &self.index,
+        };
+        let sum = self
+            .round
+            .expansion
+            .expand(self.model, &tree, states, self.setting.compiled);
+        self.sums.current = self.sums.current.wrapping_sub(sum.ok_or(End::Unstable)?);
+        Ok(())
+    }
+
+    fn end_round(&mut self, ends_layer: bool) -> Result<(), End> {
+        if ends_layer && self.sums.current != 0 {
+            return Err(End::Unstable);
+        }
+        let pool = self.setting.pool;
+        let new = self.round.look_up(&mut self.store, pool)?;
+        if self.explored.states() + new > self.setting.limits.max_states() {
+            return Err(End::Limit(Stop::States));
+        }
+        let sum = self.round.commit(&mut self.store, &mut self.explored, pool);
+        self.setting.clock.memory().look();
+        self.store.written()?;
+        self.sums.next = self.sums.next.wrapping_add(sum);
+        if ends_layer {
+            self.sums.current = std::mem::take(&mut self.sums.next);
+        }
+        if self.saved.is_none_or(|saved| saved.elapsed() >= SAVE_EVERY) {
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    /// Between two rounds.
+    fn make_room(&mut self, was_full: bool) {
+        if self.explored.edges.is_some() && self.room_for_round() < self.room / 8 {
+            self.explored.edges = None;
+            self.tell(Notice::LivenessGivenUp);
+            self.spill();
+        } else if was_full {
+            self.spill();
+        }
+    }
+
+    /// Empties the table, between two rounds.
+    fn spill(&mut self) {
+        self.model.spilled();
+        // The old one goes first, so that the new one takes its place.
+        self.round = Round::after(&self.explored, 0);
+        self.round = Round::after(&self.explored, self.room_for_round());
+    }
+
+    fn save(&mut self) -> io::Result<()> {
+        let instances = self.model.frontier().instances();
+        self.store.save(Standing::of(
+            &self.explored,
+            instances,
+            self.sums,
+            self.model.notes(),
+        ))?;
+        self.saved = Some(Instant::now());
+        Ok(())
+    }
+
+    fn tell(&mut self, notice: Notice) {
+        self.setting.tell(notice, &mut self.explored);
+    }
+
+    fn stop(&self) -> Option<Stop> {
+        let clock = self.setting.clock;
+        // Smaller rounds would do little else than pass over the file.
+        let is_short =
+            self.room_for_round() <= self.room / 16 || clock.memory().look() > self.memory;
+        clock.stop().or(is_short.then_some(Stop::Memory))
+    }
+
+    fn is_full(&self) -> bool {
+        self.round.bytes() >= self.room_for_round()
+            || self.round.expansion.table.len() >= self.max_in_memory
+    }
+
+    fn room_for_round(&self) -> usize {
+        let tree = self.explored.states() / 2 * 3;
+        // A graph that grows is there twice for a moment, and in the end it is searched for cycles.
+        let cycles = self.explored.states() * liveness::BYTES;
+        let graph = self
+            .explored
+            .edges
+            .as_ref()
+            .map(|edges| edges.bytes() + edges.bytes().max(cycles));
+        self.room.saturating_sub(tree + graph.unwrap_or(0))
+    }
+
+    fn lacks_liveness(&self) -> bool {
+        self.setting.compiled.has_liveness() && self.explored.edges.is_none()
+    }
+}

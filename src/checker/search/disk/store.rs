@@ -1,0 +1,201 @@
+//! The files of one search.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::checkpoint::{Checkpoint, Identity, Standing};
+use super::journal::{self, Entry};
+use super::log::{Extent, Log};
+use super::{Disk, SearchError, known};
+use crate::search::bfs::Explored;
+
+/// Least time between two checkpoints, so that thin layers do not wait for the disk.
+pub(crate) const SAVE_EVERY: Duration = Duration::from_millis(50);
+
+const KNOWN: &str = "known.bin";
+const JOURNAL: &str = "journal.bin";
+
+/// A write that fails is told by [`Store::written`], and none follows it: the round in memory can be finished.
+pub(crate) struct Store<'a> {
+    pub(super) known: Log,
+    resumable: Option<Resumable<'a>>,
+    /// Bytes that may still be written.
+    room: u64,
+    failure: Option<io::Error>,
+}
+
+/// What only a checkpoint has.
+struct Resumable<'a> {
+    directory: PathBuf,
+    identity: &'a Identity,
+    journal: Log,
+    encoded: Vec<u8>,
+    last: Option<Checkpoint>,
+}
+
+impl<'a> Store<'a> {
+    /// Opens or makes them. If they are a checkpoint, `explored` gets its tree and graph. `agree` is told how often it was
+    /// saved, and may take the last time back.
+    pub(crate) fn open(
+        disk: &Disk,
+        identity: &'a Identity,
+        explored: &mut Explored,
+        agree: impl FnOnce(u64) -> Result<u64, SearchError>,
+    ) -> Result<(Self, Option<Standing>), SearchError> {
+        let Some(directory) = &disk.directory else {
+            let file = tempfile::tempfile().map_err(SearchError::io(tempfile::env::temp_dir()))?;
+            return Ok((
+                Self::new(disk, Log::new(file, Extent::default()), None),
+                None,
+            ));
+        };
+        let directory = directory.join(identity.directory());
+        fs::create_dir_all(&directory).map_err(SearchError::io(&directory))?;
+        let paths = [KNOWN, JOURNAL].map(|name| directory.join(name));
+        let known = open(&paths[0])?;
+        match known.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Err(SearchError::InUse { path: directory }),
+            Err(TryLockError::Error(error)) => return Err(SearchError::io(directory)(error)),
+        }
+        let mut last = Checkpoint::read(&directory, identity)?;
+        let agreed = agree(last.as_ref().map_or(0, |last| last.saves))?;
+        if let Some(ahead) = last.take_if(|last| last.saves > agreed) {
+            last = ahead
+                .take_back(&directory, identity)
+                .map_err(SearchError::io(&directory))?;
+        }
+        let (extents, standing) = match &last {
+            Some(found) => ([found.known, found.journal], Some(found.standing.clone())),
+            None => Default::default(),
+        };
+        let known = verified(known, extents[0], &paths[0])?;
+        let mut journal = verified(open(&paths[1])?, extents[1], &paths[1])?;
+        if standing
+            .as_ref()
+            .is_some_and(|standing| standing.instances.is_none())
+        {
+            explored.edges = None;
+        }
+        let entries = journal.read(journal.len());
+        let replayed = entries.and_then(|entries| journal::replay(entries, explored));
+        replayed.map_err(SearchError::io(&paths[1]))?;
+        let resumable = Resumable {
+            directory,
+            identity,
+            journal,
+            encoded: Vec::new(),
+            last,
+        };
+        Ok((Self::new(disk, known, Some(resumable)), standing))
+    }
+
+    fn new(disk: &Disk, known: Log, resumable: Option<Resumable<'a>>) -> Self {
+        let journal = resumable
+            .as_ref()
+            .map_or(0, |resumable| resumable.journal.len());
+        Store {
+            room: disk.max_bytes.saturating_sub(known.len() + journal),
+            known,
+            resumable,
+            failure: None,
+        }
+    }
+
+    pub(crate) fn add_known(&mut self, fingerprint: u64, id: u32) {
+        if self.failure.is_none() {
+            let record = known::record(fingerprint, id);
+            self.failure = append(&mut self.known, &record, &mut self.room).err();
+        }
+    }
+
+    /// Shows every fingerprint that was added, with its id.
+    pub(crate) fn each_known(&mut self, each: impl FnMut(u64, u32)) -> Result<(), SearchError> {
+        known::each(&mut self.known, each).map_err(SearchError::io(self.directory()))
+    }
+
+    /// Where its files are.
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.resumable
+            .as_ref()
+            .map_or_else(tempfile::env::temp_dir, |resumable| {
+                resumable.directory.clone()
+            })
+    }
+
+    /// Applies an entry, and keeps it for whoever resumes.
+    #[inline]
+    pub(crate) fn add(&mut self, entry: Entry<'_>, explored: &mut Explored) {
+        entry.apply(explored);
+        if let (
+            Some(Resumable {
+                journal, encoded, ..
+            }),
+            None,
+        ) = (&mut self.resumable, &self.failure)
+        {
+            encoded.clear();
+            entry.encode(encoded);
+            self.failure = append(journal, encoded, &mut self.room).err();
+        }
+    }
+
+    /// Whether all was taken that was added. If not, the store is of no more use.
+    pub(crate) fn written(&mut self) -> io::Result<()> {
+        self.failure.take().map_or(Ok(()), Err)
+    }
+
+    /// Makes what was added the checkpoint, if one is kept.
+    pub(crate) fn save(&mut self, standing: Standing) -> io::Result<()> {
+        let Some(resumable) = &mut self.resumable else {
+            return Ok(());
+        };
+        let before = resumable.last.take().map(|last| {
+            Box::new(Checkpoint {
+                before: None,
+                ..last
+            })
+        });
+        let checkpoint = Checkpoint {
+            saves: before.as_ref().map_or(1, |before| before.saves + 1),
+            before: before.filter(|_| resumable.identity.process.is_some()),
+            known: self.known.sync()?,
+            journal: resumable.journal.sync()?,
+            standing,
+        };
+        resumable
+            .last
+            .insert(checkpoint)
+            .write(&resumable.directory, resumable.identity)
+    }
+}
+
+fn open(path: &Path) -> Result<File, SearchError> {
+    let opened = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path);
+    opened.map_err(SearchError::io(path))
+}
+
+fn verified(file: File, extent: Extent, path: &Path) -> Result<Log, SearchError> {
+    let mut log = Log::new(file, extent);
+    match log.is_intact().map_err(SearchError::io(path))? {
+        true => Ok(log),
+        false => Err(SearchError::damaged(
+            path,
+            "it is too short, or its checksum is wrong",
+        )),
+    }
+}
+
+#[inline]
+fn append(log: &mut Log, bytes: &[u8], room: &mut u64) -> io::Result<()> {
+    let left = room.checked_sub(bytes.len() as u64);
+    *room = left.ok_or_else(|| io::Error::other("the files have reached their limit"))?;
+    log.append(bytes)
+}

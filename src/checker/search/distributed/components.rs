@@ -1,0 +1,305 @@
+//! Fair components of a graph that no process has whole.
+//!
+//! One-way-catch-them-young alternates two trimmings until nothing is left that is on no fair cycle: of states without a
+//! predecessor, and of states that fairness rules out. The second would take a pass for each instance of an action, of
+//! which there are thousands. So states are coloured by their greatest ancestor, as Orzan does, which sets one strongly
+//! connected component of each colour apart, and all instances are counted at once in each.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::End;
+use super::graph::Graph;
+use crate::search::liveness::Constraint;
+
+/// The colour of a state that is trimmed, and the component of one that is in no fair one.
+pub(super) const NONE: u32 = u32::MAX;
+
+/// Components whose roots are within so many ids are judged together.
+const BATCH: u32 = 1 << 18;
+
+/// For each place, the root of the fair component of the region that it is in.
+pub(super) fn fair_components(
+    graph: &Graph<'_>,
+    region: &[bool],
+    constraints: &[Constraint],
+) -> Result<Vec<u32>, End> {
+    let mut trimming = Trimming {
+        graph,
+        constraints,
+        colours: region
+            .iter()
+            .map(|is_in| if *is_in { 0 } else { NONE })
+            .collect(),
+        fair: vec![NONE; region.len()],
+    };
+    loop {
+        trimming.eliminate()?;
+        if !graph.any(trimming.left().next().is_some())? {
+            return Ok(trimming.fair);
+        }
+        trimming.colour()?;
+        let arrivals = trimming.arrivals()?;
+        let members = trimming.reaching_roots(&arrivals)?;
+        let last = members
+            .last()
+            .map_or(0, |place| trimming.colours[*place] / BATCH);
+        let mut rest = &members[..];
+        for batch in 0..=graph.process.gather(&last)?.into_iter().fold(0, u32::max) {
+            let these;
+            (these, rest) = rest
+                .split_at(rest.partition_point(|place| trimming.colours[*place] / BATCH == batch));
+            trimming.judge(these, &arrivals)?;
+        }
+    }
+}
+
+struct Trimming<'a> {
+    graph: &'a Graph<'a>,
+    constraints: &'a [Constraint],
+    /// No cycle has two colours, so only steps within one count.
+    colours: Vec<u32>,
+    fair: Vec<u32>,
+}
+
+/// A step within a colour, at the home of its target.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Arrival {
+    place: u32,
+    source: u32,
+    label: u32,
+}
+
+/// Those of a sorted list at one place.
+fn at(arrivals: &[Arrival], place: usize) -> impl Iterator<Item = &Arrival> {
+    let first = arrivals.partition_point(|arrival| arrival.place < place as u32);
+    arrivals[first..]
+        .iter()
+        .take_while(move |arrival| arrival.place == place as u32)
+}
+
+impl Trimming<'_> {
+    fn left(&self) -> impl DoubleEndedIterator<Item = usize> {
+        (0..self.colours.len()).filter(|place| self.colours[*place] != NONE)
+    }
+
+    /// Trims states without a predecessor, and those that have none then.
+    fn eliminate(&mut self) -> Result<(), End> {
+        let mut predecessors = vec![0_u32; self.colours.len()];
+        let count = |predecessors: &mut Vec<u32>, active: Vec<usize>, change: i32| {
+            self.graph.flood(
+                predecessors,
+                active,
+                |_, place, out| {
+                    self.graph
+                        .row(place)
+                        .for_each(|edge| out.send(edge.target, self.colours[place]))
+                },
+                |predecessors, place, colour| {
+                    colour == self.colours[place] && {
+                        predecessors[place] = predecessors[place].wrapping_add_signed(change);
+                        predecessors[place] == 0
+                    }
+                },
+            )
+        };
+        count(&mut predecessors, self.left().collect(), 1)?;
+        let first = self
+            .left()
+            .filter(|place| predecessors[*place] == 0)
+            .collect();
+        count(&mut predecessors, first, -1)?;
+        let states = self.colours.iter_mut().zip(predecessors);
+        states
+            .filter(|(_, predecessors)| *predecessors == 0)
+            .for_each(|(colour, _)| *colour = NONE);
+        Ok(())
+    }
+
+    /// Gives each state the greatest id that reaches it. Ids grow along most steps, so most colours are small.
+    fn colour(&mut self) -> Result<(), End> {
+        // With each, whether it has yet to tell its successors.
+        let mut greatest = vec![(NONE, true); self.colours.len()];
+        self.left()
+            .for_each(|place| greatest[place].0 = self.graph.id(place));
+        self.graph.flood(
+            &mut greatest,
+            self.left().rev(),
+            |greatest, place, out| {
+                greatest[place].1 = false;
+                for edge in self
+                    .graph
+                    .row(place)
+                    .filter(|edge| edge.target < greatest[place].0)
+                {
+                    out.send(edge.target, (self.colours[place], greatest[place].0));
+                }
+            },
+            |greatest, place, (colour, id)| {
+                colour == self.colours[place]
+                    && id > greatest[place].0
+                    && !std::mem::replace(&mut greatest[place], (id, true)).1
+            },
+        )?;
+        self.colours = greatest.into_iter().map(|(id, _)| id).collect();
+        Ok(())
+    }
+
+    fn arrivals(&self) -> Result<Vec<Arrival>, End> {
+        let mut arrivals = Vec::new();
+        self.graph.flood(
+            &mut arrivals,
+            self.left(),
+            |_, place, out| {
+                for edge in self
+                    .graph
+                    .row(place)
+                    .filter(|edge| edge.target <= self.colours[place])
+                {
+                    out.send(
+                        edge.target,
+                        (self.colours[place], self.graph.id(place), edge.label),
+                    );
+                }
+            },
+            |arrivals, place, (colour, source, label)| {
+                if colour == self.colours[place] {
+                    arrivals.push(Arrival {
+                        place: place as u32,
+                        source,
+                        label,
+                    });
+                }
+                false
+            },
+        )?;
+        arrivals.sort_unstable();
+        Ok(arrivals)
+    }
+
+    /// The places that reach the state after which they are coloured, and so are in its component; sorted by that.
+    fn reaching_roots(&self, arrivals: &[Arrival]) -> Result<Vec<usize>, End> {
+        let is_root = |place: usize| self.colours[place] == self.graph.id(place);
+        let mut reaches: Vec<bool> = (0..self.colours.len()).map(is_root).collect();
+        self.graph.flood(
+            &mut reaches,
+            self.left().filter(|place| is_root(*place)),
+            |_, place, out| at(arrivals, place).for_each(|arrival| out.send(arrival.source, ())),
+            |reaches, place, ()| !std::mem::replace(&mut reaches[place], true),
+        )?;
+        let mut members: Vec<usize> = self.left().filter(|place| reaches[*place]).collect();
+        members.sort_by_key(|place| self.colours[*place]);
+        Ok(members)
+    }
+
+    /// Has the home of each root judge its component, and trims all that is settled by that.
+    fn judge(&mut self, members: &[usize], arrivals: &[Arrival]) -> Result<(), End> {
+        let process = self.graph.process;
+        let (mut parts, mut tallies) = (process.lists(), process.lists());
+        for part in members.chunk_by(|a, b| self.colours[*a] == self.colours[*b]) {
+            let root = self.colours[part[0]];
+            parts[process.home(root)].push(part);
+            tallies[process.home(root)].push((root, self.tally(part, arrivals)));
+        }
+        let (mut wholes, mut roots) = (BTreeMap::<u32, Tally>::new(), process.lists());
+        for (tallies, roots) in process.exchange(&tallies)?.into_iter().zip(&mut roots) {
+            for (root, tally) in tallies {
+                wholes.entry(root).or_default().add(tally);
+                roots.push(root);
+            }
+        }
+        let judged = roots.iter().map(|roots| {
+            roots
+                .iter()
+                .map(|root| wholes[root].judge(self.constraints))
+                .collect()
+        });
+        let judged: Vec<Vec<Judgement>> = process.exchange(&judged.collect::<Vec<_>>())?;
+        for (part, judgement) in parts.iter().flatten().zip(judged.iter().flatten()) {
+            for &place in *part {
+                match judgement {
+                    Judgement::Fair => self.fair[place] = self.colours[place],
+                    Judgement::Without(labels)
+                        if self
+                            .graph
+                            .row(place)
+                            .all(|edge| !labels.contains(&edge.label)) =>
+                    {
+                        continue;
+                    }
+                    Judgement::Without(_) | Judgement::Unfair => {}
+                }
+                self.colours[place] = NONE;
+            }
+        }
+        Ok(())
+    }
+
+    fn tally(&self, part: &[usize], arrivals: &[Arrival]) -> Tally {
+        let mut tally = Tally {
+            states: part.len(),
+            ..Tally::default()
+        };
+        for &place in part {
+            // What leads into the component within its colour is in it.
+            tally
+                .taken
+                .extend(at(arrivals, place).map(|arrival| arrival.label));
+            let labels = self.graph.row(place).map(|edge| edge.label);
+            for label in labels
+                .filter(|label| self.constraints[*label as usize] != Constraint::None)
+                .collect::<BTreeSet<_>>()
+            {
+                *tally.enabled.entry(label).or_default() += 1;
+            }
+        }
+        tally
+    }
+}
+
+/// Of a component, or of the part of it that one process has.
+#[derive(Default, Serialize, Deserialize)]
+struct Tally {
+    states: usize,
+    /// In how many of them each label is enabled to which fairness is owed.
+    enabled: BTreeMap<u32, usize>,
+    /// The labels of the steps within it.
+    taken: BTreeSet<u32>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Judgement {
+    Fair,
+    Unfair,
+    /// A fair path can at most stay where none of these labels is enabled.
+    Without(BTreeSet<u32>),
+}
+
+impl Tally {
+    fn add(&mut self, other: Tally) {
+        self.states += other.states;
+        self.taken.extend(other.taken);
+        for (label, states) in other.enabled {
+            *self.enabled.entry(label).or_default() += states;
+        }
+    }
+
+    fn judge(&self, constraints: &[Constraint]) -> Judgement {
+        let untaken = || {
+            self.enabled
+                .iter()
+                .filter(|(label, _)| !self.taken.contains(label))
+        };
+        if self.taken.is_empty() || untaken().any(|(_, states)| *states == self.states) {
+            return Judgement::Unfair;
+        }
+        let starved = untaken()
+            .map(|(label, _)| *label)
+            .filter(|label| constraints[*label as usize] == Constraint::Strong);
+        match starved.collect::<BTreeSet<_>>() {
+            labels if labels.is_empty() => Judgement::Fair,
+            labels => Judgement::Without(labels),
+        }
+    }
+}

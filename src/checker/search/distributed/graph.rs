@@ -1,0 +1,102 @@
+//! The part of the explored graph whose home one process is, and messages along its steps.
+
+use std::collections::VecDeque;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{End, Process};
+use crate::search::edges::{Edges, Row};
+use crate::search::limits::Clock;
+
+/// States that send before messages are exchanged, which bounds what is in flight.
+const WAVE: usize = 1 << 15;
+
+/// States are known to all by their ids, and at their home by their places among those that it has.
+pub(super) struct Graph<'a> {
+    pub(super) process: &'a Process,
+    pub(super) edges: &'a Edges,
+    pub(super) clock: &'a Clock<'a>,
+}
+
+/// Messages to states, by their homes.
+pub(super) struct Outbox<'a, M> {
+    process: &'a Process,
+    lists: Vec<Vec<(u32, M)>>,
+}
+
+impl<M> Outbox<'_, M> {
+    pub(super) fn send(&mut self, state: u32, message: M) {
+        self.lists[self.process.home(state)].push((state, message));
+    }
+}
+
+impl Graph<'_> {
+    pub(super) fn places(&self) -> usize {
+        self.edges.rows() as usize
+    }
+
+    pub(super) fn id(&self, place: usize) -> u32 {
+        (place * self.process.count + self.process.index) as u32
+    }
+
+    /// None unless this is its home.
+    pub(super) fn place(&self, state: u32) -> Option<usize> {
+        (self.process.home(state) == self.process.index)
+            .then(|| state as usize / self.process.count)
+    }
+
+    pub(super) fn row(&self, place: usize) -> Row<'_> {
+        self.edges.row(place as u32)
+    }
+
+    /// Has the states at the places `active` send, and then each for which `receive` says so, until all is quiet in all
+    /// processes. Both work on `values`.
+    pub(super) fn flood<V, M: Serialize + DeserializeOwned>(
+        &self,
+        values: &mut V,
+        active: impl IntoIterator<Item = usize>,
+        send: impl Fn(&mut V, usize, &mut Outbox<'_, M>),
+        receive: impl Fn(&mut V, usize, M) -> bool,
+    ) -> Result<(), End> {
+        let (mut active, mut woken) = (active.into_iter().fuse(), VecDeque::new());
+        loop {
+            let mut outbox = Outbox {
+                process: self.process,
+                lists: self.process.lists(),
+            };
+            let senders = active
+                .by_ref()
+                .chain(std::iter::from_fn(|| woken.pop_front()));
+            let mut is_busy = false;
+            for place in senders.take(WAVE) {
+                send(values, place, &mut outbox);
+                is_busy = true;
+            }
+            let stop = self.clock.stop_growing();
+            let sent: Vec<_> = outbox
+                .lists
+                .into_iter()
+                .map(|list| (list, is_busy, stop))
+                .collect();
+            for (list, is_sender_busy, stop) in self.process.exchange(&sent)? {
+                stop.map_or(Ok(()), |stop| Err(End::Limit(stop)))?;
+                is_busy |= is_sender_busy;
+                for (state, message) in list {
+                    let place = state as usize / self.process.count;
+                    if receive(values, place, message) {
+                        woken.push_back(place);
+                    }
+                }
+            }
+            if !is_busy {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Whether any process says so.
+    pub(super) fn any(&self, says: bool) -> Result<bool, End> {
+        Ok(self.process.gather(&says)?.contains(&true))
+    }
+}

@@ -1,0 +1,230 @@
+//! The questions of [`checker::liveness`](crate::search::liveness), answered by several processes with the same lassos.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::components::{NONE, fair_components};
+use super::graph::Graph;
+use super::{End, Process};
+use crate::checker::SearchError;
+use crate::model::plan::Expectation;
+use crate::search::bfs::Explored;
+use crate::search::cycle::fair_cycle;
+use crate::search::edges::Edges;
+use crate::search::limits::Clock;
+use crate::search::liveness::{Answer, Constraint, Lasso, Liveness, constraints};
+
+/// Answers every question, if the space is covered.
+pub(super) fn violations(
+    explored: &Explored,
+    questions: &[Liveness<'_>],
+    clock: &Clock<'_>,
+    process: &Process,
+) -> Result<Vec<Answer>, SearchError> {
+    let Some(edges) = explored.edges.as_ref().filter(|_| explored.complete) else {
+        return Ok(Vec::new());
+    };
+    let graph = &Graph {
+        process,
+        edges,
+        clock,
+    };
+    let answers = questions.iter().map(|question| {
+        let constraints = constraints(question, &explored.instances);
+        End::apart(
+            Question {
+                graph,
+                explored,
+                compiled: question.compiled,
+                constraints,
+            }
+            .violation(),
+        )
+    });
+    answers.collect()
+}
+
+struct Question<'a> {
+    graph: &'a Graph<'a>,
+    explored: &'a Explored,
+    compiled: Expectation,
+    constraints: Vec<Constraint>,
+}
+
+/// How a walk through the region comes to a state. Of two ways the lesser is the one that a single process takes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Way {
+    /// By a step of the state `from`, which has this rank in the layer before.
+    Step {
+        rank: u32,
+        step: u32,
+        from: u32,
+    },
+    Start,
+}
+
+impl Question<'_> {
+    fn violation(&self) -> Result<Option<Lasso>, End> {
+        let graph = self.graph;
+        let places = || 0..graph.places();
+        let mut region: Vec<bool> = places().map(|place| self.is_start(place)).collect();
+        graph.flood(
+            &mut region,
+            places().filter(|place| self.is_start(*place)),
+            |_, place, out| graph.row(place).for_each(|edge| out.send(edge.target, ())),
+            |region, place, ()| {
+                self.is_inside(place) && !std::mem::replace(&mut region[place], true)
+            },
+        )?;
+        let fair = fair_components(graph, &region, &self.constraints)?;
+        let is_end = |place: usize| fair[place] != NONE || graph.edges.is_terminal(place as u32);
+        let is_entry = |place: usize| region[place] && !self.meets_goal(place) && is_end(place);
+        if !graph.any(places().any(is_entry))? {
+            return Ok(None);
+        }
+        let (entry, ways) = self.nearest(is_entry)?;
+        let cycle = match self.ask(entry, |place| fair[place])? {
+            NONE => Vec::new(),
+            root => self.cycle(entry, places().filter(|place| fair[*place] == root))?,
+        };
+        Ok(Some(Lasso {
+            stem: self.stem(entry, &ways)?,
+            cycle,
+        }))
+    }
+
+    fn meets_goal(&self, place: usize) -> bool {
+        matches!(self.compiled, Expectation::LeadsTo(_, goal) | Expectation::Stays(goal) if self.explored.bits.get(place as u32, goal))
+    }
+
+    fn is_inside(&self, place: usize) -> bool {
+        matches!(self.compiled, Expectation::Stays(_)) || !self.meets_goal(place)
+    }
+
+    fn is_start(&self, place: usize) -> bool {
+        self.is_inside(place)
+            && match self.compiled {
+                Expectation::LeadsTo(Some(from), _) => self.explored.bits.get(place as u32, from),
+                _ => self.explored.is_initial(self.graph.id(place)),
+            }
+    }
+
+    /// Walks through the region breadth first up to the first entry, of which there is one.
+    fn nearest(&self, is_entry: impl Fn(usize) -> bool) -> Result<(u32, Vec<Option<Way>>), End> {
+        let graph = self.graph;
+        let mut ways = vec![None; graph.places()];
+        let mut starts = (0..graph.places())
+            .filter(|place| self.is_start(*place))
+            .peekable();
+        let mut ends = self.explored.layers.iter().skip(1);
+        let mut ranks: BTreeMap<usize, u32> = BTreeMap::new();
+        loop {
+            let mut next: BTreeMap<usize, Way> = BTreeMap::new();
+            let end = ends.next().copied().unwrap_or(NONE);
+            while let Some(place) = starts.next_if(|place| graph.id(*place) < end) {
+                next.extend(ways[place].is_none().then_some((place, Way::Start)));
+            }
+            graph.flood(
+                &mut next,
+                ranks.keys().copied(),
+                |_, place, out| {
+                    let (rank, from) = (ranks[&place], graph.id(place));
+                    (0..).zip(graph.row(place)).for_each(|(step, edge)| {
+                        out.send(edge.target, Way::Step { rank, step, from })
+                    });
+                },
+                |next, place, way| {
+                    if ways[place].is_none() && self.is_inside(place) {
+                        next.entry(place)
+                            .and_modify(|least| *least = way.min(*least))
+                            .or_insert(way);
+                    }
+                    false
+                },
+            )?;
+            next.iter()
+                .for_each(|(place, way)| ways[*place] = Some(*way));
+            let own: Vec<_> = next
+                .into_iter()
+                .map(|(place, way)| (way, graph.id(place), is_entry(place)))
+                .collect();
+            let mut layer = graph.process.gather(&own)?.concat();
+            layer.sort_unstable();
+            if let Some((_, entry, _)) = layer.iter().find(|(.., is_entry)| *is_entry) {
+                return Ok((*entry, ways));
+            }
+            ranks = (0..)
+                .zip(layer)
+                .filter_map(|(rank, (_, state, _))| Some((graph.place(state)?, rank)))
+                .collect();
+        }
+    }
+
+    fn stem(&self, mut state: u32, ways: &[Option<Way>]) -> Result<Vec<(u32, u32)>, End> {
+        let mut inside = Vec::new();
+        while let Some(Way::Step { step, from, .. }) = self.ask(state, |place| ways[place])? {
+            inside.push((step, state));
+            state = from;
+        }
+        let mut stem = self.explored.ancestry.path_to(state);
+        stem.extend(inside.iter().rev());
+        Ok(stem)
+    }
+
+    /// Gives all processes the component of `entry`, in which each finds the same cycle.
+    fn cycle(&self, entry: u32, members: impl Iterator<Item = usize>) -> Result<Vec<u32>, End> {
+        let row = |place| {
+            self.graph
+                .row(place)
+                .map(|edge| (edge.target, edge.label))
+                .collect()
+        };
+        let own: Vec<(u32, Vec<(u32, u32)>)> = members
+            .map(|place| (self.graph.id(place), row(place)))
+            .collect();
+        let mut rows: Vec<_> = self
+            .graph
+            .process
+            .gather(&own)?
+            .into_iter()
+            .flatten()
+            .collect();
+        rows.sort_unstable_by_key(|(state, _)| *state);
+        let number = |state: u32| {
+            rows.binary_search_by_key(&state, |(state, _)| *state)
+                .map_or(NONE, |at| at as u32)
+        };
+        let mut edges = Edges::new();
+        for (_, row) in &rows {
+            let (targets, labels): (Vec<_>, Vec<_>) = row
+                .iter()
+                .map(|(target, label)| (number(*target), *label))
+                .unzip();
+            edges.push_row(&targets, &labels);
+        }
+        Ok(fair_cycle(
+            &edges,
+            &self.constraints,
+            number(entry),
+            |state| state != NONE,
+        ))
+    }
+
+    /// What the home of a state says of it.
+    fn ask<T: Serialize + for<'de> Deserialize<'de>>(
+        &self,
+        state: u32,
+        of: impl Fn(usize) -> T,
+    ) -> Result<T, End> {
+        let answers = self
+            .graph
+            .process
+            .gather(&self.graph.place(state).map(of))?;
+        Ok(answers
+            .into_iter()
+            .flatten()
+            .next()
+            .expect("every state has a home"))
+    }
+}

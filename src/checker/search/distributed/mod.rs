@@ -1,0 +1,208 @@
+//! One search by several processes, on timely dataflow.
+//!
+//! All run the same code and meet in exchanges. They number states as one process does, so counts, verdicts and
+//! counterexamples are the same. No state travels: each process computes its share of a layer along the spanning tree,
+//! which all have, and asks the owner of a fingerprint whether it is new.
+
+mod components;
+mod connection;
+mod dataflow;
+mod graph;
+mod liveness;
+mod meeting;
+mod search;
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::checker::{Disk, SearchError, Stop};
+use crate::search::bfs::{Explored, Setting};
+use crate::search::disk::{Identity, Reloading};
+use crate::search::liveness::{Answer, Liveness};
+use dataflow::Dataflow;
+
+/// One of several processes that search together. All make the same checks in the same order, and get the same results.
+///
+/// To drop one that is connected waits until the others are dropped, too.
+#[derive(Clone)]
+pub struct Process {
+    index: usize,
+    count: usize,
+    dataflow: Arc<Mutex<Dataflow>>,
+    checkpoint: Option<Disk>,
+}
+
+impl Process {
+    /// Most processes of one search.
+    pub const MOST: usize = 256;
+
+    /// Listens at `hosts[index]`, a `HOST:PORT`, and waits for all others: for a minute, or until `interrupt` is set.
+    /// Connections are neither authenticated nor encrypted.
+    ///
+    /// # Errors
+    ///
+    /// If `index` is none of `hosts`, its address cannot be had, or a process does not come.
+    pub fn connect(
+        hosts: &[String],
+        index: usize,
+        interrupt: &AtomicBool,
+    ) -> Result<Self, SearchError> {
+        let sockets = meeting::meet(hosts, index, interrupt)?;
+        Ok(Process::new(
+            index,
+            hosts.len(),
+            Dataflow::over(sockets, hosts, index),
+        ))
+    }
+
+    /// So many within this process, at most [`Process::MOST`]. Each needs a thread of its own.
+    #[must_use]
+    pub fn workers(count: usize) -> Vec<Self> {
+        let count = count.clamp(1, Self::MOST);
+        let dataflows = Dataflow::within_process(count).into_iter().enumerate();
+        dataflows
+            .map(|(index, dataflow)| Process::new(index, count, dataflow))
+            .collect()
+    }
+
+    fn new(index: usize, count: usize, dataflow: Dataflow) -> Self {
+        Process {
+            index,
+            count,
+            dataflow: Arc::new(Mutex::new(dataflow)),
+            checkpoint: None,
+        }
+    }
+
+    /// Keeps its part of a checkpoint below this directory, which others may share. If all find theirs, they go on with it.
+    #[must_use]
+    pub fn checkpoint(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.checkpoint =
+            Some(Disk::checkpoint(directory).below(&format!("process-{}", self.index)));
+        self
+    }
+
+    /// The same for a further search of one model.
+    pub(crate) fn below(&self, name: &str) -> Self {
+        Process {
+            checkpoint: self.checkpoint.as_ref().map(|disk| disk.below(name)),
+            ..self.clone()
+        }
+    }
+
+    /// Does what the others wait for. If it fails or panics, they are told that this process has left.
+    fn attend<R>(&self, work: impl FnOnce() -> Result<R, SearchError>) -> Result<R, SearchError> {
+        let done = catch_unwind(AssertUnwindSafe(work));
+        let is_in_step = match &done {
+            Ok(result) => result.is_ok(),
+            Err(panic) => panic.is::<ModelPanicked>(),
+        };
+        if !is_in_step {
+            self.dataflow
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .leave();
+        }
+        done.unwrap_or_else(|panic| resume_unwind(panic))
+    }
+
+    /// Sends one message to each process, and gives the one that each has sent.
+    fn exchange<T: Serialize + DeserializeOwned>(
+        &self,
+        messages: &[T],
+    ) -> Result<Vec<T>, SearchError> {
+        self.deliver(messages.iter().map(encode).collect())
+    }
+
+    /// Sends one message to all.
+    fn gather<T: Serialize + DeserializeOwned>(&self, message: &T) -> Result<Vec<T>, SearchError> {
+        self.deliver(vec![encode(message); self.count])
+    }
+
+    fn deliver<T: DeserializeOwned>(
+        &self,
+        messages: Vec<bytes::Bytes>,
+    ) -> Result<Vec<T>, SearchError> {
+        let received = self
+            .dataflow
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .exchange(messages)?;
+        let decoded = received.iter().enumerate().map(|(process, message)| {
+            bincode::deserialize(message).map_err(|error| SearchError::Lost {
+                process,
+                why: format!("what it sends cannot be read: {error}"),
+            })
+        });
+        decoded.collect()
+    }
+
+    /// An empty list for each process.
+    fn lists<T>(&self) -> Vec<Vec<T>> {
+        (0..self.count).map(|_| Vec::new()).collect()
+    }
+
+    /// The process that knows whether a fingerprint was met. Tables place it by other bits.
+    fn owner(&self, fingerprint: u64) -> usize {
+        (usize::from((fingerprint >> 8) as u16) * self.count) >> u16::BITS
+    }
+
+    /// The process that has the steps out of a state, for liveness.
+    fn home(&self, state: u32) -> usize {
+        (state % self.count as u32) as usize
+    }
+}
+
+/// Covers the space, and answers the questions about liveness.
+pub(crate) fn search(
+    model: &mut dyn Reloading,
+    setting: &Setting<'_>,
+    questions: &[Liveness<'_>],
+    process: &Process,
+    identity: Identity,
+) -> Result<(Vec<Answer>, Explored), SearchError> {
+    process.attend(|| {
+        let explored = search::explore(model, setting, process, identity)?;
+        Ok((
+            liveness::violations(&explored, questions, setting.clock, process)?,
+            explored,
+        ))
+    })
+}
+
+fn encode(message: &impl Serialize) -> bytes::Bytes {
+    bincode::serialize(message)
+        .expect("messages are numbers and lists")
+        .into()
+}
+
+/// What all processes panic with where the model did in one of them.
+struct ModelPanicked;
+
+/// Why all processes end early.
+enum End {
+    Limit(Stop),
+    Failed(SearchError),
+}
+
+impl From<SearchError> for End {
+    fn from(error: SearchError) -> Self {
+        End::Failed(error)
+    }
+}
+
+impl End {
+    /// A limit is a result; a failure is none.
+    fn apart<R>(result: Result<R, End>) -> Result<Result<R, Stop>, SearchError> {
+        match result {
+            Ok(result) => Ok(Ok(result)),
+            Err(End::Limit(stop)) => Ok(Err(stop)),
+            Err(End::Failed(error)) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,497 @@
+//! Layers and rounds of a search by several processes. Nothing here depends on a model.
+//!
+//! In a round each process expands a run of states, the first process the first. Owners take fingerprints in the order of
+//! processes, which is that of (parent, action). Then all tell all which successors were new.
+
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::time::Instant;
+
+use indexmap::IndexSet;
+use serde::{Deserialize, Serialize};
+
+use super::{End, ModelPanicked, Process};
+use crate::checker::{Notice, SearchError, Stop};
+use crate::search::bfs::{Explored, Setting};
+use crate::search::disk::{
+    Entry, Expansion, Identity, Reloading, SAVE_EVERY, Standing, Store, Sums, Tree,
+};
+use crate::search::edges::{Edges, Instance};
+use crate::search::progress::Reports;
+use crate::search::visited::Visited;
+
+/// States that a process expands in a round, and at once.
+const SHARE: u32 = 1 << 15;
+const TURN: usize = 2048;
+
+/// Successors that a process remembers, and so need not ask for again.
+const REMEMBERED: usize = 1 << 20;
+
+/// One layer in so many is kept by all if it is small, since ways to later states begin there.
+const KEEP_EVERY: usize = 8;
+const MAX_KEPT: usize = 2048;
+
+/// As [`explore`](crate::search::bfs::explore) in one process. Steps and predicates are kept for the states whose
+/// [home](Process::home) this is.
+pub(super) fn explore(
+    model: &mut dyn Reloading,
+    setting: &Setting<'_>,
+    process: &Process,
+    identity: Identity,
+) -> Result<Explored, SearchError> {
+    let identity = identity.of_process(process.index, process.count);
+    agree_on_search(process, setting, &identity)?;
+    let mut explored = Explored::new(setting.compiled);
+    let (store, standing) = match &process.checkpoint {
+        Some(disk) => {
+            let (store, standing) = Store::open(disk, &identity, &mut explored, |saves| {
+                agree_on_save(process, saves)
+            })?;
+            (Some(store), standing)
+        }
+        None => (None, None),
+    };
+    let mut search = Search {
+        model,
+        setting,
+        process,
+        store,
+        expansion: Expansion::after(&explored),
+        ids: Vec::new(),
+        owned: Visited::default(),
+        owned_ids: Vec::new(),
+        instances: IndexSet::from([None]),
+        index: Vec::new(),
+        sums: Sums::default(),
+        saved: Instant::now(),
+        reports: Reports::after(&explored),
+        explored,
+    };
+    search.explored.stop = End::apart(search.run(standing))?.err();
+    search.save()?;
+    search.explored.instances = search.instances.into_iter().collect();
+    Ok(search.explored)
+}
+
+fn agree_on_search(
+    process: &Process,
+    setting: &Setting<'_>,
+    identity: &Identity,
+) -> Result<(), SearchError> {
+    let fields = identity
+        .fields()?
+        .into_iter()
+        .filter(|(what, _)| *what != "process");
+    let mut fields: Vec<_> = fields
+        .map(|(what, value)| (what, value.to_string()))
+        .collect();
+    fields.push((
+        "checkpoint",
+        if process.checkpoint.is_some() {
+            "on"
+        } else {
+            "off"
+        }
+        .to_owned(),
+    ));
+    fields.push((
+        "limits of states and depth",
+        format!(
+            "{:?}",
+            (setting.limits.max_states, setting.compiled.max_depth)
+        ),
+    ));
+    let values: Vec<String> = fields.iter().map(|(_, value)| value.clone()).collect();
+    for (process, theirs) in process.gather(&values)?.into_iter().enumerate() {
+        if let Some(((what, expected), found)) = fields
+            .iter()
+            .zip(theirs)
+            .find(|((_, ours), theirs)| ours != theirs)
+        {
+            return Err(SearchError::Unlike {
+                process,
+                what: (*what).to_owned(),
+                found,
+                expected: expected.clone(),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The last checkpoint that all have. All save in the same rounds, so none is ahead by more than one.
+fn agree_on_save(process: &Process, saves: u64) -> Result<u64, SearchError> {
+    let all = process.gather(&saves)?;
+    let latest = all.iter().fold(saves, |latest, saves| latest.max(*saves));
+    match all.iter().position(|saves| saves + 1 < latest) {
+        Some(process) => Err(SearchError::Absent {
+            process,
+            why: "its part of the checkpoint is missing, or older than those of the others; nothing was changed".to_owned(),
+        }),
+        None => Ok(all.into_iter().fold(saves, u64::min)),
+    }
+}
+
+/// What a process tells all at the end of a round.
+#[derive(Default, Serialize, Deserialize)]
+struct Findings {
+    children: Vec<Child>,
+    /// For liveness: the predicates of each, and instances that have no label yet.
+    bits: Vec<u64>,
+    instances: Vec<Option<Instance>>,
+    /// The child that settles each claim.
+    found: Vec<Option<usize>>,
+    actions: Vec<u64>,
+    /// Of the fingerprints of what it expanded, and of the children.
+    sums: Sums,
+    notes: u64,
+    stop: Option<Stop>,
+    wants_save: bool,
+}
+
+/// A new state.
+#[derive(Serialize, Deserialize)]
+struct Child {
+    family: u32,
+    step: u32,
+    owner: u8,
+}
+
+/// Why a process could not expand its share.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+enum Trouble {
+    Unstable,
+    Panicked,
+}
+
+/// What an owner was asked in a round.
+#[derive(Default)]
+struct Asked {
+    /// The fingerprints that were new, in their order.
+    new: Vec<u64>,
+    /// What each process asked for, by numbers of [`Search::owned`].
+    numbers: Vec<Vec<u32>>,
+}
+
+struct Search<'a> {
+    model: &'a mut dyn Reloading,
+    setting: &'a Setting<'a>,
+    process: &'a Process,
+    store: Option<Store<'a>>,
+    explored: Explored,
+    expansion: Expansion,
+    /// For liveness: the id for each number of its table.
+    ids: Vec<u32>,
+    /// The fingerprints that this process owns and, for liveness, their ids.
+    owned: Visited,
+    owned_ids: Vec<u32>,
+    /// By the labels that all processes have for them.
+    instances: IndexSet<Option<Instance>>,
+    /// Of the spanning tree.
+    index: Vec<u32>,
+    sums: Sums,
+    saved: Instant,
+    reports: Reports,
+}
+
+impl Search<'_> {
+    fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
+        match standing {
+            Some(standing) => self.resume(standing)?,
+            None => self.round(1, true, |search| {
+                if search.process.index == 0 {
+                    search
+                        .expansion
+                        .begin(search.model.frontier(), search.setting.compiled);
+                }
+                Some(0)
+            })?,
+        }
+        while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
+            let is_kept = is_whole
+                && layer.len() <= MAX_KEPT
+                && self.explored.depth().is_multiple_of(KEEP_EVERY);
+            self.model.enter(layer.start, is_kept);
+            self.explored.ancestry.index(&mut self.index);
+            let length = SHARE * self.process.count as u32;
+            for first in layer.clone().step_by(length as usize) {
+                let end = first.saturating_add(length).min(layer.end);
+                self.round(end + 1, end == layer.end, |search| {
+                    search.expand(first..end, is_kept)
+                })?;
+                let Setting {
+                    clock, observer, ..
+                } = self.setting;
+                self.reports.tell(
+                    &self.explored,
+                    self.explored.states() - end as usize,
+                    clock,
+                    *observer,
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn resume(&mut self, mut standing: Standing) -> Result<(), SearchError> {
+        if let Some(store) = &mut self.store {
+            store.each_known(|fingerprint, id| {
+                self.owned.insert(fingerprint);
+                self.owned_ids
+                    .extend(self.explored.edges.is_some().then_some(id));
+            })?;
+        }
+        self.instances
+            .extend(standing.instances.take().unwrap_or_default());
+        self.model.recall(&[], standing.notes);
+        self.sums = standing.sums;
+        standing.restore(&mut self.explored);
+        let notice = Notice::Resumed {
+            states: self.explored.states(),
+            depth: self.explored.depth(),
+        };
+        self.setting.tell(notice, &mut self.explored);
+        Ok(())
+    }
+
+    /// Expands its share of these states, and gives the sum of their fingerprints.
+    fn expand(&mut self, states: Range<u32>, is_kept: bool) -> Option<u64> {
+        let border = |process| states.start + (states.len() * process / self.process.count) as u32;
+        let own = border(self.process.index)..border(self.process.index + 1);
+        if self.expansion.table.len() >= REMEMBERED {
+            self.expansion = Expansion::after(&self.explored);
+            self.ids.clear();
+            self.model.spilled();
+        }
+        self.expansion.families = own.start + 1;
+        self.expansion.found.clone_from(&self.explored.found);
+        self.expansion.actions.fill(0);
+        let tree = Tree {
+            ancestry: &self.explored.ancestry,
+            index: &self.index,
+        };
+        if is_kept {
+            self.model.load(states.start..own.start, &tree)?;
+        }
+        let mut sum = 0_u64;
+        for first in own.clone().step_by(TURN) {
+            let states = (own.end - first).min(TURN as u32);
+            sum = sum.wrapping_add(self.expansion.expand(
+                self.model,
+                &tree,
+                states,
+                self.setting.compiled,
+            )?);
+        }
+        if is_kept {
+            self.model.load(own.end..states.end, &tree)?;
+        }
+        Some(sum)
+    }
+
+    /// A round after which so many families have ended.
+    fn round(
+        &mut self,
+        families: u32,
+        ends_layer: bool,
+        expand: impl FnOnce(&mut Self) -> Option<u64>,
+    ) -> Result<(), End> {
+        let expanded = catch_unwind(AssertUnwindSafe(|| expand(self)));
+        let expanded = expanded.map_or(Err(Trouble::Panicked), |sum| sum.ok_or(Trouble::Unstable));
+        let (are_new, asked) = self.ask_owners()?;
+        let findings = expanded.map(|sum| self.findings(&are_new, sum));
+        let all: Vec<Findings> = match self.process.gather(&findings)?.into_iter().collect() {
+            Ok(all) => all,
+            Err(Trouble::Unstable) => return Err(SearchError::Unstable.into()),
+            Err(Trouble::Panicked) => resume_unwind(Box::new(ModelPanicked)),
+        };
+        let new: usize = all.iter().map(|findings| findings.children.len()).sum();
+        if self.explored.states() + new > self.setting.limits.max_states() {
+            return Err(End::Limit(Stop::States));
+        }
+        let mut owned = asked.new.into_iter();
+        all.iter()
+            .for_each(|findings| self.take(findings, &mut owned));
+        self.end_families(families);
+        if let Some((_, rows)) = self.expansion.take_graph() {
+            self.send_home(&rows, asked.numbers)?;
+        }
+        self.expansion.candidates.clear();
+        if ends_layer {
+            if self.sums.current != 0 {
+                return Err(SearchError::Unstable.into());
+            }
+            self.sums.current = std::mem::take(&mut self.sums.next);
+        }
+        if let Some(stop) = all.iter().find_map(|findings| findings.stop) {
+            return Err(End::Limit(stop));
+        }
+        if ends_layer && all.iter().any(|findings| findings.wants_save) {
+            self.save()?;
+        }
+        Ok(())
+    }
+
+    /// Whether each candidate is new, and what this process was asked.
+    fn ask_owners(&mut self) -> Result<(Vec<bool>, Asked), SearchError> {
+        let mut questions = self.process.lists();
+        for candidate in &self.expansion.candidates {
+            questions[self.process.owner(candidate.fingerprint)].push(candidate.fingerprint);
+        }
+        let (mut asked, mut answers) = (Asked::default(), self.process.lists());
+        for (fingerprints, answer) in self.process.exchange(&questions)?.iter().zip(&mut answers) {
+            let mut numbers = Vec::with_capacity(fingerprints.len());
+            for few in fingerprints.chunks(TURN) {
+                self.owned.fetch(few);
+                for fingerprint in few {
+                    let (number, is_new) = self.owned.insert(*fingerprint);
+                    numbers.push(number);
+                    answer.push(is_new);
+                    asked.new.extend(is_new.then_some(*fingerprint));
+                }
+            }
+            asked.numbers.push(numbers);
+        }
+        Ok((self.by_candidate(self.process.exchange(&answers)?), asked))
+    }
+
+    /// The answers of the owners in the order of the candidates.
+    fn by_candidate<T>(&self, answers: Vec<Vec<T>>) -> Vec<T> {
+        let mut answers: Vec<_> = answers.into_iter().map(Vec::into_iter).collect();
+        let owners = self
+            .expansion
+            .candidates
+            .iter()
+            .map(|candidate| self.process.owner(candidate.fingerprint));
+        owners
+            .map(|owner| answers[owner].next().expect("each question is answered"))
+            .collect()
+    }
+
+    fn findings(&mut self, are_new: &[bool], expanded: u64) -> Findings {
+        let Expansion {
+            table,
+            candidates,
+            actions,
+            found,
+            graph,
+            ..
+        } = &self.expansion;
+        let found = found.iter().zip(&self.explored.found).map(|(now, before)| {
+            let at = now.filter(|_| before.is_none())? as usize - (table.len() - candidates.len());
+            // If it is not new, a process before this one has found it.
+            are_new[at].then(|| are_new[..at].iter().filter(|is_new| **is_new).count())
+        });
+        let clock = self.setting.clock;
+        let mut findings = Findings {
+            instances: self.model.frontier().instances(),
+            found: found.collect(),
+            actions: actions.clone(),
+            notes: self.model.notes(),
+            stop: clock.stop().or_else(|| clock.memory().stop()),
+            wants_save: self.saved.elapsed() >= SAVE_EVERY,
+            ..Findings::default()
+        };
+        findings
+            .instances
+            .retain(|instance| !self.instances.contains(instance));
+        findings.sums.current = expanded;
+        for (at, new) in candidates.iter().enumerate().filter(|(at, _)| are_new[*at]) {
+            let owner = self.process.owner(new.fingerprint) as u8;
+            findings.children.push(Child {
+                family: new.place,
+                step: new.step,
+                owner,
+            });
+            findings
+                .bits
+                .extend(graph.as_ref().map(|(bits, _)| bits[at]));
+            findings.sums.next = findings.sums.next.wrapping_add(new.fingerprint);
+        }
+        findings
+    }
+
+    /// Adds what the next process has found. `owned` are the fingerprints of the children that this one owns.
+    fn take(&mut self, findings: &Findings, owned: &mut impl Iterator<Item = u64>) {
+        let first = self.explored.states();
+        for (at, child) in findings.children.iter().enumerate() {
+            let (id, bits) = ((first + at) as u32, findings.bits.get(at));
+            self.end_families(child.family);
+            self.add(Entry::Child(child.step));
+            if let Some(bits) = bits.filter(|_| self.process.home(id) == self.process.index) {
+                self.add(Entry::Bits(*bits));
+            }
+            if usize::from(child.owner) == self.process.index {
+                self.owned_ids.extend(bits.map(|_| id));
+                if let (Some(fingerprint), Some(store)) = (owned.next(), &mut self.store) {
+                    store.add_known(fingerprint, id);
+                }
+            }
+        }
+        for (before, child) in self.explored.found.iter_mut().zip(&findings.found) {
+            *before = before.or(child.map(|at| (first + at) as u32));
+        }
+        for (all, of_these) in self.explored.actions.iter_mut().zip(&findings.actions) {
+            *all += of_these;
+            self.explored.transitions += of_these;
+        }
+        self.instances.extend(&findings.instances);
+        self.model.recall(&[], findings.notes);
+        self.sums.current = self.sums.current.wrapping_sub(findings.sums.current);
+        self.sums.next = self.sums.next.wrapping_add(findings.sums.next);
+    }
+
+    /// Learns the ids of the candidates from their owners, and sends the steps out of each state to its home.
+    fn send_home(&mut self, rows: &Edges, mut asked: Vec<Vec<u32>>) -> Result<(), SearchError> {
+        asked
+            .iter_mut()
+            .flatten()
+            .for_each(|number| *number = self.owned_ids[*number as usize]);
+        let ids = self.by_candidate(self.process.exchange(&asked)?);
+        self.ids.extend(ids);
+        let instances = self.model.frontier().instances().into_iter();
+        let labels: Vec<u32> = instances
+            .map(|instance| self.instances.insert_full(instance).0 as u32)
+            .collect();
+        let mut homes: Vec<Vec<(Vec<u32>, Vec<u32>)>> = self.process.lists();
+        for row in 0..rows.rows() {
+            let state = self.expansion.expanded() - rows.rows() + row;
+            let steps = rows
+                .row(row)
+                .map(|edge| (self.ids[edge.target as usize], labels[edge.label as usize]));
+            homes[self.process.home(state)].push(steps.unzip());
+        }
+        for (targets, labels) in self.process.exchange(&homes)?.iter().flatten() {
+            self.add(Entry::Row { targets, labels });
+        }
+        Ok(())
+    }
+
+    fn end_families(&mut self, families: u32) {
+        for _ in self.explored.ancestry.families()..families {
+            self.add(Entry::EndOfFamily);
+        }
+    }
+
+    fn add(&mut self, entry: Entry<'_>) {
+        match &mut self.store {
+            Some(store) => store.add(entry, &mut self.explored),
+            None => entry.apply(&mut self.explored),
+        }
+    }
+
+    fn save(&mut self) -> Result<(), SearchError> {
+        let (Some(store), 1..) = (&mut self.store, self.explored.ancestry.families()) else {
+            return Ok(());
+        };
+        let instances = self.instances.iter().copied().collect();
+        let standing = Standing::of(&self.explored, instances, self.sums, self.model.notes());
+        store
+            .written()
+            .and_then(|()| store.save(standing))
+            .map_err(SearchError::io(store.directory()))?;
+        self.saved = Instant::now();
+        // Nobody saves again before all have saved.
+        self.process.gather(&()).map(drop)
+    }
+}

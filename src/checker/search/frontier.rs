@@ -1,0 +1,77 @@
+//! What the search asks of a model: successors of a layer, by fingerprint, and the values of predicates.
+
+use crate::search::edges::Instance;
+use crate::search::limits::{Clock, Stop};
+use crate::search::visited::{UNKNOWN, Visited};
+
+/// States of a layer that are expanded together, at most.
+pub(crate) const PIECE: usize = 256;
+
+/// The states of the current layer and of the next one, in the form that suits the model.
+pub(crate) trait Frontier {
+    /// The steps to the initial states, as if from one state before them.
+    fn begin(&mut self) -> Steps;
+
+    /// Makes the next layer the current one.
+    fn next_layer(&mut self);
+
+    /// Expands the next states of the current layer, one [`Steps`] for each piece.
+    fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps>;
+
+    /// Puts those unknown successors of the last [`Frontier::expand`] (or [`Frontier::begin`]) that are
+    /// new into the next layer, and gives the values of their predicates. Only the bits of `open`
+    /// matter. `fresh` says of each unknown successor whether it is new; of what it leaves out
+    /// nothing is asked any more.
+    fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
+
+    /// What each label stands for.
+    fn instances(&mut self) -> Vec<Option<Instance>>;
+}
+
+/// The steps out of some states, in the order of (state, action).
+#[derive(Default)]
+pub(crate) struct Steps {
+    /// How many steps each state has.
+    pub(crate) counts: Vec<u32>,
+    /// The kind of action of each step.
+    pub(crate) kinds: Vec<u16>,
+    /// How many steps are of each kind: see [`Steps::tally`].
+    pub(crate) tally: Vec<u64>,
+    /// What fairness is owed to where each step is enabled; empty unless a claim is about liveness.
+    pub(crate) labels: Vec<u32>,
+    /// The id of the state that each step leads to, or [`UNKNOWN`]; empty unless somebody asks for it.
+    pub(crate) targets: Vec<u32>,
+    /// Fingerprints of the unknown targets.
+    pub(crate) unknown: Vec<u64>,
+    /// Which steps lead to these.
+    pub(crate) places: Vec<u32>,
+    /// Whether these are the ways to the initial states.
+    pub(crate) is_beginning: bool,
+    /// The limit that ended the expansion, if one did.
+    pub(crate) stop: Option<Stop>,
+}
+
+impl Steps {
+    /// The ways to initial states with these fingerprints.
+    pub(crate) fn beginning(unknown: Vec<u64>) -> Self {
+        Steps {
+            counts: vec![unknown.len() as u32],
+            kinds: vec![0; unknown.len()],
+            targets: vec![UNKNOWN; unknown.len()],
+            places: (0..unknown.len() as u32).collect(),
+            unknown,
+            is_beginning: true,
+            ..Steps::default()
+        }
+    }
+
+    /// Counts the steps of each kind, on the thread that made them.
+    pub(crate) fn tally(mut self) -> Self {
+        let kinds = self.kinds.iter().max().map_or(0, |most| *most + 1);
+        self.tally = vec![0; kinds.into()];
+        for kind in &self.kinds {
+            self.tally[usize::from(*kind)] += 1;
+        }
+        self
+    }
+}

@@ -1,0 +1,386 @@
+//! Liveness under fairness, on the explored graph.
+//!
+//! `eventually(P)` is violated by a path of not-P states from an initial state to a fair cycle of
+//! not-P states, or to a not-P state without any enabled action; `leads_to(P, Q)` by the same from a
+//! reachable P-and-not-Q state, with not-Q. Both are one question: from *starts*, staying *inside*.
+//! That P holds *from some time on* is violated by a fair cycle with a not-P state anywhere on it.
+//!
+//! Fairness is owed per instance of an action. Whether an instance is enabled is judged on all steps
+//! out of a state, also on those that leave the inside. A step from a state to itself counts as
+//! enabled, as taken, and as a cycle.
+
+use crate::checker::Fairness;
+use crate::model::plan::Expectation;
+use crate::search::bfs::Explored;
+use crate::search::components::{NONE, Partition};
+use crate::search::cycle::fair_cycle;
+use crate::search::defects::{Defect, has};
+use crate::search::edges::{Edge, Edges, Instance, PLAIN};
+use crate::search::limits::{Clock, Stop};
+use crate::search::pool::ThreadPool;
+
+/// What fairness a claim owes to an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Constraint {
+    /// None.
+    None,
+    /// It is not enabled for good without being taken.
+    Weak,
+    /// It is not enabled again and again without being taken.
+    Strong,
+}
+
+/// A liveness claim, as the search knows its predicates.
+pub(crate) struct Liveness<'a> {
+    pub(crate) compiled: Expectation,
+    pub(crate) fairness: Fairness,
+    /// Names of the kinds of action.
+    pub(crate) kinds: &'a [&'static str],
+}
+
+/// A violating path through the explored graph.
+pub(crate) struct Lasso {
+    /// From an initial state to the entry of the cycle, or to a terminal state: as
+    /// [`Ancestry::path_to`] tells paths.
+    ///
+    /// [`Ancestry::path_to`]: crate::search::ancestry::Ancestry::path_to
+    pub(crate) stem: Vec<(u32, u32)>,
+    /// The steps of the cycle, each by its number among those of its state; empty at a terminal state.
+    pub(crate) cycle: Vec<u32>,
+}
+
+/// A violation if there is one, or the limit that came first.
+pub(crate) type Answer = Result<Option<Lasso>, Stop>;
+
+/// Answers every question: as [`violation`] does, or with the limit that came first.
+pub(crate) fn violations(
+    explored: &Explored,
+    questions: &[Liveness<'_>],
+    clock: &Clock<'_>,
+    pool: ThreadPool,
+) -> Vec<Answer> {
+    let needs = explored.states() * BYTES;
+    // Each takes memory of its own: where that is limited, one comes after the other.
+    let together = match clock.memory().is_limited() {
+        true => 1,
+        false => pool.threads(),
+    };
+    let mut answers = Vec::with_capacity(questions.len());
+    for questions in questions.chunks(together) {
+        let stop = clock.memory().stop_before(needs * questions.len());
+        answers.extend(pool.share(questions.iter().collect(), |question| {
+            match stop.or_else(|| clock.stop()) {
+                Some(stop) => Err(stop),
+                None => violation(explored, question, clock),
+            }
+        }));
+    }
+    answers
+}
+
+/// A violation of a liveness claim, with a shortest stem, if the explored part of the space contains
+/// one.
+fn violation(
+    explored: &Explored,
+    question: &Liveness<'_>,
+    clock: &Clock<'_>,
+) -> Result<Option<Lasso>, Stop> {
+    let edges = explored
+        .edges
+        .as_ref()
+        .expect("a run with a liveness claim keeps its steps");
+    let bit = |state: u32, bit: u32| explored.bits.get(state, bit);
+    let initial = |state| explored.is_initial(state);
+    let (region, goal) = match question.compiled {
+        Expectation::LeadsTo(None, to) => {
+            let inside = |state| !bit(state, to);
+            (Region::reach(explored, edges, initial, inside), to)
+        }
+        Expectation::LeadsTo(Some(from), to) => {
+            let (start, inside) = (|state| bit(state, from), |state| !bit(state, to));
+            (Region::reach(explored, edges, start, inside), to)
+        }
+        Expectation::Stays(goal) => (Region::reach(explored, edges, initial, |_| true), goal),
+        Expectation::Always(_) | Expectation::Sometimes(_) => {
+            unreachable!("safety is judged during the search")
+        }
+    };
+    let constraints = constraints(question, &explored.instances);
+    let fair = FairComponents::find(&region, edges, &constraints, clock)?;
+    let entry = region
+        .order
+        .iter()
+        // Only where the goal is to last has the region states with it: they are no end.
+        .find(|state| !bit(**state, goal) && (edges.is_terminal(**state) || fair.holds(**state)));
+    Ok(entry.map(|entry| Lasso {
+        stem: region.stem(explored, edges, *entry),
+        cycle: if edges.is_terminal(*entry) {
+            Vec::new()
+        } else {
+            let set = fair.partition.set(*entry);
+            fair_cycle(edges, &constraints, *entry, |state| {
+                fair.partition.is_in(state, set)
+            })
+        },
+    }))
+}
+
+/// The duty to each label.
+pub(crate) fn constraints(
+    question: &Liveness<'_>,
+    instances: &[Option<Instance>],
+) -> Vec<Constraint> {
+    let constraint = |instance: &Instance| {
+        let kind = question.kinds[instance.kind as usize];
+        if has(Defect::IgnoredFairness) {
+            Constraint::None
+        } else if question.fairness.strong.contains(&kind) {
+            Constraint::Strong
+        } else if question.fairness.weak.contains(&kind) {
+            Constraint::Weak
+        } else {
+            Constraint::None
+        }
+    };
+    let instances = instances.iter();
+    instances
+        .map(|instance| instance.as_ref().map_or(Constraint::None, constraint))
+        .collect()
+}
+
+/// What one question takes for each state, at most: a [`Region`] and its [`Partition`], and Tarjan's path.
+pub(crate) const BYTES: usize = 48;
+
+/// Not visited by the walk through a region.
+const UNSEEN: u32 = u32::MAX;
+/// Where the walk through a region started.
+const START: u32 = u32::MAX - 1;
+
+/// The states that a violating path can be in, by the length of the shortest path to them.
+struct Region {
+    order: Vec<u32>,
+    /// The state from which each was reached, or [`UNSEEN`], or [`START`].
+    from: Vec<u32>,
+}
+
+impl Region {
+    /// Walks from every `start` that is `inside`, along steps that stay inside. A start comes as late
+    /// as its own distance from the initial states, so that whole paths are shortest.
+    fn reach(
+        explored: &Explored,
+        edges: &Edges,
+        start: impl Fn(u32) -> bool,
+        inside: impl Fn(u32) -> bool,
+    ) -> Self {
+        let expanded = edges.rows();
+        let mut region = Region {
+            order: Vec::new(),
+            from: vec![UNSEEN; expanded as usize],
+        };
+        let mut begun = 0;
+        for depth in 0.. {
+            let until = region.order.len();
+            for at in begun..until {
+                let state = region.order[at];
+                for edge in edges.row(state) {
+                    let target = edge.target;
+                    // What was not expanded may have any successors: nothing is said about it.
+                    if target < expanded && inside(target) {
+                        region.visit(target, state);
+                    }
+                }
+            }
+            begun = until;
+            if let Some(first) = explored.layers.get(depth) {
+                let end = explored.layers.get(depth + 1).copied();
+                for state in *first..end.unwrap_or(expanded).min(expanded) {
+                    if start(state) && inside(state) {
+                        region.visit(state, START);
+                    }
+                }
+            } else if region.order.len() == until {
+                break;
+            }
+        }
+        region
+    }
+
+    fn visit(&mut self, state: u32, from: u32) {
+        let slot = &mut self.from[state as usize];
+        if *slot == UNSEEN {
+            *slot = from;
+            self.order.push(state);
+        }
+    }
+
+    /// The ids of a shortest path from an initial state through a start to `state`.
+    fn stem(&self, explored: &Explored, edges: &Edges, state: u32) -> Vec<(u32, u32)> {
+        let mut inside = Vec::new();
+        let mut at = state;
+        while self.from[at as usize] != START {
+            let from = self.from[at as usize];
+            let mut steps = (0..).zip(edges.row(from));
+            let step = steps.find(|(_, edge)| edge.target == at);
+            let (step, _) = step.expect("the walk took a step that was kept");
+            inside.push((step, at));
+            at = from;
+        }
+        let mut stem = explored.ancestry.path_to(at);
+        stem.extend(inside.iter().rev());
+        stem
+    }
+}
+
+/// The largest sets of states of a region that a fair path can go round in for ever.
+struct FairComponents {
+    partition: Partition,
+    fair: Vec<bool>,
+}
+
+impl FairComponents {
+    fn find(
+        region: &Region,
+        edges: &Edges,
+        constraints: &[Constraint],
+        clock: &Clock<'_>,
+    ) -> Result<Self, Stop> {
+        let mut partition = Partition::new(edges.rows());
+        let mut tally = Tally::new(constraints);
+        let mut fair = Vec::new();
+        partition.gather(&region.order);
+        let mut undivided = vec![region.order.clone()];
+        while let Some(states) = undivided.pop() {
+            let mut stop = None;
+            let cut = || {
+                stop = clock.stop();
+                stop.is_some()
+            };
+            partition.divide(&states, edges, cut, |partition, component| {
+                match tally.judge(partition, edges, &component) {
+                    Judgement::Fair => fair.push(partition.set(component[0])),
+                    Judgement::Unfair => {}
+                    Judgement::Without(rest) => undivided.push(rest),
+                }
+            });
+            if let Some(stop) = stop {
+                return Err(stop);
+            }
+        }
+        let sets = fair.iter().max().map_or(0, |most| *most as usize + 1);
+        let mut is_fair = vec![false; sets];
+        for set in fair {
+            is_fair[set as usize] = true;
+        }
+        Ok(FairComponents {
+            partition,
+            fair: is_fair,
+        })
+    }
+
+    fn holds(&self, state: u32) -> bool {
+        let set = self.partition.set(state) as usize;
+        self.fair.get(set).copied().unwrap_or(false)
+    }
+}
+
+enum Judgement {
+    /// A path can stay in the component and be fair by visiting all of it.
+    Fair,
+    /// No path that stays in it is fair.
+    Unfair,
+    /// A fair path can at most stay in these states of it.
+    Without(Vec<u32>),
+}
+
+/// Counts, per instance, in how many states of a component it is enabled, and whether it is taken.
+struct Tally<'a> {
+    constraints: &'a [Constraint],
+    enabled: Vec<u32>,
+    taken: Vec<bool>,
+    last_state: Vec<u32>,
+    touched: Vec<u32>,
+}
+
+impl<'a> Tally<'a> {
+    fn new(constraints: &'a [Constraint]) -> Self {
+        Tally {
+            constraints,
+            enabled: vec![0; constraints.len()],
+            taken: vec![false; constraints.len()],
+            last_state: vec![UNSEEN; constraints.len()],
+            touched: Vec::new(),
+        }
+    }
+
+    fn judge(&mut self, partition: &mut Partition, edges: &Edges, states: &[u32]) -> Judgement {
+        let set = partition.set(states[0]);
+        let inner = |edge: Edge| partition.is_in(edge.target, set);
+        let is_cyclic = states.len() > 1 || edges.row(states[0]).any(inner);
+        if !is_cyclic {
+            return Judgement::Unfair;
+        }
+        self.count(partition, edges, states, set);
+        let untaken = |label: u32, constraint| {
+            self.constraints[label as usize] == constraint && !self.taken[label as usize]
+        };
+        let starves = |label: &u32| {
+            untaken(*label, Constraint::Weak)
+                && self.enabled[*label as usize] as usize == states.len()
+        };
+        let judgement = if self.touched.iter().any(starves) {
+            // It stays enabled and untaken in every part of the component.
+            Judgement::Unfair
+        } else if self
+            .touched
+            .iter()
+            .any(|label| untaken(*label, Constraint::Strong))
+        {
+            let mut rest = Vec::new();
+            for state in states {
+                let mut labels = edges.row(*state).map(|edge| edge.label);
+                if labels.any(|label| untaken(label, Constraint::Strong)) {
+                    partition.remove(*state);
+                } else {
+                    rest.push(*state);
+                }
+            }
+            Judgement::Without(rest)
+        } else {
+            Judgement::Fair
+        };
+        self.clear();
+        judgement
+    }
+
+    fn count(&mut self, partition: &Partition, edges: &Edges, states: &[u32], set: u32) {
+        for state in states {
+            for edge in edges.row(*state) {
+                let label = edge.label;
+                if label == PLAIN || self.constraints[label as usize] == Constraint::None {
+                    continue;
+                }
+                let at = label as usize;
+                if self.last_state[at] != *state {
+                    self.last_state[at] = *state;
+                    if self.enabled[at] == 0 {
+                        self.touched.push(label);
+                    }
+                    self.enabled[at] += 1;
+                }
+                self.taken[at] |= partition.is_in(edge.target, set);
+            }
+        }
+    }
+
+    fn clear(&mut self) {
+        for label in self.touched.drain(..) {
+            let at = label as usize;
+            self.enabled[at] = 0;
+            self.taken[at] = false;
+            self.last_state[at] = UNSEEN;
+        }
+    }
+}
+
+// A state of no set is in no fair component: the number of no set is never handed out.
+const _: () = assert!(NONE == 0);

@@ -1,0 +1,202 @@
+//! Work that threads share.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use rayon::iter::{IntoParallelIterator as _, ParallelIterator as _};
+use rayon::{ThreadPoolBuilder, Yield};
+
+use crate::search::limits::{Notice, Observer, Progress};
+use crate::search::progress::Estimate;
+
+/// The threads of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct ThreadPool {
+    threads: usize,
+}
+
+impl ThreadPool {
+    /// The calling thread.
+    pub(crate) const ALONE: ThreadPool = ThreadPool { threads: 1 };
+
+    /// Has so many threads make a run, or the calling one alone if the system gives no more. `observer` is
+    /// told on the calling thread.
+    ///
+    /// One thread leads; the others stay awake for what it shares. Were they put to sleep between two
+    /// tasks, some systems would wake them where the leader runs, and have them take turns.
+    pub(crate) fn run<R: Send>(
+        threads: usize,
+        observer: &dyn Observer,
+        work: impl FnOnce(ThreadPool, &dyn Observer) -> R + Send,
+    ) -> R {
+        let mut found = None;
+        let mut work = Some(work);
+        let mut lead = |pool: ThreadPool, observer: &dyn Observer| {
+            found = work.take().map(|work| work(pool, observer));
+        };
+        run(threads, observer, &mut lead);
+        found.expect("a run ends after its work, or with its panic")
+    }
+
+    pub(crate) fn threads(self) -> usize {
+        self.threads
+    }
+
+    /// Does `work` on every item, and gives the results in the order of the items.
+    pub(crate) fn share<T: Send, R: Send>(
+        self,
+        items: Vec<T>,
+        work: impl Fn(T) -> R + Sync + Send,
+    ) -> Vec<R> {
+        self.hand_out(items, work, to_any_thread)
+    }
+
+    /// Does `work` on every item, the first one on the first thread and so on, and gives the results in
+    /// their order. There are no more items than threads.
+    pub(crate) fn each<T: Send, R: Send>(
+        self,
+        items: Vec<T>,
+        work: impl Fn(T) -> R + Sync + Send,
+    ) -> Vec<R> {
+        assert!(items.len() <= self.threads, "an item has a thread");
+        self.hand_out(items, work, to_each_thread)
+    }
+
+    /// Does `work` on every item, where `schedule` wants it.
+    fn hand_out<T: Send, R: Send>(
+        self,
+        items: Vec<T>,
+        work: impl Fn(T) -> R + Sync + Send,
+        schedule: fn(usize, Work<'_>),
+    ) -> Vec<R> {
+        if self.threads == 1 || items.len() < 2 {
+            return items.into_iter().map(work).collect();
+        }
+        let slots = items.into_iter().map(|item| Mutex::new(Slot::Given(item)));
+        let slots: Vec<_> = slots.collect();
+        schedule(slots.len(), &|at| {
+            let mut slot = slots[at].lock().unwrap_or_else(PoisonError::into_inner);
+            if let Slot::Given(item) = std::mem::replace(&mut *slot, Slot::Taken) {
+                *slot = Slot::Done(work(item));
+            }
+        });
+        let done = slots.into_iter().map(|slot| match slot.into_inner() {
+            Ok(Slot::Done(result)) => result,
+            _ => unreachable!("a panic ends the whole run"),
+        });
+        done.collect()
+    }
+}
+
+/// What is to be done with the item of a number. Without types, as [`run`] is: what both need of rayon is
+/// compiled once and not for each model.
+type Work<'a> = &'a (dyn Fn(usize) + Sync);
+
+fn to_any_thread(count: usize, work: Work<'_>) {
+    (0..count).into_par_iter().for_each(work);
+}
+
+fn to_each_thread(count: usize, work: Work<'_>) {
+    rayon::broadcast(|thread| {
+        if thread.index() < count {
+            work(thread.index());
+        }
+    });
+}
+
+/// An item that is shared, and what comes of it.
+enum Slot<T, R> {
+    Given(T),
+    Taken,
+    Done(R),
+}
+
+/// Has the threads of a new pool, or the calling one, do `work`.
+fn run(
+    threads: usize,
+    observer: &dyn Observer,
+    work: &mut (dyn FnMut(ThreadPool, &dyn Observer) + Send),
+) {
+    let workers = (threads > 1).then(|| ThreadPoolBuilder::new().num_threads(threads).build());
+    let Some(Ok(workers)) = workers else {
+        return work(ThreadPool::ALONE, observer);
+    };
+    let (reporter, reports) = channel();
+    let lead = Mutex::new(Some((work, Reporter(reporter))));
+    let has_ended = AtomicBool::new(false);
+    workers.in_place_scope(|scope| {
+        scope.spawn_broadcast(|_, thread| {
+            if thread.index() > 0 {
+                return help(&has_ended);
+            }
+            let _ended = Ended(&has_ended);
+            let lead = lead.lock().ok().and_then(|mut lead| lead.take());
+            if let Some((work, reporter)) = lead {
+                work(ThreadPool { threads }, &reporter);
+            }
+        });
+        for report in reports {
+            report(observer);
+        }
+    });
+}
+
+/// How often a thread without work looks for some before it rests between two looks: some milliseconds'
+/// worth, more than the leader's own part of a block takes.
+const LOOKS: usize = 100_000;
+const REST: Duration = Duration::from_micros(50);
+
+/// Takes part in what is shared until the run has ended.
+fn help(has_ended: &AtomicBool) {
+    let mut looks = 0;
+    while !has_ended.load(Ordering::Acquire) {
+        match rayon::yield_now() {
+            Some(Yield::Executed) => looks = 0,
+            _ if looks < LOOKS => {
+                looks += 1;
+                std::hint::spin_loop();
+            }
+            _ => thread::sleep(REST),
+        }
+    }
+}
+
+/// Says that a run has ended, also by a panic.
+struct Ended<'a>(&'a AtomicBool);
+
+impl Drop for Ended<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Release);
+    }
+}
+
+/// Tells the thread that asked for the run.
+struct Reporter(Sender<Report>);
+
+type Report = Box<dyn FnOnce(&dyn Observer) + Send>;
+
+impl Reporter {
+    fn send(&self, report: impl FnOnce(&dyn Observer) + Send + 'static) {
+        // It listens until the run has ended.
+        let _ = self.0.send(Box::new(report));
+    }
+}
+
+impl Observer for Reporter {
+    fn progress(&self, &progress: &Progress) {
+        self.send(move |observer| observer.progress(&progress));
+    }
+
+    fn estimated(&self, &progress: &Progress, estimate: &Estimate) {
+        let estimate = estimate.clone();
+        self.send(move |observer| observer.estimated(&progress, &estimate));
+    }
+
+    fn notice(&self, notice: &Notice) {
+        let notice = notice.clone();
+        self.send(move |observer| observer.notice(&notice));
+    }
+}

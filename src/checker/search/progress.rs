@@ -1,0 +1,141 @@
+//! Reports of how far a search has come, and how far it may have to go.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use crate::search::bfs::Explored;
+use crate::search::limits::{Clock, Observer, Progress};
+
+/// Least time between two reports.
+const REPORT_EVERY: Duration = Duration::from_millis(100);
+
+/// Layers over which growth is averaged: many models alternate between two rates.
+const SPAN: usize = 2;
+
+/// The ends of an estimate: growth slows so many times as fast as it did lately.
+const SLOWING: [f64; 2] = [3.0, 0.4];
+
+/// More layers than these are not foretold.
+const HORIZON: usize = 1_000;
+
+/// What the last layers suggest of a whole space. It is a guess, and no bound.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Estimate {
+    /// How many times the states of the layer before a layer has lately had.
+    pub growth: f64,
+    /// States in all; none while no end is in sight.
+    pub states: Option<RangeInclusive<usize>>,
+    /// States that this process has expanded in a second.
+    pub rate: f64,
+}
+
+/// Growth and states in all, from the first id of each whole layer and that of the next.
+fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
+    let starts: &[u32; 2 * SPAN + 2] = starts.last_chunk()?;
+    let [older, old, last] = [0, SPAN, 2 * SPAN].map(|at| f64::from(starts[at + 1] - starts[at]));
+    let [before, growth] = [old / older, last / old].map(|ratio| ratio.ln() / SPAN as f64);
+    // Sizes of layers mostly make a bell curve, on which the logarithm of growth falls evenly.
+    let slowing = ((before - growth) / SPAN as f64).max(0.0);
+    let [least, most] = SLOWING.map(|factor| {
+        let (mut growth, mut layer, mut all) = (growth, last, f64::from(starts[2 * SPAN + 1]));
+        (0..HORIZON).find_map(|_| {
+            growth -= factor * slowing;
+            layer *= growth.exp();
+            all += layer;
+            (layer < 1.0).then_some(all as usize)
+        })
+    });
+    let states = least
+        .zip(most)
+        .filter(|(least, most)| most / 1_000 < *least);
+    Some((growth.exp(), states.map(|(least, most)| least..=most)))
+}
+
+/// Tells an observer now and then.
+pub(crate) struct Reports {
+    last: Duration,
+    /// States that were expanded before this process.
+    inherited: u32,
+}
+
+impl Reports {
+    pub(crate) fn after(explored: &Explored) -> Self {
+        Reports {
+            last: Duration::ZERO,
+            inherited: explored.ancestry.families().saturating_sub(1),
+        }
+    }
+
+    /// `queue` are the states that are found and not expanded.
+    pub(crate) fn tell(
+        &mut self,
+        explored: &Explored,
+        queue: usize,
+        clock: &Clock<'_>,
+        observer: &dyn Observer,
+    ) {
+        let elapsed = clock.elapsed();
+        if elapsed < self.last + REPORT_EVERY {
+            return;
+        }
+        self.last = elapsed;
+        let progress = Progress {
+            states: explored.states(),
+            transitions: explored.transitions,
+            depth: explored.depth(),
+            queue,
+            elapsed,
+        };
+        let Some((growth, states)) = extrapolate(&explored.layers) else {
+            return observer.progress(&progress);
+        };
+        let found = progress.states;
+        let states = states.filter(|states| *states.end() >= found);
+        let estimate = Estimate {
+            growth,
+            states: states.map(|states| found.max(*states.start())..=*states.end()),
+            rate: (found - queue - self.inherited as usize) as f64 / elapsed.as_secs_f64(),
+        };
+        observer.estimated(&progress, &estimate);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::extrapolate;
+
+    fn starts(layers: impl Iterator<Item = u32>) -> Vec<u32> {
+        let mut starts = vec![0];
+        layers.for_each(|layer| starts.push(starts[starts.len() - 1] + layer));
+        starts
+    }
+
+    /// The subsets of 24 things, by size.
+    #[test]
+    fn a_bell_curve_is_within_the_estimate() {
+        let subsets = |size| (0..size).fold(1, |subsets, at| subsets * (24 - at) / (at + 1));
+        for layers in 8..16 {
+            let states =
+                extrapolate(&starts((0..layers).map(subsets))).and_then(|(_, states)| states);
+            assert!(
+                states
+                    .as_ref()
+                    .is_some_and(|states| states.contains(&(1 << 24))),
+                "{layers}: {states:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn steady_growth_has_no_end_in_sight() {
+        for growth in [1_u32, 3] {
+            let estimate = extrapolate(&starts((0..10).map(|depth| growth.pow(depth))));
+            assert!(
+                matches!(estimate, Some((found, None)) if found.round() == f64::from(growth)),
+                "{estimate:?}"
+            );
+        }
+        assert_eq!(extrapolate(&[0, 1, 3]), None);
+    }
+}
