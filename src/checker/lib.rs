@@ -10,17 +10,28 @@
 pub mod check;
 pub mod checker;
 pub mod cluster;
+#[cfg(feature = "logs")]
 pub mod conformance;
 mod counterexample;
+mod digest;
 mod engine;
+#[cfg(feature = "graphs")]
 mod graph;
 pub mod laws;
+#[cfg_attr(
+    not(feature = "registry"),
+    allow(dead_code, unreachable_pub, reason = "parts serve only that feature")
+)]
 mod model;
 pub mod readable;
+#[cfg(feature = "registry")]
 pub mod registry;
 mod search;
 
-pub use check::{Check, Checked, model};
+pub use check::{Check, Checked};
+#[cfg(feature = "registry")]
+pub use check::{model, model_with};
 pub use checker::{Disk, Verdict};
+#[cfg(feature = "graphs")]
 pub use petgraph;
 pub use stateright;

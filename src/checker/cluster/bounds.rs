@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::Cluster;
 use super::protocol::Protocol;
 use super::structural::structural;
-use crate::checker::{self, Bound};
+use crate::model::{Bound, Bounds};
 
 /// The size of a cluster, its workload and its fault budgets.
 pub struct ClusterBounds<P: Protocol> {
@@ -114,7 +114,7 @@ pub struct Faults {
 
 impl<P: Protocol> ClusterBounds<P> {
     /// The numbers that can be changed by name. More calls repeat those of each client in turn.
-    pub(super) fn changeable(&mut self, takes_listeners: bool) -> Vec<(&'static str, Bound<'_>)> {
+    pub(super) fn changeable(&mut self, is_resizable: bool) -> Vec<(&'static str, Bound<'_>)> {
         let least = self
             .clients
             .iter()
@@ -148,7 +148,7 @@ impl<P: Protocol> ClusterBounds<P> {
             *replicas = count as usize;
             Ok(())
         };
-        changeable.extend(takes_listeners.then(|| ("replicas", Bound::by(set_replicas))));
+        changeable.extend(is_resizable.then(|| ("replicas", Bound::by(set_replicas))));
         changeable
     }
 }
@@ -309,7 +309,7 @@ impl Faults {
 
 impl<P: Protocol> Cluster<P> {
     /// The bounds as they are printed.
-    pub(super) fn printed_bounds(&self) -> checker::Bounds {
+    pub(super) fn printed_bounds(&self) -> Bounds {
         let bounds = &self.bounds;
         let calls: usize = bounds.clients.iter().map(|c| c.calls.len()).sum();
         let order = match bounds.order {
@@ -329,7 +329,7 @@ impl<P: Protocol> Cluster<P> {
             Publications::Awaited => "awaited",
             Publications::AtOnce => "at_once",
         };
-        let mut printed = checker::Bounds::new();
+        let mut printed = Bounds::new();
         printed.insert("replicas".to_owned(), Value::from(bounds.replicas));
         printed.insert("clients".to_owned(), Value::from(bounds.clients.len()));
         printed.insert("calls".to_owned(), Value::from(calls));

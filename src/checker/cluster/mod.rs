@@ -17,8 +17,11 @@
 use serde_json::Value;
 use stateright::{Model, Path, Property};
 
-use crate::checker::{Bound, Bounds, Checkable, Claim, Lane, Mark, Tabling, Wanted, safety};
+use crate::model::{
+    Bound, Bounds, Checkable, Claim, Lane, Mark, Restore, Tabling, Wanted, probe, safety,
+};
 use crate::readable;
+use crate::search::memo::Machine;
 
 mod actions;
 mod bounds;
@@ -73,7 +76,11 @@ impl<P: Protocol> Cluster<P> {
         claims: fn(&Self) -> Vec<Claim<Self>>,
     ) -> Self {
         let crash_points = protocol.crash_points();
-        assert!(bounds.replicas <= 8, "isolated nodes are bits of a byte");
+        assert!(
+            bounds.replicas <= 8,
+            "at most 8 replicas are supported, got {}",
+            bounds.replicas
+        );
         assert!(crash_points.len() <= 31, "crash points are bits of a word");
         assert!(bounds.clients.len() <= 255, "clients are counted by a byte");
         for client in &bounds.clients {
@@ -140,6 +147,7 @@ impl<P: Protocol> Model for Cluster<P> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
+        probe::offer::<Self>();
         safety(&(self.claims)(self))
     }
 }
@@ -202,8 +210,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
-        let takes_listeners = self.protocol.has_anonymous_listeners(&Faults::default());
-        self.bounds.changeable(takes_listeners)
+        self.bounds.changeable(self.protocol.is_resizable())
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {
@@ -215,13 +222,18 @@ impl<P: Protocol> Checkable for Cluster<P> {
         (!self.listeners.is_empty()).then(|| self.sorted(state))
     }
 
-    fn tabling(&self, wanted: Wanted<Self>) -> Option<Tabling<'_>> {
+    fn snapshot_bounds(&self) -> Option<Restore<Self>> {
+        let saved = (self.bounds.clone(), self.listeners.clone());
+        Some(Box::new(move |cluster| {
+            (cluster.bounds, cluster.listeners) = saved.clone()
+        }))
+    }
+
+    fn tabling<'a>(&'a self, wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
         // A representative needs the whole state.
         self.listeners.is_empty().then(|| {
-            wanted.tabling(|predicates, fair, machine| {
-                let memo = Memoized::new(self, predicates, fair, machine);
-                (memo.width(), Box::new(memo))
-            })
+            let mut machine = Machine::default();
+            Tabling(Box::new(Memoized::new(self, wanted, &mut machine)), machine)
         })
     }
 }

@@ -1,8 +1,9 @@
 //! Messages in flight.
 
+use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::bounds::Order;
 use super::reads::{View, note};
@@ -21,13 +22,10 @@ pub struct Packet<M> {
 /// Without an order this is a set: a message sent again while it is in flight adds nothing. A
 /// receiver that must bear repetition cannot tell the difference (the budget of duplicates covers
 /// it), and a node that repeats an announcement for ever still has finitely many states.
-#[derive(Clone, Debug, Serialize)]
-#[serde(transparent)]
 pub struct Network<M> {
     /// Sorted by link; within a link by message or, where order is kept, by stream and age.
     packets: Vec<Packet<M>>,
     /// The number of nodes if reads are noted, else 0.
-    #[serde(skip)]
     watched: u8,
 }
 
@@ -37,6 +35,31 @@ impl<M> Default for Network<M> {
             packets: Vec::new(),
             watched: 0,
         }
+    }
+}
+
+// These traits are not derived because a memoized predicate may read the network through any of them.
+impl<M: Clone> Clone for Network<M> {
+    fn clone(&self) -> Self {
+        Self {
+            packets: self.packets().to_vec(),
+            watched: self.watched,
+        }
+    }
+}
+
+impl<M: Debug> Debug for Network<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The text must not depend on whether reads are noted, and saved digests include the field.
+        let mut network = f.debug_struct("Network");
+        network.field("packets", &self.packets());
+        network.field("watched", &0).finish()
+    }
+}
+
+impl<M: Serialize> Serialize for Network<M> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.packets().serialize(serializer)
     }
 }
 
@@ -86,11 +109,15 @@ impl<M> Network<M> {
         self.packets.sort_by_key(|packet| (packet.to, packet.from));
     }
 
-    /// What is in flight to a node.
-    pub(super) fn to(&self, node: u8) -> &[Packet<M>] {
+    fn note_inbox(&self, node: u8) {
         if self.watched > 0 {
             note(View::inbox(usize::from(node)));
         }
+    }
+
+    /// What is in flight to a node.
+    pub(super) fn to(&self, node: u8) -> &[Packet<M>] {
+        self.note_inbox(node);
         let first = self.packets.partition_point(|packet| packet.to < node);
         let end = self.packets.partition_point(|packet| packet.to <= node);
         &self.packets[first..end]
@@ -128,6 +155,7 @@ impl<M: Ord> Network<M> {
         stream: impl Fn(&M) -> u64,
         packet: &Packet<M>,
     ) -> Option<usize> {
+        self.note_inbox(packet.to);
         let place = |p: &Packet<M>| (p.to, p.from, stream(&p.message));
         match order {
             Order::Unordered => self.packets.binary_search(packet).err(),
@@ -149,6 +177,7 @@ impl<M: Ord> Network<M> {
         from: u8,
         message: &M,
     ) -> Option<usize> {
+        self.note_inbox(to);
         let link = |p: &Packet<M>| (p.to, p.from);
         let first = match order {
             Order::Unordered => self.packets.partition_point(|p| link(p) < (to, from)),

@@ -311,7 +311,12 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Gives the machine of such a node the name of another, if it knows its name.
+    /// Returns whether `--bound replicas=N` may change the number of nodes.
+    fn is_resizable(&self) -> bool {
+        self.has_anonymous_listeners(&Faults::default())
+    }
+
+    /// Gives the machine of an interchangeable node the name of another, if it knows its name.
     fn rename(&self, _machine: &mut Self::Machine, _node: usize) {}
 
     /// Notes history: called once for each transition of a node.

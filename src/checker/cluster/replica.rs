@@ -8,13 +8,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Cluster;
-use super::bounds::ClusterBounds;
+use super::bounds::{ClusterBounds, Faults};
 use super::protocol::{Effect, Event, Protocol, Seen};
 
 /// A node of a protocol in its plainest form. It takes calls of clients and messages of other nodes.
 ///
 /// What a node is after a step is durable before anybody hears of the step, but a crash may come between the
-/// two. [`replicas`] makes a cluster of such nodes, with every fault of [`Faults`](super::Faults).
+/// two. [`replicas`] makes a cluster of such nodes, with every fault of [`Faults`].
 pub trait Replica: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static {
     /// What a client asks of its node. It is told when that is done.
     type Call: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
@@ -23,6 +23,10 @@ pub trait Replica: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
 
     /// What the timer does, as actions name it; none if there is no timer.
     const TIMER: Option<&'static str> = None;
+
+    /// Whether nodes without a client are interchangeable, which allows symmetry reduction. Set it only if no replica
+    /// or message depends on the number of such a node, and properties treat these nodes alike.
+    const SYMMETRIC: bool = false;
 
     /// A node that was never started.
     fn new(node: usize) -> Self;
@@ -175,6 +179,14 @@ impl<R: Replica> Protocol for Replicas<R> {
 
     fn tick_names(&self) -> Vec<&'static str> {
         Vec::from_iter(R::TIMER)
+    }
+
+    fn has_anonymous_listeners(&self, _: &Faults) -> bool {
+        R::SYMMETRIC
+    }
+
+    fn is_resizable(&self) -> bool {
+        true
     }
 
     fn has_queries(&self) -> bool {

@@ -10,7 +10,10 @@ use super::actions::{Action, ActionOf, letter};
 use super::network::Packet;
 use super::protocol::Protocol;
 use super::state::{Host, State};
-use crate::checker::{Explanation, Lane, Mark, MarkKind, Sequence, Step};
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::Step;
+use crate::counterexample::sequence::Sequence;
+use crate::model::{Lane, Mark, MarkKind};
 use crate::readable;
 
 impl<P: Protocol> Cluster<P> {

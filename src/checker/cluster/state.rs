@@ -115,6 +115,7 @@ impl<P: Protocol> Deref for Host<P> {
 
 impl<P: Protocol> DerefMut for Host<P> {
     fn deref_mut(&mut self) -> &mut Running<P> {
+        self.note(View::host);
         &mut self.running
     }
 }

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use super::{Cluster, Links, Protocol, State};
-use crate::checker::{NO_SYMMETRY, fingerprint};
+use crate::model::NO_SYMMETRY;
+use crate::search::visited::fingerprint;
 
 impl<P: Protocol> Cluster<P> {
     /// The listeners, or why they are not interchangeable.

@@ -109,7 +109,7 @@ impl<'a> Cases<'a> {
     pub fn none(specification: &'a Specification) -> Self {
         Cases {
             model: specification.name(),
-            space: Space::new(&*specification.model),
+            space: Space::new(&specification.model),
             paths: Box::new(std::iter::empty()),
             made: 0,
         }

@@ -8,6 +8,7 @@ use super::graph::StateGraph;
 use super::model::{DETERMINISTIC, Numbers};
 use super::search::{Search, Ways};
 use super::{Log, LogError, Specification};
+use crate::search::properties::Expectation;
 
 /// Most things of one sort that are named as never visited.
 const MAX_MISSED: usize = 1_000;
@@ -78,7 +79,13 @@ impl Specification {
 
     /// Takes the paths on the model itself, whatever has found them.
     pub(super) fn coverage(&self, mut graph: StateGraph, paths: &[Numbers]) -> Coverage {
-        let (model, witnesses) = (&*self.model, self.model.witnesses());
+        let model = &self.model;
+        let properties = model.properties.iter().zip(&model.compiled.claims);
+        let witnesses = properties.filter_map(|(property, compiled)| match compiled {
+            Expectation::Sometimes(bit) => Some((property.doc.name, *bit)),
+            _ => None,
+        });
+        let witnesses: Vec<_> = witnesses.collect();
         let (mut states, mut actions, mut pairs, mut reached) = (
             HashSet::new(),
             BTreeSet::new(),
@@ -88,11 +95,11 @@ impl Specification {
         for path in paths {
             let (mut state, mut last) = (model.initial().swap_remove(path[0] as usize), None);
             for at in 1.. {
-                if states.insert(state.fingerprint) {
+                if states.insert(state.fingerprint()) {
                     reached.extend(
                         witnesses
                             .iter()
-                            .filter(|(_, holds)| holds(&state))
+                            .filter(|(_, bit)| model.holds(*bit, &state))
                             .map(|(name, _)| *name),
                     );
                 }

@@ -8,7 +8,7 @@ use indexmap::{IndexMap, IndexSet};
 
 use super::Specification;
 use super::model::{Labels, Numbers};
-use crate::checker::Clock;
+use crate::search::limits::Clock;
 
 pub(super) struct StateGraph {
     /// By fingerprint, nearest first.
@@ -39,7 +39,7 @@ pub(super) struct Step {
 
 impl StateGraph {
     pub(super) fn of(specification: &Specification) -> Self {
-        let (model, limits) = (&*specification.model, &specification.limits);
+        let (model, limits) = (&specification.model, &specification.limits);
         let (clock, most) = (
             Clock::start(limits),
             limits.max_states.unwrap_or(Specification::DEFAULT_STATES),
@@ -53,7 +53,7 @@ impl StateGraph {
         };
         let mut queue = VecDeque::new();
         for (number, state) in (0..).zip(model.initial()) {
-            graph.states.entry(state.fingerprint).or_insert_with(|| {
+            graph.states.entry(state.fingerprint()).or_insert_with(|| {
                 queue.push_back(state);
                 Arrival::Initial(number)
             });
@@ -67,7 +67,7 @@ impl StateGraph {
                 let Some(next) = model.successor(&state, &action) else {
                     continue;
                 };
-                let entry = graph.states.entry(next.fingerprint);
+                let entry = graph.states.entry(next.fingerprint());
                 let target = entry.index() as u32;
                 entry.or_insert_with(|| {
                     queue.push_back(next);

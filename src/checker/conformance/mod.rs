@@ -24,15 +24,19 @@ pub use cases::{Cases, Cover};
 pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};
 pub use mapping::Mapping;
+pub(crate) use refusal::is_explained;
 pub use refusal::{Allowed, Refusal};
-pub(crate) use refusal::{EXPLAINED, is_explained};
 pub use validated::{Conformance, Validated};
 
-use crate::checker::{CORRECT, Checkable, Limits};
+use std::sync::Arc;
+
+use crate::counterexample::format::CORRECT;
+use crate::model::{Checkable, Definition, Description, DynModel, Options, Typed};
+use crate::search::limits::Limits;
 
 /// A model as that which a system should do.
 pub struct Specification {
-    model: Box<dyn model::Behaviours>,
+    model: Description<'static>,
     name: String,
     variant: String,
     limits: Limits,
@@ -46,8 +50,12 @@ impl Specification {
 
     /// A model under the names that counterexamples have for it; without a variant it is the correct one.
     pub fn new(model: impl Checkable, name: &str, variant: Option<&str>) -> Self {
+        Self::of(Typed::owned(model, Definition::declared()), name, variant)
+    }
+
+    pub(crate) fn of(model: Arc<dyn DynModel>, name: &str, variant: Option<&str>) -> Self {
         Specification {
-            model: Box::new(model),
+            model: Description::new(model, Options::default()),
             name: name.to_owned(),
             variant: variant.unwrap_or(CORRECT).to_owned(),
             limits: Limits::default(),

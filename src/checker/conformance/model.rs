@@ -1,51 +1,29 @@
-//! Any model without its types, and its actions as logs know them.
+//! States and actions in the vocabulary of logs.
 
-use std::any::Any;
+use std::io::Write as _;
 
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::Value;
 
-use crate::checker::{
-    self, Checkable, Counterexample, Goal, Kind, Origin, Path, Saved, fingerprint,
-};
+use crate::model::declared::Declared;
+use crate::model::{Action, Description, State};
+use crate::readable;
 
-pub(super) struct State {
-    value: Box<dyn Any>,
-    pub(super) fingerprint: u64,
-}
-
-pub(super) struct Action(Box<dyn Any>);
-
-/// A path by numbers: that of its initial state, then those of its actions among all that their states list.
+/// A path as the index of its initial state, then of each action among those that its state lists.
 pub(super) type Numbers = Vec<u32>;
 
-/// A `sometimes` by its name.
-pub(super) type Witness<'a> = (&'static str, Box<dyn Fn(&State) -> bool + 'a>);
+/// Why a path that was found can be taken again.
+pub(super) const DETERMINISTIC: &str = "actions and next_state give the same steps at every call";
 
-pub(super) trait Behaviours {
-    fn initial(&self) -> Vec<State>;
-    /// Some may lead nowhere.
-    fn listed(&self, state: &State) -> Vec<Action>;
-    fn successor(&self, state: &State, action: &Action) -> Option<State>;
-    fn view(&self, state: &State) -> Value;
-    /// Writes what tells an action from all others.
-    fn identify(&self, action: &Action, out: &mut Vec<u8>);
-    fn name(&self, action: &Action) -> Label;
-    /// Fails if the model declares its kinds, and has no such one within any bounds.
-    fn check_kind(&self, kind: &str) -> Result<(), String>;
-    fn witnesses(&self) -> Vec<Witness<'_>>;
-    fn saved(&self, origin: &Origin<'_>, property: &str, path: &[u32]) -> Saved;
-}
-
-/// An action as logs know it.
+/// An action as logs name it.
 pub(super) struct Label {
     pub(super) kind: String,
     pub(super) args: Value,
     pub(super) text: String,
 }
 
-/// The actions that were met, by number.
+/// Numbers the actions seen so far.
 #[derive(Default)]
 pub(super) struct Labels {
     pub(super) all: IndexMap<Vec<u8>, Label, FixedState>,
@@ -53,110 +31,56 @@ pub(super) struct Labels {
 }
 
 impl Labels {
-    pub(super) fn number(&mut self, model: &dyn Behaviours, action: &Action) -> u32 {
-        self.identity.clear();
-        model.identify(action, &mut self.identity);
-        let known = self.all.get_index_of(&self.identity);
-        known.unwrap_or_else(|| {
-            self.all
-                .insert_full(self.identity.clone(), model.name(action))
-                .0
-        }) as u32
+    pub(super) fn number(&mut self, model: &Description<'_>, action: &Action) -> u32 {
+        let (value, identity) = (action.value().unwrap_or(&()), &mut self.identity);
+        let vocabulary = action.value().and(model.vocabulary());
+        identity.clear();
+        match vocabulary {
+            Some(declared) => declared.write_identity(value, identity),
+            None => write!(identity, "{value:?}").expect("writing to a vector does not fail"),
+        }
+        let number = self.all.get_index_of(identity).unwrap_or_else(|| {
+            let (kind, args) = match vocabulary {
+                Some(declared) => declared.logged_action(value),
+                None => split_variant(readable::data(&value)),
+            };
+            let text = model.describe(action);
+            let label = Label { kind, args, text };
+            self.all.insert_full(identity.clone(), label).0
+        });
+        number as u32
     }
 }
 
-impl State {
-    pub(super) fn of<M: Checkable>(state: M::State) -> Self {
-        State {
-            fingerprint: fingerprint(&state),
-            value: Box::new(state),
-        }
-    }
+/// Splits an action into its variant name and its fields. An action without a name is its own kind.
+fn split_variant(mut action: Value) -> (String, Value) {
+    let fields = action.as_object_mut();
+    let name = fields.and_then(|fields| fields.remove(readable::NAME));
+    (readable::compact(name.as_ref().unwrap_or(&action)), action)
 }
 
-fn typed<T: 'static>(value: &dyn Any) -> &T {
-    value
-        .downcast_ref()
-        .expect("values go back to the model that they came from")
-}
-
-/// Why a path that was found can be taken again.
-pub(super) const DETERMINISTIC: &str = "actions and next_state give the same steps at every call";
-
-impl<M: Checkable> Behaviours for M {
-    fn initial(&self) -> Vec<State> {
-        checker::initial(self).map(State::of::<M>).collect()
-    }
-
-    fn listed(&self, state: &State) -> Vec<Action> {
-        let mut actions = Vec::new();
-        self.actions(typed(&*state.value), &mut actions);
-        actions
-            .into_iter()
-            .map(|action| Action(Box::new(action)))
-            .collect()
-    }
-
-    fn successor(&self, state: &State, action: &Action) -> Option<State> {
-        checker::successor(self, typed(&*state.value), typed(&*action.0)).map(State::of::<M>)
-    }
-
-    fn view(&self, state: &State) -> Value {
-        self.logged_state(typed(&*state.value))
-    }
-
-    fn identify(&self, action: &Action, out: &mut Vec<u8>) {
-        self.write_identity(typed(&*action.0), out);
-    }
-
-    fn name(&self, action: &Action) -> Label {
-        let (kind, args) = self.logged_action(typed(&*action.0));
-        Label {
-            kind,
-            args,
-            text: self.describe(typed(&*action.0)),
+impl Description<'_> {
+    /// Returns the state that log lines are compared with.
+    pub(super) fn view(&self, state: &State) -> Value {
+        match self.vocabulary().zip(state.value()) {
+            Some((declared, state)) => declared.logged_state(state),
+            None => readable::data(state),
         }
     }
 
-    fn check_kind(&self, kind: &str) -> Result<(), String> {
-        match self.may_log(kind) {
-            true => Ok(()),
-            false => Err(format!(
-                "the model has no action of the kind {kind:?}, only {}",
-                self.kinds().join(", ")
-            )),
+    /// Fails if the model declares its kinds, and has no such one within any bounds.
+    pub(super) fn check_kind(&self, kind: &str) -> Result<(), String> {
+        if self.vocabulary().is_none_or(|model| model.may_log(kind)) {
+            return Ok(());
         }
+        let kinds = self.kinds.declared.join(", ");
+        Err(format!(
+            "the model has no action of the kind {kind:?}, only {kinds}"
+        ))
     }
 
-    fn witnesses(&self) -> Vec<Witness<'_>> {
-        let mut witnesses: Vec<Witness<'_>> = Vec::new();
-        for claim in self.claims() {
-            if let Goal::Sometimes(holds) = claim.goal {
-                witnesses.push((
-                    claim.name,
-                    Box::new(move |state| holds(self, typed(&*state.value))),
-                ));
-            }
-        }
-        witnesses
-    }
-
-    fn saved(&self, origin: &Origin<'_>, property: &str, numbers: &[u32]) -> Saved {
-        let mut path = Path::<M>::from(
-            checker::initial(self)
-                .nth(numbers[0] as usize)
-                .expect(DETERMINISTIC),
-        );
-        for number in &numbers[1..] {
-            let mut actions = Vec::new();
-            self.actions(path.last(), &mut actions);
-            let action = actions.swap_remove(*number as usize);
-            let next = checker::successor(self, path.last(), &action);
-            path.push(action, next.expect(DETERMINISTIC));
-        }
-        Saved {
-            counterexample: Counterexample::of_path(self, origin, property, Kind::Always, &path),
-            explanation: Some(checker::explain(self, &path)),
-        }
+    /// Mappings for a model of `Check::new` refer to its `Debug` names, even if it is a cluster.
+    fn vocabulary(&self) -> Option<&dyn Declared> {
+        self.model.declared().filter(|_| self.schema().is_strict)
     }
 }

@@ -8,16 +8,16 @@ use serde_json::Value;
 
 use super::event::{ANY, VectorClock};
 use super::log::{Line, Log, LogError, Place, Read, Reader};
-use super::model::Behaviours;
 use super::pattern::text;
-use crate::checker::fingerprint;
+use crate::model::Description;
 use crate::readable::compact;
+use crate::search::visited::fingerprint;
 
 /// How many lines of each node have happened.
 pub(super) type Cut = Vec<usize>;
 
 pub(super) struct Order<'a> {
-    model: &'a dyn Behaviours,
+    model: &'a Description<'a>,
     nodes: Vec<Node<'a>>,
     /// Who sends each message and in which of its lines, while that is not within all cuts.
     sending: HashMap<Message, Vec<(usize, usize)>>,
@@ -88,7 +88,7 @@ fn is_before(earlier: &VectorClock, later: &VectorClock) -> bool {
 }
 
 impl<'a> Order<'a> {
-    pub(super) fn of(log: &'a Log, model: &'a dyn Behaviours) -> Result<Self, LogError> {
+    pub(super) fn of(log: &'a Log, model: &'a Description<'a>) -> Result<Self, LogError> {
         let node = |reader: Reader<'a>| Node {
             reader: reader.fuse(),
             window: VecDeque::new(),

@@ -7,18 +7,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::event::{Constraint, Hidden};
-use super::model::State;
+use super::model::DETERMINISTIC;
 use super::pattern::differences;
 use super::search::{Search, States, Stepper};
 use super::space::Space;
 use super::{Log, LogError, Place, Specification};
-use crate::checker::{Checkable, Limits, Origin, Saved};
+use crate::counterexample::explanation::Saved;
+use crate::counterexample::format::{Counterexample, Origin};
+use crate::counterexample::path::Path;
+use crate::counterexample::rerun::EXPLAINED;
+use crate::counterexample::walk::explain;
+use crate::model::{Description, Kind, PropertyInfo, State};
 use crate::readable::{changes, compact, cut, visible};
+use crate::search::limits::Limits;
 
-/// The property that the explained part of a refused log violates.
-pub(crate) const EXPLAINED: &str = "next_line_is_explained";
-
-/// Most steps of such a counterexample.
+/// Maximum length of a saved prefix.
 const MAX_STEPS: usize = 100_000;
 
 /// Most states that are looked at, and that are shown; most steps that are shown; most characters of a state.
@@ -67,11 +70,11 @@ struct Unexplained {
 }
 
 /// Whether a line that was refused is explained from this state now.
-pub(crate) fn is_explained<M: Checkable>(model: &M, state: &M::State, unexplained: &Value) -> bool {
+pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
         let (limits, mut next) = (Limits::default(), States::default());
         let mut stepper = Stepper::new(model, &hidden, &limits);
-        let states = stepper.begin(vec![State::of::<M>(state.clone())], false);
+        let states = stepper.begin(vec![state.clone()], false);
         // What was found before a limit counts.
         let _ = stepper
             .with_hidden(&states)
@@ -178,19 +181,19 @@ impl Refusal {
             variant: &specification.variant,
         };
         let ways = search.simplest().filter(|_| search.stop.is_none());
-        let mut saved =
-            ways.map(|ways| specification.model.saved(&origin, EXPLAINED, &ways.path()));
-        if let Some(explanation) = saved.as_mut().and_then(|saved| saved.explanation.as_mut()) {
+        Ok(ways.map(|ways| {
+            let (model, hidden) = (&specification.model, log.rules.hidden.clone());
+            let path = Path::of_listed(model, &ways.path()).expect(DETERMINISTIC);
+            let property = PropertyInfo::new(EXPLAINED, Kind::Always);
+            let mut explanation = explain(model, &path);
             explanation.statement =
                 format!("After these steps comes {}: {}.", self.place, self.why);
-            explanation.unexplained = line.map(|line| {
-                json!(Unexplained {
-                    line,
-                    hidden: log.rules.hidden.clone()
-                })
-            });
-        }
-        Ok(saved)
+            explanation.unexplained = line.map(|line| json!(Unexplained { line, hidden }));
+            Saved {
+                counterexample: Counterexample::new(model, &origin, &property, &path, None),
+                explanation: Some(explanation),
+            }
+        }))
     }
 }
 

@@ -10,12 +10,13 @@ use indexmap::IndexMap;
 use indexmap::map::Entry;
 
 use super::event::{Constraint, Hidden};
-use super::model::{Behaviours, Numbers, State};
+use super::model::Numbers;
 use super::order::{Cut, Order};
 use super::pattern::matches;
 use super::space::Space;
 use super::{Log, LogError, Specification};
-use crate::checker::{Clock, Limits, Stop};
+use crate::model::{Description, State};
+use crate::search::limits::{Clock, Limits, Stop};
 
 /// States that are stepped from between two looks at the limits.
 const LOOK_EVERY: usize = 1024;
@@ -84,7 +85,7 @@ pub(super) struct Stepper<'a> {
 }
 
 impl<'a> Stepper<'a> {
-    pub(super) fn new(model: &'a dyn Behaviours, hidden: &'a Hidden, limits: &'a Limits) -> Self {
+    pub(super) fn new(model: &'a Description<'a>, hidden: &'a Hidden, limits: &'a Limits) -> Self {
         Stepper {
             space: Space::new(model),
             hidden,
@@ -226,7 +227,7 @@ impl<'a> Search<'a> {
         log: &'a Log,
         keeps_paths: bool,
     ) -> Result<Self, LogError> {
-        let model = &*specification.model;
+        let model = &specification.model;
         let mut stepper = Stepper::new(model, &log.rules.hidden, &specification.limits);
         let order = Order::of(log, model)?;
         let furthest = vec![0; order.nodes()];

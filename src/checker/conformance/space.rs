@@ -4,14 +4,15 @@ use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::Value;
 
-use super::model::{Action, Behaviours, DETERMINISTIC, Label, Labels, State};
+use super::model::{DETERMINISTIC, Label, Labels};
+use crate::model::{Action, Description, State};
 
 /// States and steps that are remembered beside those that are needed.
 const STATES: usize = 1 << 12;
 const STEPS: usize = 1 << 20;
 
 pub(super) struct Space<'a> {
-    pub(super) model: &'a dyn Behaviours,
+    pub(super) model: &'a Description<'a>,
     nodes: IndexMap<u64, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
@@ -31,7 +32,7 @@ struct Step {
 }
 
 impl<'a> Space<'a> {
-    pub(super) fn new(model: &'a dyn Behaviours) -> Self {
+    pub(super) fn new(model: &'a Description<'a>) -> Self {
         Space {
             model,
             nodes: IndexMap::default(),
@@ -41,7 +42,7 @@ impl<'a> Space<'a> {
     }
 
     pub(super) fn add(&mut self, state: State) -> u32 {
-        let entry = self.nodes.entry(state.fingerprint);
+        let entry = self.nodes.entry(state.fingerprint());
         let id = entry.index() as u32;
         entry.or_insert(Node {
             state,

@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::search::Search;
 use super::{Log, LogError, Place, Refusal, Specification};
-use crate::checker::Stop;
 use crate::readable::visible;
+use crate::search::limits::Stop;
 
 /// More ways are not counted, so that every reader of JSON has the same number.
 const MAX_WAYS: u64 = 1_000_000_000;

@@ -4,7 +4,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::checker::Counterexample;
+use super::format::{Counterexample, SCHEMA};
+use crate::model::{Lane, Mark};
 use crate::readable;
 
 /// A path for people: what it violates, who takes part, and what each step does.
@@ -27,14 +28,6 @@ pub struct Explanation {
     pub(crate) unexplained: Option<Value>,
 }
 
-/// One who takes part: a node, a thread, a client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lane {
-    pub name: String,
-    /// Whether it runs in the initial state.
-    pub runs: bool,
-}
-
 /// What a step does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -43,90 +36,6 @@ pub struct Explained {
     pub change: Value,
     /// What a sequence diagram shows of it.
     pub marks: Vec<Mark>,
-}
-
-/// Something that a sequence diagram shows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Mark {
-    pub kind: MarkKind,
-    /// The lane where it happens.
-    pub lane: String,
-    /// The lane where it came from, of a message or an answer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub from: Option<String>,
-    /// What a message says.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub text: Option<String>,
-    /// How many steps had been taken when a message was sent: 0 of what was under way from the start. None of what
-    /// arrives at once, or if nobody knows.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sent: Option<usize>,
-}
-
-/// What a [`Mark`] stands for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum MarkKind {
-    /// A message arrives.
-    Message,
-    /// A message arrives and stays under way, to arrive again.
-    Repeated,
-    /// A message is lost.
-    Lost,
-    /// A message arrives damaged.
-    Damaged,
-    /// A question is answered at once.
-    Answer,
-    /// Something is written to the disk.
-    Write,
-    /// It begins to run.
-    Start,
-    /// It stops in order.
-    Stop,
-    /// It stops in the midst of what it does.
-    Crash,
-    /// Something goes wrong.
-    Fault,
-    /// Something else happens on one lane; so does what only later releases tell apart.
-    #[serde(other)]
-    Local,
-}
-
-impl Mark {
-    /// Something that happens on one lane.
-    #[must_use]
-    pub fn new(kind: MarkKind, lane: impl Into<String>) -> Self {
-        Mark {
-            kind,
-            lane: lane.into(),
-            from: None,
-            text: None,
-            sent: None,
-        }
-    }
-
-    /// Something that comes from another lane.
-    #[must_use]
-    pub fn from(mut self, lane: impl Into<String>) -> Self {
-        self.from = Some(lane.into());
-        self
-    }
-
-    /// What it says.
-    #[must_use]
-    pub fn saying(mut self, text: impl Into<String>) -> Self {
-        self.text = Some(text.into());
-        self
-    }
-
-    /// How many steps had been taken when it was sent.
-    #[must_use]
-    pub fn sent(mut self, after: usize) -> Self {
-        self.sent = Some(after);
-        self
-    }
 }
 
 impl Explanation {
@@ -181,7 +90,7 @@ impl Saved {
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
         let text = decoded(bytes)?;
         serde_json::from_str(&text)
-            .map_err(|error| format!("not a counterexample `{}`: {error}", crate::checker::SCHEMA))
+            .map_err(|error| format!("not a counterexample `{SCHEMA}`: {error}"))
     }
 }
 

@@ -1,16 +1,13 @@
 //! Paths that violate a property, as they are saved: `concord.counterexample/1`.
 
-use std::fmt::{Debug, Write as _};
-
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 
-use super::walk;
-use crate::checker::{Bounds, Checkable};
-use crate::counterexample::path::Path;
-use crate::engine::report::{FairKinds, Kind};
-use crate::model::plan::Plan;
+use super::path::Path;
+use crate::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
+
+/// The name of the correct model where a variant's name would stand.
+pub const CORRECT: &str = "correct";
 
 /// Schema of a saved counterexample.
 pub const SCHEMA: &str = "concord.counterexample/1";
@@ -33,7 +30,7 @@ pub struct Counterexample {
     pub kind: Kind,
     /// The fairness it was judged under, if it is about liveness.
     pub fairness: Option<FairKinds>,
-    /// [`digest`] of the initial state.
+    /// [`digest`](crate::checker::digest) of the initial state.
     pub init: String,
     /// The steps from there.
     pub steps: Vec<Step>,
@@ -49,7 +46,7 @@ pub struct Step {
     pub action: Value,
     /// The action for people.
     pub text: String,
-    /// [`digest`] of the state after it.
+    /// [`digest`](crate::checker::digest) of the state after it.
     pub state: String,
 }
 
@@ -67,42 +64,31 @@ impl Origin<'_> {
 }
 
 impl Counterexample {
-    pub(crate) fn new<M: Checkable>(
-        plan: &Plan<'_, M>,
+    pub(crate) fn new(
+        model: &Description<'_>,
         origin: &Origin<'_>,
-        claim: usize,
-        path: &Path<M>,
+        property: &PropertyInfo,
+        path: &Path,
         cycle_start: Option<usize>,
-    ) -> Self {
-        let claim = &plan.claims[claim];
-        Counterexample {
-            fairness: FairKinds::of(&claim.goal, claim.fairness),
-            cycle_start,
-            ..Self::of_path(plan.model, origin, claim.name, claim.goal.kind(), path)
-        }
-    }
-
-    /// Without fairness and without a cycle.
-    pub(crate) fn of_path<M: Checkable>(
-        model: &M,
-        origin: &Origin<'_>,
-        property: &str,
-        kind: Kind,
-        path: &Path<M>,
     ) -> Self {
         Counterexample {
             schema: SCHEMA.to_owned(),
             system: origin.system().to_owned(),
             model: origin.model.to_owned(),
             variant: origin.variant.to_owned(),
-            bounds: model.bounds(),
-            property: property.to_owned(),
-            kind,
-            fairness: None,
-            init: digest(&path.states[0]),
-            steps: walk::steps(model, path),
-            cycle_start: None,
+            bounds: model.schema().bounds.clone(),
+            property: property.doc.name.to_owned(),
+            kind: property.kind,
+            fairness: model.fair_kinds(property),
+            init: model.digest(&path.states[0]),
+            steps: path.steps(model, property.doc.name == COMPUTABLE),
+            cycle_start,
         }
+    }
+
+    /// Returns whether it leads to a failure of the model's code. Its actions are then positions.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.property == COMPUTABLE
     }
 
     /// The name of its file: `counter-replicated-node_keyed-no_lost_increment.json`.
@@ -115,28 +101,4 @@ impl Counterexample {
     pub fn actions(&self) -> Vec<Value> {
         self.steps.iter().map(|step| step.action.clone()).collect()
     }
-}
-
-/// Sixteen hex digits that stand for a state: the first 64 bits of the SHA-256 of its JSON form with
-/// sorted keys and without spaces. They depend on nothing but the state, so they stay the same
-/// across platforms and versions. A state without a JSON form, such as one with a map whose keys are
-/// no strings, is digested by its `Debug` form instead.
-pub fn digest<S: Serialize + Debug>(state: &S) -> String {
-    let text = match serde_json::to_value(state) {
-        Ok(mut value) => {
-            // Does nothing unless a dependency makes maps keep the order of insertion.
-            value.sort_all_objects();
-            value.to_string()
-        }
-        Err(_) => format!("{state:?}"),
-    };
-    first_digits(&Sha256::digest(text.as_bytes()))
-}
-
-/// The first sixteen hex digits of a hash.
-pub(crate) fn first_digits(hash: &[u8]) -> String {
-    hash.iter().take(8).fold(String::new(), |mut hex, byte| {
-        write!(hex, "{byte:02x}").expect("a string can be written to");
-        hex
-    })
 }

@@ -1,190 +1,166 @@
-//! Paths as states and actions, and what a path violates.
+//! Executed paths, and whether they violate a property.
 
-use serde_json::Value;
+use std::collections::HashSet;
 
-use crate::checker::{Checkable, Fairness, Goal};
-use crate::model::plan::Plan;
-use crate::search::edges::Instance;
+use super::format::Step;
+use crate::model::{Action, Description, RecordedAction, State};
+use crate::readable;
+use crate::search::edges::{Constraint, Instance};
+use crate::search::properties::Expectation;
 
-/// A path that was executed: one state more than actions.
-pub(crate) struct Path<M: Checkable> {
-    pub(crate) states: Vec<M::State>,
-    pub(crate) actions: Vec<M::Action>,
+/// An executed path. It has one more state than actions.
+pub(crate) struct Path {
+    pub(crate) states: Vec<State>,
+    pub(crate) actions: Vec<Action>,
 }
 
-impl<M: Checkable> Path<M> {
-    pub(crate) fn from(state: M::State) -> Self {
+impl Path {
+    fn new(initial: State) -> Self {
         Path {
-            states: vec![state],
+            states: vec![initial],
             actions: Vec::new(),
         }
     }
 
-    pub(crate) fn last(&self) -> &M::State {
+    /// Executes a path given as the index of its initial state, then of each action among the enabled ones. Returns
+    /// `None` if the model no longer offers one of them.
+    pub(crate) fn of_enabled(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
+        let mut path = Path::of_listed(model, &indices[..1])?;
+        for index in &indices[1..] {
+            let (action, next) = model.enabled(path.last()).nth(*index as usize)?;
+            path.actions.push(action);
+            path.states.push(next);
+        }
+        Some(path)
+    }
+
+    /// As [`Path::of_enabled`], with indices that count disabled actions too.
+    pub(crate) fn of_listed(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
+        let mut path = Path::new(model.initial().into_iter().nth(indices[0] as usize)?);
+        for index in &indices[1..] {
+            let action = model.listed(path.last()).into_iter().nth(*index as usize)?;
+            path.take(model, action).then_some(())?;
+        }
+        Some(path)
+    }
+
+    /// Executes recorded actions. Fails with the executed prefix if one of them is not enabled.
+    pub(crate) fn replay(
+        model: &Description<'_>,
+        initial: State,
+        actions: &[RecordedAction],
+    ) -> Result<Self, Self> {
+        let mut path = Path::new(initial);
+        for recorded in actions {
+            let mut listed = model.listed(path.last()).into_iter();
+            if !listed.any(|action| recorded.matches(&action) && path.take(model, action)) {
+                return Err(path);
+            }
+        }
+        Ok(path)
+    }
+
+    pub(crate) fn last(&self) -> &State {
         self.states.last().expect("a path has a first state")
     }
 
-    pub(crate) fn push(&mut self, action: M::Action, state: M::State) {
+    /// Appends `action` if it is enabled, and returns whether it was.
+    pub(crate) fn take(&mut self, model: &Description<'_>, action: Action) -> bool {
+        let Some(next) = model.successor(self.last(), &action) else {
+            return false;
+        };
         self.actions.push(action);
-        self.states.push(state);
+        self.states.push(next);
+        true
     }
 
-    /// Executes a path that the search found: the number of its initial state, then those of its steps.
-    pub(crate) fn along(plan: &Plan<'_, M>, numbers: impl IntoIterator<Item = u32>) -> Self {
-        let mut numbers = numbers.into_iter();
-        let first = numbers
-            .next()
-            .and_then(|at| plan.initial().nth(at as usize));
-        let first = first.expect("init_states gives the same states at every call");
-        let mut path = Path::from(first);
-        for number in numbers {
-            path.take_at(plan, number);
-        }
-        path
-    }
-
-    /// Takes the step of this number.
-    fn take_at(&mut self, plan: &Plan<'_, M>, wanted: u32) {
-        let mut number = 0;
-        let mut taken = None;
-        plan.steps(self.last(), &mut Vec::new(), |action, next| {
-            if number == wanted {
-                taken = Some((action.clone(), next));
-            }
-            number += 1;
+    /// Returns the steps as they are saved.
+    pub(crate) fn steps(&self, model: &Description<'_>, by_position: bool) -> Vec<Step> {
+        let steps = self.actions.iter().zip(&self.states[1..]);
+        let steps = steps.map(|(action, state)| Step {
+            action: model.encode(action, by_position),
+            text: readable::visible(&model.describe(action)),
+            state: model.digest(state),
         });
-        let (action, next) =
-            taken.expect("actions and next_state give the same steps at every call");
-        self.push(action, next);
+        steps.collect()
     }
 
-    /// Takes `action` if it is enabled, and says whether it was.
-    pub(crate) fn take(&mut self, plan: &Plan<'_, M>, action: &M::Action) -> bool {
-        let mut taken = None;
-        plan.steps(self.last(), &mut Vec::new(), |enabled, next| {
-            if taken.is_none() && enabled == action {
-                taken = Some((enabled.clone(), next));
-            }
-        });
-        let is_enabled = taken.is_some();
-        // What was recorded may say less than the action itself.
-        if let Some((action, next)) = taken {
-            self.push(action, next);
-        }
-        is_enabled
-    }
-
-    /// Where a cycle that ends with the path can start.
-    pub(crate) fn cycle_starts(&self) -> impl Iterator<Item = usize> {
-        let starts = 0..self.actions.len();
-        starts.filter(|start| self.states[*start] == *self.last())
-    }
-
-    /// Why this path does not violate a claim in the way given: for liveness going round the cycle
-    /// that starts at a step, or ending for good where no action is enabled.
+    /// Returns why this path does not violate a property, or `None` if it does. A liveness property must be violated
+    /// by the cycle from `cycle_start` or, without one, by ending in a terminal state.
     pub(crate) fn objection(
         &self,
-        plan: &Plan<'_, M>,
-        index: usize,
+        model: &Description<'_>,
+        property: usize,
         cycle_start: Option<usize>,
     ) -> Option<String> {
-        let claim = &plan.claims[index];
-        let model = plan.model;
-        match claim.goal {
-            Goal::Always(p) => {
-                let holds = p(model, self.last());
-                holds.then(|| "the property holds after the last step".to_owned())
+        let holds = |bit| move |state| model.holds(bit, state);
+        let mut states = self.states.iter();
+        let objection = match model.compiled.claims[property] {
+            Expectation::Always(p) => {
+                let holds = states.rev().all(holds(p));
+                return holds.then(|| "the property holds after the last step".to_owned());
             }
-            Goal::Sometimes(_) => Some("no path violates a `sometimes`".to_owned()),
-            Goal::Eventually(p) if model.is_for_good(index) => {
-                let lasting = &self.states[cycle_start.unwrap_or(self.actions.len())..];
-                let holds = lasting.iter().all(|state| p(model, state));
-                let objection = "the property holds in the end, and stays";
-                let objection = holds.then(|| objection.to_owned());
-                objection.or_else(|| self.lasso_objection(plan, claim.fairness, cycle_start))
+            Expectation::Sometimes(_) => Some("no path violates a `sometimes`".to_owned()),
+            Expectation::Stays(p) => {
+                let mut lasting = states.skip(cycle_start.unwrap_or(self.actions.len()));
+                let holds = lasting.all(holds(p));
+                holds.then(|| "the property holds in the end, and stays".to_owned())
             }
-            Goal::Eventually(p) => {
-                let met = self.states.iter().position(|state| p(model, state));
+            Expectation::LeadsTo(None, p) => {
+                let met = states.position(holds(p));
                 met.map(|at| format!("the goal is met in state {at} of the path"))
-                    .or_else(|| self.lasso_objection(plan, claim.fairness, cycle_start))
             }
-            Goal::LeadsTo(p, q) => {
-                let met = self.states.iter().rposition(|state| q(model, state));
-                let owed = &self.states[met.map_or(0, |at| at + 1)..];
-                if !owed.iter().any(|state| p(model, state)) {
+            Expectation::LeadsTo(Some(p), q) => {
+                let met = states.rposition(holds(q));
+                let pending = &self.states[met.map_or(0, |at| at + 1)..];
+                if !pending.iter().any(holds(p)) {
                     return Some("the goal is not owed after it was last met".to_owned());
                 }
-                // A cycle repeats: the goal must not be met anywhere on it.
-                if let (Some(met), Some(start)) = (met, cycle_start)
-                    && met >= start
-                {
-                    return Some(format!("the goal is met in state {met}, on the cycle"));
-                }
-                self.lasso_objection(plan, claim.fairness, cycle_start)
+                // A cycle repeats, so the goal must not be met anywhere on it.
+                let met = met.filter(|met| cycle_start.is_some_and(|start| *met >= start));
+                met.map(|met| format!("the goal is met in state {met}, on the cycle"))
             }
-        }
-    }
-
-    fn lasso_objection(
-        &self,
-        plan: &Plan<'_, M>,
-        fairness: Fairness,
-        cycle_start: Option<usize>,
-    ) -> Option<String> {
-        let Some(start) = cycle_start else {
-            let mut is_terminal = true;
-            plan.steps(self.last(), &mut Vec::new(), |_, _| is_terminal = false);
-            return (!is_terminal).then(|| "an action is enabled after the last step".to_owned());
         };
-        if start >= self.actions.len() || self.states[start] != *self.last() {
-            return Some(format!("the cycle from step {start} does not close"));
-        }
-        let starved = starved(
-            plan,
-            fairness,
-            &self.states[start..],
-            &self.actions[start..],
-        );
-        starved.map(|action| format!("the cycle is not fair to `{action}`"))
-    }
-}
-
-/// An action to which a cycle is unfair, described.
-fn starved<M: Checkable>(
-    plan: &Plan<'_, M>,
-    fairness: Fairness,
-    states: &[M::State],
-    actions: &[M::Action],
-) -> Option<String> {
-    let instance = |action: &M::Action| Instance {
-        kind: plan.kind(action) as u16,
-        number: plan.model.instance_of(action),
-    };
-    let taken: Vec<Instance> = actions.iter().map(instance).collect();
-    let mut enabled: Vec<Vec<Instance>> = Vec::new();
-    let mut untaken: Vec<(Instance, M::Action)> = Vec::new();
-    for state in states {
-        let mut here = Vec::new();
-        plan.steps(state, &mut Vec::new(), |action, _| {
-            let instance = instance(action);
-            here.push(instance);
-            let is_listed = untaken.iter().any(|(listed, _)| *listed == instance);
-            if !is_listed && !taken.contains(&instance) {
-                untaken.push((instance, action.clone()));
+        objection.or_else(|| match cycle_start {
+            None => {
+                let enabled = model.enabled(self.last()).next();
+                enabled.map(|_| "an action is enabled after the last step".to_owned())
             }
-        });
-        enabled.push(here);
+            Some(start) if !self.closes(start) => {
+                Some(format!("the cycle from step {start} does not close"))
+            }
+            Some(start) => {
+                let action = model.describe(&self.starved(model, property, start)?);
+                Some(format!("the cycle is not fair to `{action}`"))
+            }
+        })
     }
-    let starves = |(instance, _): &&(Instance, M::Action)| {
-        let kind = plan.kinds[instance.kind as usize];
-        fairness.strong.contains(&kind)
-            || fairness.weak.contains(&kind) && enabled.iter().all(|here| here.contains(instance))
-    };
-    let starved = untaken.iter().find(starves);
-    starved.map(|(_, action)| plan.model.describe(action))
-}
 
-/// A recorded action as its model knows it.
-pub(crate) fn read_action<M: Checkable>(value: &Value) -> Result<M::Action, serde_json::Error> {
-    serde_json::from_value(value.clone())
+    /// Returns whether the steps from `start` on form a cycle.
+    pub(crate) fn closes(&self, start: usize) -> bool {
+        start < self.actions.len() && self.states[start] == *self.last()
+    }
+
+    /// Returns an action to which the cycle from `start` is unfair.
+    fn starved(&self, model: &Description<'_>, property: usize, start: usize) -> Option<Action> {
+        let liveness = model.liveness(property);
+        let cycle = self.actions[start..].iter();
+        let taken: HashSet<_> = cycle.filter_map(|action| model.instance(action)).collect();
+        let fair_actions = |state| {
+            let enabled = model.enabled(state);
+            let fair = enabled.filter_map(|(action, _)| Some((model.instance(&action)?, action)));
+            fair.collect::<Vec<_>>()
+        };
+        let enabled: Vec<_> = self.states[start..].iter().map(fair_actions).collect();
+        let is_due = |instance: Instance| match liveness.constraint(instance) {
+            Constraint::None => false,
+            Constraint::Weak => enabled
+                .iter()
+                .all(|here| here.iter().any(|(other, _)| *other == instance)),
+            Constraint::Strong => true,
+        };
+        let mut all = enabled.iter().flatten();
+        let starved = all.find(|(instance, _)| !taken.contains(instance) && is_due(*instance));
+        starved.map(|(_, action)| action.clone())
+    }
 }

@@ -3,14 +3,17 @@
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::checker::{Checkable, Goal, Kind};
-use crate::conformance::{EXPLAINED, is_explained};
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::{Counterexample, SCHEMA, digest};
-use crate::counterexample::path::{Path, read_action};
-use crate::counterexample::walk::no_action;
-use crate::model::plan::Plan;
+use super::explanation::Explanation;
+use super::format::{Counterexample, SCHEMA};
+use super::path::Path;
+use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
+
+/// The property that the explained prefix of a rejected log violates.
+pub(crate) const EXPLAINED: &str = "next_line_is_explained";
+
+/// Returns whether the model explains a saved log line from a state.
+pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
 
 /// Whether a counterexample still is one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -204,46 +207,54 @@ struct Document<'a> {
     message: Option<String>,
 }
 
-/// Executes `recorded` on the model it was found on.
-pub fn rerun<M: Checkable>(model: &M, recorded: &Counterexample) -> Rerun {
-    reproduce(model, recorded, None).into()
-}
-
-/// Executes `recorded` on a model, and judges the property by what it does now. What was saved with it tells how
-/// states have changed.
-pub fn reproduce<M: Checkable>(
-    model: &M,
+/// Replays `recorded` and checks its property again. Without `explains`, prefixes of logs are unusable.
+pub(crate) fn reproduce(
+    model: &Description<'_>,
     recorded: &Counterexample,
     explanation: Option<&Explanation>,
+    explains: Option<Explains>,
 ) -> Reproduction {
-    let plan = Plan::new(model);
     if recorded.schema != SCHEMA {
         let schema = readable::visible(&recorded.schema);
         return Reproduction::unusable(format!("schema is `{schema}`, not `{SCHEMA}`"));
     }
-    let mut claims = plan.claims.iter();
-    let claim = claims.position(|claim| claim.name == recorded.property);
-    if claim.is_none() && recorded.property != EXPLAINED {
+    let mut properties = model.properties.iter();
+    let property = properties.position(|known| known.doc.name == recorded.property);
+    if property.is_none() && (recorded.property != EXPLAINED || explains.is_none()) {
         let property = readable::visible(&recorded.property);
         return Reproduction::unusable(format!("the model claims no property `{property}`"));
     }
-    let actions = match read_actions::<M>(recorded.steps.iter().map(|step| &step.action)) {
-        Ok(actions) => actions,
+    let (model, actions) = &match decode(model, &recorded.actions(), recorded.is_failure()) {
+        Ok(decoded) => decoded,
         Err((step, why)) => {
             let step = Some(step);
             return Reproduction::Unusable { step, why };
         }
     };
-    let mut initial: Vec<_> = plan.initial().collect();
-    // Of several initial states, the recorded one if it is still there.
-    if let Some(known) = initial
-        .iter()
-        .position(|state| digest(state) == recorded.init)
-    {
+    let objection = |path: &Path| match property {
+        Some(property) => path.objection(model, property, recorded.cycle_start),
+        None => explains?(model, path.last(), explanation?.unexplained.as_ref()?)
+            .then(|| "the model explains the next line of the log".to_owned()),
+    };
+    let replay = |initial| match Path::replay(model, initial, actions) {
+        Err(prefix) => failed(model, &prefix).unwrap_or_else(|| {
+            let step = prefix.actions.len();
+            let text = readable::visible(&recorded.steps[step].text);
+            Reproduction::NotPossible { step, text }
+        }),
+        Ok(path) => match (objection(&path), actions.len().checked_sub(1)) {
+            (Some(why), step) => {
+                failed(model, &path).unwrap_or(Reproduction::NotViolated { step, why })
+            }
+            (None, _) => compare(model, &path, recorded, explanation),
+        },
+    };
+    let mut initial = model.initial();
+    let is_recorded = |state: &State| model.has_digest(state, &recorded.init);
+    if let Some(known) = initial.iter().position(is_recorded) {
         initial = vec![initial.swap_remove(known)];
     }
-    let from = |state| execute(&plan, claim, recorded, explanation, &actions, state);
-    let reproductions = initial.into_iter().map(from);
+    let reproductions = initial.into_iter().map(replay);
     let best = reproductions.min_by_key(|reproduction| match reproduction {
         Reproduction::Confirmed => (0, 0),
         Reproduction::StatesDiffer { .. } => (1, 0),
@@ -253,69 +264,48 @@ pub fn reproduce<M: Checkable>(
     best.unwrap_or_else(|| Reproduction::unusable("the model has no initial state"))
 }
 
-/// Without a claim, the steps are the explained part of a log.
-fn execute<M: Checkable>(
-    plan: &Plan<'_, M>,
-    claim: Option<usize>,
+/// Reports a failure of the model's code on the path, which must not pass for a repair.
+fn failed(model: &Description<'_>, path: &Path) -> Option<Reproduction> {
+    let why = match model.listed(path.last()).first() {
+        Some(Action::Fail(why)) => why.clone(),
+        _ => path.states.iter().find_map(|state| model.failure(state))?,
+    };
+    Some(Reproduction::unusable(format!("the model fails: {why}")))
+}
+
+/// Compares the states of a violating path with the recorded ones.
+fn compare(
+    model: &Description<'_>,
+    path: &Path,
     recorded: &Counterexample,
     explanation: Option<&Explanation>,
-    actions: &[M::Action],
-    initial: M::State,
 ) -> Reproduction {
-    let mut path = Path::from(initial);
-    for (step, action) in actions.iter().enumerate() {
-        if !path.take(plan, action) {
-            let text = readable::visible(&recorded.steps[step].text);
-            return Reproduction::NotPossible { step, text };
-        }
-    }
-    let objection = match claim {
-        Some(claim) => objection(plan, &path, claim, recorded.cycle_start),
-        None => explanation
-            .and_then(|explanation| explanation.unexplained.as_ref())
-            .filter(|line| is_explained(plan.model, path.last(), line))
-            .map(|_| "the model explains the next line of the log".to_owned()),
-    };
-    if let Some(why) = objection {
-        let step = recorded.steps.len().checked_sub(1);
-        return Reproduction::NotViolated { step, why };
-    }
     let digests = recorded.steps.iter().map(|step| &step.state);
     let digests = [&recorded.init].into_iter().chain(digests);
     let mut states = path.states.iter().zip(digests);
-    let Some(differs) = states.position(|(state, known)| digest(state) != *known) else {
+    let Some(differs) = states.position(|(state, saved)| !model.has_digest(state, saved)) else {
         return Reproduction::Confirmed;
     };
     let before = explanation.and_then(|explanation| explanation.states().into_iter().nth(differs));
-    let now = plan.model.readable(&path.states[differs]);
+    let now = model.readable(&path.states[differs]);
     Reproduction::StatesDiffer {
         step: differs.checked_sub(1),
         changes: before.map_or_else(Vec::new, |before| readable::changes(&before, &now)),
     }
 }
 
-/// Why a path that was recorded as a violation is none.
-fn objection<M: Checkable>(
-    plan: &Plan<'_, M>,
-    path: &Path<M>,
-    claim: usize,
-    cycle_start: Option<usize>,
-) -> Option<String> {
-    if let Goal::Always(p) = &plan.claims[claim].goal
-        && !path.states.iter().all(|state| p(plan.model, state))
-    {
-        return None;
-    }
-    path.objection(plan, claim, cycle_start)
-}
-
-/// The recorded actions, or the first that the model does not know.
-fn read_actions<'a, M: Checkable>(
-    values: impl Iterator<Item = &'a Value>,
-) -> Result<Vec<M::Action>, (usize, String)> {
-    let read =
-        |(step, value)| read_action::<M>(value).map_err(|error| (step, no_action(value, error)));
-    values.enumerate().map(read).collect()
+/// Decodes recorded actions, and returns them with a model that stutters if they do. Fails with the index of the first
+/// unknown action.
+pub(super) fn decode<'a>(
+    model: &Description<'a>,
+    values: &[Value],
+    by_position: bool,
+) -> Result<(Description<'a>, Vec<RecordedAction>), (usize, String)> {
+    let decode = |(step, value)| model.decode(value, by_position).map_err(|why| (step, why));
+    let actions = values.iter().enumerate().map(decode);
+    let actions: Vec<_> = actions.collect::<Result<_, _>>()?;
+    let stutters = actions.iter().any(|step| step.matches(&Action::Stutter));
+    Ok((model.with(|options| options.may_stop |= stutters), actions))
 }
 
 /// What steps that were recorded on one variant do on another.
@@ -344,41 +334,30 @@ impl Trial {
     }
 }
 
-/// Executes recorded actions from every initial state of a model, and tells the worst that happens.
-pub fn trial<M: Checkable>(model: &M, steps: &[Value]) -> Trial {
-    let plan = Plan::new(model);
-    let actions = match read_actions::<M>(steps.iter()) {
-        Ok(actions) => actions,
+/// Replays actions from every initial state, and reports the worst result.
+pub(crate) fn trial(model: &Description<'_>, steps: &[Value]) -> Trial {
+    let actions = match decode(model, steps, false) {
+        Ok((_, actions)) => actions,
         Err((step, message)) => return Trial::Unknown { step, message },
     };
-    let mut furthest = 0;
-    let mut executed: Option<Vec<&'static str>> = None;
-    for initial in plan.initial() {
-        let mut path = Path::from(initial);
-        let blocked = actions.iter().position(|action| !path.take(&plan, action));
-        if let Some(step) = blocked {
-            furthest = furthest.max(step);
-            continue;
-        }
-        let violated = executed.get_or_insert_default();
-        for (index, claim) in plan.claims.iter().enumerate() {
-            if !violated.contains(&claim.name) && violates(&plan, &path, index) {
-                violated.push(claim.name);
-            }
+    let (mut furthest, mut paths) = (0, Vec::new());
+    for initial in model.initial() {
+        match Path::replay(model, initial, &actions) {
+            Ok(path) => paths.push(path),
+            Err(prefix) => furthest = furthest.max(prefix.actions.len()),
         }
     }
-    match executed {
-        Some(violated) => Trial::Executed { violated },
-        None => Trial::NotEnabled { step: furthest },
+    if paths.is_empty() {
+        return Trial::NotEnabled { step: furthest };
     }
-}
-
-fn violates<M: Checkable>(plan: &Plan<'_, M>, path: &Path<M>, claim: usize) -> bool {
-    let goal = &plan.claims[claim].goal;
-    if let Goal::Always(p) = goal {
-        return path.states.iter().any(|state| !p(plan.model, state));
+    let violates = |path: &Path, property| {
+        let cycles = (0..steps.len()).filter(|start| path.closes(*start));
+        let mut endings = cycles.map(Some).chain([None]);
+        endings.any(|cycle_start| path.objection(model, property, cycle_start).is_none())
+    };
+    let properties = model.properties.iter().enumerate();
+    let violated = properties.filter(|(at, _)| paths.iter().any(|path| violates(path, *at)));
+    Trial::Executed {
+        violated: violated.map(|(_, property)| property.doc.name).collect(),
     }
-    let objects = |cycle_start| path.objection(plan, claim, cycle_start).is_some();
-    goal.kind() != Kind::Sometimes
-        && !(objects(None) && path.cycle_starts().all(|start| objects(Some(start))))
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
-use crate::counterexample::explanation::{Explanation, Mark, MarkKind};
-use crate::counterexample::format::{Counterexample, Step};
+use super::explanation::Explanation;
+use super::format::{Counterexample, Step};
+use crate::model::{Mark, MarkKind};
 use crate::readable;
 
 /// A path to be drawn: time goes down, and each lane is one who takes part.

@@ -4,8 +4,8 @@ use std::fmt::{self, Display};
 
 use serde_json::Value;
 
-use crate::counterexample::explanation::Explanation;
-use crate::counterexample::format::Counterexample;
+use super::explanation::Explanation;
+use super::format::Counterexample;
 use crate::readable;
 
 /// An initial state that is longer is left out.

@@ -1,9 +1,29 @@
 //! Runs checks and simulations, and reports their results.
 
-pub(crate) mod baseline;
+pub(crate) mod check;
+pub(crate) mod checked;
+pub(crate) mod findings;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod simulation;
 #[cfg(test)]
 mod tests;
+
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::rerun::Reproduction;
+use crate::model::Description;
+
+/// Replays a counterexample, which may be the prefix of a rejected log.
+pub(crate) fn reproduce(
+    model: &Description<'_>,
+    recorded: &Counterexample,
+    explanation: Option<&Explanation>,
+) -> Reproduction {
+    #[cfg(feature = "logs")]
+    let explains = Some(crate::conformance::is_explained as _);
+    #[cfg(not(feature = "logs"))]
+    let explains = None;
+    crate::counterexample::rerun::reproduce(model, recorded, explanation, explains)
+}

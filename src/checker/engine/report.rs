@@ -4,78 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::checker::{Bounds, Fairness, Goal};
-use stateright::Model;
-
-/// The name of the correct model where a variant's name would stand.
-pub const CORRECT: &str = "correct";
-
-/// The kind of a claim.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Kind {
-    /// Holds in every reachable state.
-    Always,
-    /// Holds in some reachable state.
-    Sometimes,
-    /// Holds at some time on every fair path.
-    Eventually,
-    /// One predicate is followed by another on every fair path.
-    LeadsTo,
-}
-
-impl Kind {
-    /// As in reports: `leads_to`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Kind::Always => "always",
-            Kind::Sometimes => "sometimes",
-            Kind::Eventually => "eventually",
-            Kind::LeadsTo => "leads_to",
-        }
-    }
-
-    /// Whether it is about infinite paths, and is judged under fairness.
-    pub fn is_liveness(self) -> bool {
-        matches!(self, Kind::Eventually | Kind::LeadsTo)
-    }
-}
-
-/// The kinds of action to which a claim owes fairness, as reports print them.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct FairKinds {
-    /// Weakly fair.
-    pub weak: Vec<String>,
-    /// Strongly fair.
-    pub strong: Vec<String>,
-}
-
-impl FairKinds {
-    /// The fairness of a claim; safety has none.
-    pub(crate) fn of<M: Model>(goal: &Goal<M>, fairness: Fairness) -> Option<Self> {
-        let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        goal.is_liveness().then(|| FairKinds {
-            weak: owned(fairness.weak),
-            strong: owned(fairness.strong),
-        })
-    }
-}
-
-/// What is known of a claim.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Verdict {
-    /// Proved within the bounds.
-    Holds,
-    /// A path shows that it does not hold.
-    Violated,
-    /// A state with it was found.
-    Reached,
-    /// The whole space has no such state.
-    Unreached,
-    /// The run ended before it was settled.
-    Unknown,
-}
+use crate::counterexample::format::CORRECT;
+use crate::model::{Bounds, FairKinds, Kind, Verdict};
 
 /// The judgement of a run, and of all runs together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,429 +1,354 @@
-//! A whole run: search, verdicts, counterexamples.
+//! One check: the search, any follow-up searches, and the verdicts.
 
-use crate::checker::{Checkable, Goal, Kind, Tabling};
-use crate::counterexample::format::{Counterexample, Origin};
+use std::collections::HashSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::findings::{Finding, Findings, Job, Outcome};
+use super::report::Run;
 use crate::counterexample::path::Path;
-use crate::engine::report::{CORRECT, FairKinds, PropertyVerdict, Reference, Run, Verdict};
-use crate::model::plan::{CompiledProperties, Expectation, Plan};
+use crate::digest::digest;
+use crate::model::{
+    COMPUTABLE, Description, Kind, Mode, PropertyInfo, State, Verdict, panic_message,
+};
 use crate::search::backend::{Backend, SearchError};
-use crate::search::bfs::{Explored, Setting, explore};
-use crate::search::disk::{self, Disk, Identity, Replayed};
-use crate::search::distributed::{self, Process};
-use crate::search::frontier::Frontier;
-use crate::search::limits::{Clock, Limits, Observer, Stop};
-use crate::search::liveness::{self, Answer, Lasso, Liveness};
+use crate::search::bfs::{Explored, Setting};
+use crate::search::disk::{Disk, Identity};
+use crate::search::frontier::{Detail, StateSpace as _};
+use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
+use crate::search::liveness::Answer;
+use crate::search::notes::Notes;
 use crate::search::pool::ThreadPool;
-use crate::search::values::Values;
-
-/// What a run gave.
-#[derive(Clone, Debug)]
-pub struct Outcome {
-    pub run: Run,
-    /// A counterexample for each violated property.
-    pub counterexamples: Vec<Counterexample>,
-    /// The limit that ended the run, if one did.
-    pub stop: Option<Stop>,
-}
-
-/// The run to make.
-#[derive(Clone, Copy, Debug)]
-pub struct Job<'a> {
-    /// Name of the model, `system/model`.
-    pub model: &'a str,
-    /// The variant that the model is, with the names of the properties it must violate; none for the
-    /// correct model.
-    pub variant: Option<(&'a str, &'a [&'a str])>,
-}
-
-impl<'a> Job<'a> {
-    pub(crate) fn origin(self) -> Origin<'a> {
-        Origin {
-            model: self.model,
-            variant: self.variant.map_or(CORRECT, |(name, _)| name),
-        }
-    }
-}
-
-/// What a search found of a model.
-pub(crate) struct Found {
-    pub(crate) explored: Explored,
-    /// Of each claim, in the order of the model.
-    pub(crate) claims: Vec<Finding>,
-    pub(crate) seconds: f64,
-    peak_bytes: usize,
-}
-
-/// What is known of a claim, and the path that violates it if it is about liveness.
-pub(crate) struct Finding {
-    pub(crate) verdict: Verdict,
-    lasso: Option<Trail>,
-}
-
-/// A path by numbers: that of its initial state, then those of its steps.
-#[derive(Clone)]
-pub(crate) struct Trail {
-    pub(crate) numbers: Vec<u32>,
-    /// Index of the step where its cycle starts, if it ends with one.
-    pub(crate) cycle_start: Option<usize>,
-}
-
-impl Found {
-    /// The path that violates a claim or reaches a `sometimes`.
-    pub(crate) fn trail(&self, claim: usize) -> Option<Trail> {
-        let Some(state) = self.explored.found[claim] else {
-            return self.claims[claim].lasso.clone();
-        };
-        let steps = self.explored.ancestry.path_to(state).into_iter();
-        Some(Trail {
-            numbers: steps.map(|(step, _)| step).collect(),
-            cycle_start: None,
-        })
-    }
-
-    /// The run as reports have it, but for its properties.
-    pub(crate) fn run<M: Checkable>(
-        &self,
-        plan: &Plan<'_, M>,
-        origin: &Origin<'_>,
-        threads: usize,
-    ) -> Run {
-        let explored = &self.explored;
-        Run {
-            depth: explored.depth(),
-            complete: explored.complete && explored.stop.is_none(),
-            peak_bytes: self.peak_bytes,
-            ..Run::counted(
-                plan,
-                origin,
-                threads,
-                explored.states(),
-                &explored.actions,
-                self.seconds,
-            )
-        }
-    }
-}
-
-impl Run {
-    /// A run of so many states and actions of each kind, of which nothing else is known.
-    pub(crate) fn counted<M: Checkable>(
-        plan: &Plan<'_, M>,
-        origin: &Origin<'_>,
-        threads: usize,
-        states: usize,
-        actions: &[u64],
-        seconds: f64,
-    ) -> Self {
-        let kinds = plan.kinds.iter().map(|kind| (*kind).to_owned());
-        Run {
-            system: origin.system().to_owned(),
-            model: origin.model.to_owned(),
-            variant: origin.variant.to_owned(),
-            bounds: plan.model.bounds(),
-            strategy: "bfs".to_owned(),
-            threads,
-            states,
-            transitions: actions.iter().sum(),
-            depth: 0,
-            complete: false,
-            seconds,
-            states_per_second: (states as f64 / seconds.max(1e-6)) as u64,
-            peak_bytes: 0,
-            actions: kinds.zip(actions.iter().copied()).collect(),
-            properties: Vec::new(),
-        }
-    }
-}
-
-/// Checks every claim of `model`.
-///
-/// It takes the model at its word. [`Check`](crate::Check) also finds steps that differ from call to
-/// call, shows the way to a panic, and leaves open what holds only because of the boundary.
-pub fn check<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    observer: &dyn Observer,
-) -> Outcome {
-    check_with(&Plan::new(model), job, limits, &Backend::Memory, observer).expect(IN_MEMORY)
-}
+use crate::search::{bfs, disk, liveness};
 
 /// Why a search in memory is expected to give a result.
 pub(crate) const IN_MEMORY: &str = "a search in the memory of one process does not fail";
 
-/// As [`check()`], with the same result, for a space beyond [`Limits::memory`] or a run that is to resume.
-/// [`Limits::max_states`] ends it before the round that would exceed them.
-///
-/// # Errors
-///
-/// If the files cannot be opened, or are the checkpoint of another search. A disk that fills up is a limit, and no error.
-pub fn check_on_disk<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    disk: &Disk,
-    observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    check_with(
-        &Plan::new(model),
-        job,
-        limits,
-        &Backend::Disk(disk.clone()),
-        observer,
-    )
+/// Why a path that was found has no counterexample.
+pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
+
+/// The parameters of a check, apart from the model and the backend.
+pub(crate) struct Search<'a> {
+    job: Job<'a>,
+    limits: &'a Limits,
+    observer: &'a dyn Observer,
+    pub(crate) max_depth: Option<usize>,
+    /// Whether the search of a variant ends once its expected violations are found.
+    pub(crate) stops_early: bool,
+    /// Whether reached `sometimes` properties get a path.
+    pub(crate) wants_examples: bool,
 }
 
-/// As [`check()`], with the same result, together with other processes that make the same call. A limit that one of them
-/// reaches ends all.
-///
-/// # Errors
-///
-/// If a process is lost or makes another search, or a checkpoint cannot be used. Later searches of all then fail, too.
-pub fn check_distributed<M: Checkable>(
-    model: &M,
-    job: Job<'_>,
-    limits: &Limits,
-    process: &Process,
-    observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    check_with(
-        &Plan::new(model),
-        job,
-        limits,
-        &Backend::Distributed(process.clone()),
-        observer,
-    )
-}
-
-/// Any of them.
-pub(crate) fn check_with<M: Checkable>(
-    plan: &Plan<'_, M>,
-    job: Job<'_>,
-    limits: &Limits,
-    backend: &Backend,
-    observer: &dyn Observer,
-) -> Result<Outcome, SearchError> {
-    let enough = enough(plan, job);
-    let origin = job.origin();
-    let found = search(plan, &origin, &enough, limits, backend, observer)?;
-    let mut properties = Vec::new();
-    let mut counterexamples = Vec::new();
-    for (index, (claim, finding)) in plan.claims.iter().zip(&found.claims).enumerate() {
-        let is_violated = finding.verdict == Verdict::Violated;
-        let trail = is_violated.then(|| found.trail(index)).flatten();
-        let counterexample = trail.map(|trail| {
-            let path = Path::along(plan, trail.numbers);
-            Counterexample::new(plan, &origin, index, &path, trail.cycle_start)
-        });
-        properties.push(PropertyVerdict {
-            name: claim.name.to_owned(),
-            kind: claim.goal.kind(),
-            fairness: FairKinds::of(&claim.goal, claim.fairness),
-            verdict: finding.verdict,
-            expected: expected(claim.name, claim.goal.kind(), job),
-            counterexample: counterexample.as_ref().map(|counterexample| Reference {
-                length: counterexample.steps.len(),
-                file: None,
-            }),
-        });
-        counterexamples.extend(counterexample);
-    }
-    Ok(Outcome {
-        run: Run {
-            properties,
-            ..found.run(plan, &origin, limits.threads)
-        },
-        counterexamples,
-        stop: found.explored.stop,
-    })
-}
-
-/// Searches until every claim is settled, or the claims in `enough` are violated, or a limit is reached.
-pub(crate) fn search<M: Checkable>(
-    plan: &Plan<'_, M>,
-    origin: &Origin<'_>,
-    enough: &[usize],
-    limits: &Limits,
-    backend: &Backend,
-    observer: &dyn Observer,
-) -> Result<Found, SearchError> {
-    let limits = &Limits {
-        memory: limits
-            .memory
-            .or(matches!(backend, Backend::Disk(_)).then_some(Disk::DEFAULT_MEMORY)),
-        ..limits.clone()
-    };
-    let clock = Clock::start(limits);
-    ThreadPool::run(limits.threads, observer, |pool, observer| {
-        let setting = Setting {
-            compiled: &plan.compiled,
-            enough,
+impl<'a> Search<'a> {
+    pub(crate) fn new(job: Job<'a>, limits: &'a Limits, observer: &'a dyn Observer) -> Self {
+        Search {
+            job,
             limits,
-            clock: &clock,
             observer,
-            pool,
-        };
-        let questions = questions(plan);
-        let answered = |explored: Explored| (lassos(&explored, &questions, &clock, pool), explored);
-        let (lassos, mut explored) = match backend {
-            Backend::Memory => answered(explore(
-                &mut *frontier_of(plan, pool, plan.has_liveness),
-                &setting,
-                None,
-            )),
-            Backend::Disk(disk) => {
-                let identity = Identity::of(plan, origin);
-                answered(disk::explore(
-                    &mut Replayed::new(plan, pool),
-                    &setting,
-                    disk,
-                    &identity,
-                )?)
-            }
-            Backend::Distributed(process) => {
-                let identity = Identity::of(plan, origin);
-                distributed::search(
-                    &mut Replayed::new(plan, pool),
-                    &setting,
-                    &questions,
-                    process,
-                    identity,
-                )?
-            }
-        };
-        let mut lassos = lassos.into_iter();
-        let claims = (0..plan.claims.len())
-            .map(|claim| judge(&plan.compiled, &mut explored, claim, &mut lassos))
-            .collect();
-        Ok(Found {
-            explored,
-            claims,
-            seconds: clock.elapsed().as_secs_f64(),
-            peak_bytes: clock.memory().peak_bytes,
-        })
-    })
-}
-
-/// The claims whose violation ends the run of a variant. None if a liveness violation is awaited,
-/// which needs the whole graph.
-fn enough<M: Checkable>(plan: &Plan<'_, M>, job: Job<'_>) -> Vec<usize> {
-    let Some((variant, violates)) = job.variant else {
-        return Vec::new();
-    };
-    let find = |name: &&str| {
-        let claim = plan.claims.iter().position(|claim| claim.name == *name);
-        let claim = claim
-            .unwrap_or_else(|| panic!("{variant} must violate {name}, which it does not claim"));
-        let is_sometimes = matches!(plan.claims[claim].goal, Goal::Sometimes(_));
-        assert!(
-            !is_sometimes,
-            "{variant} must violate {name}, a `sometimes`: no path can"
-        );
-        claim
-    };
-    let claims: Vec<usize> = violates.iter().map(find).collect();
-    let is_safety = |claim: &usize| matches!(plan.claims[*claim].goal, Goal::Always(_));
-    if claims.iter().all(is_safety) {
-        claims
-    } else {
-        Vec::new()
-    }
-}
-
-/// What has to be found of a claim.
-pub(crate) fn expected(name: &str, kind: Kind, job: Job<'_>) -> Option<Verdict> {
-    match (job.variant, kind) {
-        (Some((_, violates)), _) => violates.contains(&name).then_some(Verdict::Violated),
-        (None, Kind::Sometimes) => Some(Verdict::Reached),
-        (None, _) => Some(Verdict::Holds),
-    }
-}
-
-/// The states of a model in the form that suits it. If `needs_targets`, the search is told where every
-/// step leads, not only the new ones.
-pub(crate) fn frontier_of<'a, M: Checkable>(
-    plan: &'a Plan<'_, M>,
-    pool: ThreadPool,
-    needs_targets: bool,
-) -> Box<dyn Frontier + 'a> {
-    match plan.model.tabling(plan.wanted(pool)) {
-        Some(Tabling(memo)) => Box::new(memo),
-        None => Box::new(Values::new(plan, pool, needs_targets)),
-    }
-}
-
-/// What is found for each liveness claim, in their order.
-fn lassos(
-    explored: &Explored,
-    questions: &[Liveness<'_>],
-    clock: &Clock<'_>,
-    pool: ThreadPool,
-) -> Vec<Answer> {
-    // What a limit cut short may still hold a violation. It is looked for only where the result is the
-    // same at every run and nobody waits for the end.
-    if explored.edges.is_none() || (!explored.complete && explored.stop != Some(Stop::States)) {
-        return Vec::new();
-    }
-    liveness::violations(explored, questions, clock, pool)
-}
-
-fn questions<'a, M: Checkable>(plan: &'a Plan<'_, M>) -> Vec<Liveness<'a>> {
-    let claims = plan.compiled.claims.iter().zip(&plan.claims);
-    let questions = claims.filter_map(|(compiled, claim)| match compiled {
-        Expectation::LeadsTo(..) | Expectation::Stays(_) => Some(Liveness {
-            compiled: *compiled,
-            fairness: claim.fairness,
-            kinds: &plan.kinds,
-        }),
-        Expectation::Always(_) | Expectation::Sometimes(_) => None,
-    });
-    questions.collect()
-}
-
-fn judge(
-    compiled: &CompiledProperties,
-    explored: &mut Explored,
-    claim: usize,
-    lassos: &mut impl Iterator<Item = Answer>,
-) -> Finding {
-    let mut lasso = None;
-    let verdict = match (compiled.claims[claim], explored.found[claim]) {
-        (Expectation::Always(_), None) => settled(explored, Verdict::Holds),
-        (Expectation::Always(_), Some(_)) => Verdict::Violated,
-        (Expectation::Sometimes(_), None) => settled(explored, Verdict::Unreached),
-        (Expectation::Sometimes(_), Some(_)) => Verdict::Reached,
-        (Expectation::LeadsTo(..) | Expectation::Stays(_), _) => match lassos.next() {
-            None => Verdict::Unknown,
-            Some(Ok(None)) => settled(explored, Verdict::Holds),
-            Some(Ok(Some(found))) => {
-                lasso = Some(Trail::around(found));
-                Verdict::Violated
-            }
-            Some(Err(stop)) => {
-                explored.stop = Some(stop);
-                Verdict::Unknown
-            }
-        },
-    };
-    Finding { verdict, lasso }
-}
-
-/// A verdict that needs the whole space.
-fn settled(explored: &Explored, verdict: Verdict) -> Verdict {
-    match explored.complete {
-        true => verdict,
-        false => Verdict::Unknown,
-    }
-}
-
-impl Trail {
-    fn around(lasso: Lasso) -> Self {
-        let is_cyclic = !lasso.cycle.is_empty();
-        let cycle_start = is_cyclic.then(|| lasso.stem.len() - 1);
-        let stem = lasso.stem.into_iter().map(|(step, _)| step);
-        Trail {
-            numbers: stem.chain(lasso.cycle).collect(),
-            cycle_start,
+            max_depth: None,
+            stops_early: true,
+            wants_examples: false,
         }
     }
+
+    pub(crate) fn outcome(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+    ) -> Result<Outcome, SearchError> {
+        let findings = self.run(model, backend)?;
+        Ok(findings.outcome(model, self.job, self.observer))
+    }
+
+    /// Checks every property.
+    pub(super) fn run(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+    ) -> Result<Findings, SearchError> {
+        let enough = self.awaited(model);
+        let search = || self.search(model, backend, &enough);
+        if model.options.mode == Mode::Trusted {
+            return search();
+        }
+        // The search loop does not catch panics, which keeps it fast. A slower search finds the path to one.
+        let mut findings = match catch_unwind(AssertUnwindSafe(search)) {
+            Ok(findings) => self.check_boundary(model, backend, findings?)?,
+            Err(panic) => self.diagnose(model, backend, panic_message(&*panic))?,
+        };
+        let omitted = model.schema().omitted.iter();
+        for property in omitted.filter(|_| !model.options.safety_only) {
+            let why =
+                "`Model::properties` omits it; use `Check::declared`, or state it on the `Check`";
+            let finding = Finding::new(*property, Verdict::Unknown).because(why);
+            findings.properties.push(finding);
+        }
+        if !model.schema().is_strict {
+            self.excuse_untaken_kinds(&mut findings);
+        }
+        Ok(findings)
+    }
+
+    /// Returns the invariants whose violation ends the search of a variant. A liveness violation needs the whole graph.
+    fn awaited(&self, model: &Description<'_>) -> Vec<usize> {
+        let Some((variant, violates)) = self.job.variant.filter(|_| self.stops_early) else {
+            return Vec::new();
+        };
+        for name in violates {
+            let mut properties = model.schema().properties.iter();
+            match properties.find(|p| p.doc.name == *name).map(|p| p.kind) {
+                None => panic!("{variant} must violate {name}, which it does not claim"),
+                Some(Kind::Sometimes) => {
+                    panic!("{variant} must violate {name}, a `sometimes`: no path can")
+                }
+                Some(kind) if kind.is_liveness() && model.has_liveness => return Vec::new(),
+                Some(_) => {}
+            }
+        }
+        let is_awaited = |at: &usize| violates.contains(&model.properties[*at].doc.name);
+        (0..model.properties.len()).filter(is_awaited).collect()
+    }
+
+    /// Searches for the path to a failure of the model's code. The failure is reported even if it does not recur.
+    fn diagnose(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+        message: String,
+    ) -> Result<Findings, SearchError> {
+        let model = model.with(|options| options.mode = Mode::Diagnosing);
+        let mut findings = self.search(&model, &backend.below("panic"), model.guard.as_slice())?;
+        findings.fail(message);
+        Ok(findings)
+    }
+
+    /// Withdraws liveness verdicts that depend on transitions across the boundary.
+    fn check_boundary(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+        mut findings: Findings,
+    ) -> Result<Findings, SearchError> {
+        let may_depend = |finding: &Finding| {
+            let is_decided = finding.verdict != Verdict::Unknown;
+            finding.property.kind.is_liveness() && is_decided && finding.cycle_start.is_none()
+        };
+        let has_cut = model.notes.lock().flags & Notes::CUT != 0;
+        if !has_cut || !findings.properties.iter().any(may_depend) {
+            return Ok(findings);
+        }
+        let model = model.with(|options| options.shows_beyond = true);
+        let wider = self.search(&model, &backend.below("beyond"), &[])?;
+        let pairs = findings.properties.iter_mut().zip(wider.properties);
+        for (finding, wider) in pairs.filter(|(finding, _)| may_depend(finding)) {
+            if wider.path.as_ref().map(Path::last) == Some(&State::Beyond) {
+                let why =
+                    "the last of these steps leads beyond the boundary, where nothing is known";
+                *finding = wider.because(why);
+                finding.verdict = Verdict::Unknown;
+            } else if wider.verdict == Verdict::Unknown {
+                *finding = wider;
+            }
+        }
+        Ok(findings)
+    }
+
+    /// Moves kinds that were never taken from the run, which they would fail, into a notice.
+    fn excuse_untaken_kinds(&self, findings: &mut Findings) {
+        let run = &mut findings.run;
+        let untaken = run.actions.extract_if(.., |_, count| *count == 0);
+        let untaken: Vec<_> = untaken.map(|(kind, _)| kind).collect();
+        if run.complete && run.is_correct() && !untaken.is_empty() {
+            let notice = Notice::NeverTaken(untaken);
+            self.observer.notice(&notice);
+            findings.notices.push(notice);
+        }
+    }
+
+    /// Searches until the space is covered, the invariants in `enough` are violated, or a limit is reached.
+    fn search(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+        enough: &[usize],
+    ) -> Result<Findings, SearchError> {
+        let mut limits = self.limits.clone();
+        if let Backend::Disk(_) = backend {
+            limits.memory.get_or_insert(Disk::DEFAULT_MEMORY);
+        }
+        let (clock, job, max_depth) = (&Clock::start(&limits), self.job, self.max_depth);
+        let found = ThreadPool::run(limits.threads, self.observer, |pool, observer| {
+            let setting = Setting {
+                compiled: &model.compiled,
+                enough,
+                max_depth,
+                limits: &limits,
+                notes: &model.notes,
+                clock,
+                observer,
+                pool,
+            };
+            explore(model, job, backend, &setting)
+        });
+        let (answers, explored) = found?;
+        let stop = answers.iter().find_map(|answer| answer.as_ref().err());
+        let stop = stop.copied().or(explored.stop);
+        let (origin, seconds) = (job.origin(), clock.elapsed().as_secs_f64());
+        let (states, actions) = (explored.states(), &explored.actions);
+        let run = Run {
+            depth: explored.depth(),
+            complete: explored.complete && stop.is_none(),
+            peak_bytes: clock.memory().peak_bytes,
+            ..Run::counted(model, &origin, limits.threads, states, actions, seconds)
+        };
+        let mut answers = answers.into_iter();
+        let finding = |property| self.finding(model, &explored, property, &mut answers);
+        let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
+        let has_diverged = properties
+            .iter()
+            .any(|p| p.why.as_deref() == Some(DIVERGED));
+        let mut findings = Findings {
+            run,
+            stop,
+            notices: explored.notices,
+            properties,
+        };
+        if has_diverged && model.guard.is_none() {
+            findings.fail(DIVERGED.to_owned());
+        }
+        Ok(findings)
+    }
+
+    /// Returns the result for one property. A liveness property takes the next of `answers`.
+    fn finding(
+        &self,
+        model: &Description<'_>,
+        explored: &Explored,
+        index: usize,
+        answers: &mut impl Iterator<Item = Answer>,
+    ) -> Finding {
+        let property = model.properties[index];
+        let finding = |verdict| Finding::new(property, verdict);
+        let (if_found, otherwise) = match property.kind {
+            Kind::Sometimes => (Verdict::Reached, Verdict::Unreached),
+            _ => (Verdict::Violated, Verdict::Holds),
+        };
+        let found = match property.kind.is_liveness().then(|| answers.next()) {
+            None => explored.found[index].map(|id| (explored.ancestry.path_to(id), Vec::new())),
+            Some(_) if splits_instance(model, explored) => {
+                let why =
+                    "a fairness closure selects only part of an instance that the model declares";
+                return finding(Verdict::Unknown).because(why);
+            }
+            Some(Some(Ok(lasso))) => lasso.map(|lasso| (lasso.stem, lasso.cycle)),
+            Some(_) => return finding(Verdict::Unknown),
+        };
+        let (stem, cycle) = match found {
+            None if explored.complete => return finding(otherwise),
+            None => return finding(Verdict::Unknown),
+            Some(_) if if_found == Verdict::Reached && !self.wants_examples => {
+                return finding(if_found);
+            }
+            Some(found) => found,
+        };
+        let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
+        let steps: Vec<_> = stem.iter().map(|(step, _)| *step).chain(cycle).collect();
+        // A fresh description repeats its first calls most often, so a nondeterministic step fails again.
+        let model = &model.with(|_| ());
+        let is_trusted = model.options.mode == Mode::Trusted || if_found == Verdict::Reached;
+        match Path::of_enabled(model, &steps) {
+            Some(path) if is_trusted || path.objection(model, index, cycle_start).is_none() => {
+                Finding {
+                    cycle_start,
+                    ..finding(if_found).with_path(model, path)
+                }
+            }
+            _ => finding(Verdict::Unknown).because(DIVERGED),
+        }
+    }
+}
+
+impl Findings {
+    /// Records a failure of the model's code, after which nothing counts as proved.
+    fn fail(&mut self, why: String) {
+        let guard = self
+            .properties
+            .pop_if(|p| p.property.doc.name == COMPUTABLE);
+        for finding in &mut self.properties {
+            if matches!(finding.verdict, Verdict::Holds | Verdict::Unreached) {
+                finding.verdict = Verdict::Unknown;
+            }
+        }
+        let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
+        let unlocated = Finding::new(property, Verdict::Violated).because(why);
+        let located = guard.filter(|guard| guard.verdict == Verdict::Violated);
+        self.properties.push(located.unwrap_or(unlocated));
+        self.run.complete = false;
+    }
+}
+
+/// Explores the space on a backend, and answers the liveness properties in order.
+fn explore(
+    model: &Description<'_>,
+    job: Job<'_>,
+    backend: &Backend,
+    setting: &Setting<'_>,
+) -> Result<(Vec<Answer>, Explored), SearchError> {
+    let is_liveness = |at: &usize| model.properties[*at].kind.is_liveness();
+    let questions = (0..model.properties.len()).filter(is_liveness);
+    let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
+    let detail = match model.has_liveness {
+        true => Detail::Graph,
+        false => Detail::NewStates,
+    };
+    let values = || model.values(setting.pool, detail);
+    let explored = match backend {
+        Backend::Memory => model.with_frontier(setting.pool, detail, |frontier| {
+            bfs::explore(frontier, setting, None)
+        }),
+        Backend::Disk(disk) => disk::explore(&mut *values(), setting, disk, &identity(model, job))?,
+        #[cfg(feature = "distributed")]
+        Backend::Distributed(process) => {
+            use crate::search::distributed::search;
+            let identity = identity(model, job);
+            return search(&mut *values(), setting, &questions, process, identity);
+        }
+    };
+    // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
+    let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
+    let answers = match explored.edges.is_some() && is_reproducible {
+        true => liveness::violations(&explored, &questions, setting.clock, setting.pool),
+        false => Vec::new(),
+    };
+    Ok((answers, explored))
+}
+
+/// Returns the identity that a checkpoint or another process must share with this search.
+fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
+    let mut first = Vec::new();
+    for state in model.initial() {
+        let value = state.value();
+        first.extend(value.and_then(|value| model.model.representative(model, value)));
+        first.push(state.fingerprint());
+        first.extend(
+            model
+                .enabled(&state)
+                .map(|(_, next)| model.fingerprint(&next)),
+        );
+    }
+    let properties = model.properties.iter();
+    let properties = properties.map(|p| (p.doc.name, p.kind, model.fair_kinds(p)));
+    Identity {
+        model: format!("{}@{}", job.model, job.origin().variant),
+        bounds: model.schema().bounds.clone().into(),
+        digest: digest(&(Vec::from_iter(properties), &model.kinds.declared, first)),
+        process: None,
+    }
+}
+
+/// Returns whether closures gave one declared instance several labels. Fairness to each of them would assume more than
+/// the model declares.
+fn splits_instance(model: &Description<'_>, explored: &Explored) -> bool {
+    let mut seen = HashSet::new();
+    let mut instances = explored.instances.iter().flatten();
+    instances.any(|it| model.kinds.is_fair(it.kind) && !seen.insert((it.kind, it.number)))
 }

@@ -2,28 +2,22 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::checker::{Checkable, frontier_of};
-use crate::counterexample::format::first_digits;
-use crate::model::plan::Plan;
+use crate::digest::first_digits;
+use crate::model::Description;
 use crate::search::bfs::{Setting, explore};
-use crate::search::frontier::Steps;
+use crate::search::frontier::{Detail, Steps};
 use crate::search::limits::{Clock, Limits};
 use crate::search::pool::ThreadPool;
 
-/// Stands for the graph of `model` within its bounds: the number of steps out of each state, their kinds
-/// and where they lead, in the order in which a breadth-first search finds them, and the first
-/// state that settles each claim about safety.
-///
-/// It is the same on every platform, for any number of threads, and whatever form the states have. So
-/// where it changes, the meaning of the model has changed.
-pub fn shape<M: Checkable>(model: &M) -> String {
-    let plan = Plan::new(model);
+/// See [`crate::checker::shape`].
+pub(crate) fn shape(model: &Description<'_>) -> String {
     let limits = Limits::default();
     let clock = Clock::start(&limits);
-    let mut frontier = frontier_of(&plan, ThreadPool::ALONE, true);
     let mut sum = Sum::default();
     let setting = Setting {
-        compiled: &plan.compiled,
+        compiled: &model.compiled,
+        max_depth: None,
+        notes: &model.notes,
         enough: &[],
         limits: &limits,
         clock: &clock,
@@ -31,8 +25,10 @@ pub fn shape<M: Checkable>(model: &M) -> String {
         pool: ThreadPool::ALONE,
     };
     let mut note = |steps: &Steps, row| sum.add(steps, row);
-    let explored = explore(&mut *frontier, &setting, Some(&mut note));
-    for kind in &plan.kinds {
+    let explored = model.with_frontier(setting.pool, Detail::Graph, |frontier| {
+        explore(frontier, &setting, Some(&mut note))
+    });
+    for kind in &model.kinds.declared {
         sum.0.update(kind);
     }
     for found in &explored.found {

@@ -7,9 +7,8 @@ use petgraph::algo::condensation;
 use petgraph::graph::DiGraph;
 use petgraph::visit::EdgeRef as _;
 
-use crate::checker::Checkable;
-use crate::counterexample::format::digest;
-use crate::graph::reachable::reached;
+use super::reachable::reached;
+use crate::model::Description;
 
 /// States and the steps between them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,11 +44,11 @@ pub struct Edge {
 }
 
 /// Draws the first `max_states` states of `model`, breadth first, and all steps between them.
-pub fn draw<M: Checkable>(model: &M, max_states: usize) -> Drawing {
+pub(crate) fn draw(model: &Description<'_>, max_states: usize) -> Drawing {
     let reached = reached(model, max_states);
     let states = reached.graph.node_weights().enumerate();
     let nodes = states.map(|(number, state)| Node {
-        digest: digest(state),
+        digest: model.digest(state),
         text: format!("{state:?}"),
         is_initial: number < reached.initial,
     });

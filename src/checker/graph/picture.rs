@@ -6,10 +6,9 @@ use petgraph::algo::kosaraju_scc;
 use petgraph::graph::NodeIndex;
 use petgraph::visit::EdgeRef as _;
 
-use crate::checker::{Checkable, Goal};
-use crate::counterexample::format::digest;
-use crate::graph::drawing::{Drawing, Edge, Node, quoted};
-use crate::graph::reachable::{Reached, reached};
+use super::drawing::{Drawing, Edge, Node, quoted};
+use super::reachable::{Reached, reached};
+use crate::model::Description;
 use crate::readable;
 
 /// States with what matters of them, and the steps between them.
@@ -40,9 +39,8 @@ const MOST: usize = 50_000;
 const LINES: usize = 5;
 const LENGTH: usize = 48;
 
-/// Draws the states of a model. Those that all reach each other are drawn as one if `components` says so, or if there
-/// are more than `max_states` and that makes few enough. Else the nearest states are drawn.
-pub fn picture<M: Checkable>(model: &M, max_states: usize, components: bool) -> Picture {
+/// See [`crate::checker::picture`].
+pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
     let mut reached_states = reached(model, max_states.max(MOST));
     let is_large = reached_states.graph.node_count() > max_states;
     if components || is_large && !reached_states.is_cut {
@@ -62,7 +60,7 @@ pub fn picture<M: Checkable>(model: &M, max_states: usize, components: bool) -> 
     described(model, &reached_states, &alone.collect::<Vec<_>>())
 }
 
-fn condensed<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIndex>]) -> Picture {
+fn condensed(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex>]) -> Picture {
     Picture {
         condensed: Some(reached.graph.node_count()),
         ..described(model, reached, groups)
@@ -70,11 +68,10 @@ fn condensed<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIn
 }
 
 /// Draws each group of states as one.
-fn described<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIndex>]) -> Picture {
+fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex>]) -> Picture {
     let graph = &reached.graph;
     let first = graph.node_weights().next();
     let first = first.map(|state| model.readable(state)).unwrap_or_default();
-    let claims = model.claims();
     let mut group_of = vec![0; graph.node_count()];
     let mut drawing = Drawing {
         nodes: Vec::new(),
@@ -89,14 +86,10 @@ fn described<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIn
         let is_initial = group.iter().any(|state| state.index() < reached.initial);
         let state = &graph[group[0]];
         let shown = model.readable(state);
-        let violated = claims.iter().filter_map(|claim| match claim.goal {
-            Goal::Always(p) if !group.iter().all(|state| p(model, &graph[*state])) => {
-                Some(claim.name)
-            }
-            _ => None,
-        });
+        let members: Vec<_> = group.iter().map(|state| &graph[*state]).collect();
+        let own_label = || model.model.label(state.value()?);
         let label = match group.len() {
-            1 => model.label(state).unwrap_or_else(|| match is_initial {
+            1 => own_label().unwrap_or_else(|| match is_initial {
                 true => "initially".to_owned(),
                 false => differences(&first, &shown),
             }),
@@ -104,10 +97,10 @@ fn described<M: Checkable>(model: &M, reached: &Reached<M>, groups: &[Vec<NodeIn
         };
         states.push(Pictured {
             label,
-            violated: violated.collect(),
+            violated: model.violated_in(&members),
         });
         drawing.nodes.push(Node {
-            digest: digest(state),
+            digest: model.digest(state),
             text: readable::lines(&shown).join("\n"),
             is_initial,
         });

@@ -7,13 +7,13 @@ use std::hash::Hash;
 use petgraph::graph::{DiGraph, NodeIndex};
 use stateright::Model;
 
-use crate::model::plan::{initial, steps};
+use crate::model::{Action, Description, State};
 use crate::search::visited::fingerprint;
 
 /// The reachable states of a model, or the nearest of them.
-pub(crate) struct Reached<M: Model> {
+pub(crate) struct Reached<S = State, A = Action> {
     /// States in the order in which they were found, and steps in the order of their first states.
-    pub(crate) graph: DiGraph<M::State, M::Action>,
+    pub(crate) graph: DiGraph<S, A>,
     /// How many of the states are initial: they come first.
     pub(crate) initial: usize,
     /// Whether states were left out because there are too many.
@@ -21,17 +21,17 @@ pub(crate) struct Reached<M: Model> {
 }
 
 /// Searches `model` breadth first for at most so many states. All steps between these are in the graph.
-pub(crate) fn reached<M>(model: &M, max_states: usize) -> Reached<M>
+pub(crate) fn reached<M>(model: &M, max_states: usize) -> Reached<M::State, M::Action>
 where
     M: Model<State: Clone + Hash, Action: Clone>,
 {
     let mut numbers: HashMap<u64, NodeIndex> = HashMap::new();
-    let mut reached = Reached::<M> {
+    let mut reached = Reached {
         graph: DiGraph::new(),
         initial: 0,
         is_cut: false,
     };
-    let mut number = |reached: &mut Reached<M>, state: M::State| {
+    let mut number = |reached: &mut Reached<_, _>, state: M::State| {
         let node = match numbers.entry(fingerprint(&state)) {
             Entry::Occupied(known) => *known.get(),
             Entry::Vacant(_) if reached.graph.node_count() >= max_states => {
@@ -42,7 +42,8 @@ where
         };
         Some(node)
     };
-    for state in initial(model) {
+    let is_within = |state: &M::State| model.within_boundary(state);
+    for state in model.init_states().into_iter().filter(is_within) {
         number(&mut reached, state);
     }
     reached.initial = reached.graph.node_count();
@@ -52,11 +53,30 @@ where
         let Some(state) = reached.graph.node_weight(from).cloned() else {
             break;
         };
-        steps(model, &state, &mut actions, |action, next| {
-            if let Some(to) = number(&mut reached, next) {
-                reached.graph.add_edge(from, to, action.clone());
+        model.actions(&state, &mut actions);
+        for action in actions.drain(..) {
+            let next = model.next_state(&state, action.clone()).filter(is_within);
+            if let Some(to) = next.and_then(|next| number(&mut reached, next)) {
+                reached.graph.add_edge(from, to, action);
             }
-        });
+        }
     }
     reached
+}
+
+impl Model for Description<'_> {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        self.initial()
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        actions.extend(self.listed(state));
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        self.successor(state, &action)
+    }
 }

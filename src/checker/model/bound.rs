@@ -2,7 +2,20 @@
 
 use std::fmt::Display;
 
-use crate::checker::Checkable;
+use super::Checkable;
+
+/// Bounds of a model as they are printed: name to number (or name).
+pub type Bounds = serde_json::Map<String, serde_json::Value>;
+
+/// Bounds that are all numbers.
+pub fn bounds<N: Into<serde_json::Value>>(
+    numbers: impl IntoIterator<Item = (&'static str, N)>,
+) -> Bounds {
+    let numbers = numbers.into_iter();
+    numbers
+        .map(|(name, number)| (name.to_owned(), number.into()))
+        .collect()
+}
 
 /// Sets one bound of a model to a number, or says why it cannot be that.
 pub struct Bound<'a>(Box<dyn FnOnce(u64) -> Result<(), String> + 'a>);
@@ -24,12 +37,21 @@ impl<'a> Bound<'a> {
 
 /// Sets a bound of a model, or says why that cannot be.
 pub fn set_bound<M: Checkable>(model: &mut M, name: &str, to: u64) -> Result<(), String> {
-    let bounds = model.changeable();
+    set_by_name(model.changeable(), name, to)
+}
+
+pub(super) fn set_by_name(
+    bounds: Vec<(&str, Bound<'_>)>,
+    name: &str,
+    to: u64,
+) -> Result<(), String> {
     let names: Vec<_> = bounds.iter().map(|(name, _)| *name).collect();
     let bound = bounds.into_iter().find(|(known, _)| *known == name);
     match bound {
         Some((_, Bound(set))) => set(to).map_err(|why| format!("{name}={to}: {why}")),
-        None if names.is_empty() => Err(format!("no bound can be changed, {name} neither")),
+        None if names.is_empty() => Err(format!(
+            "it has no parameter `{name}`; declare one with `Check::parameter`"
+        )),
         None => Err(format!(
             "`{name}` is no bound that can be changed; these are: {}",
             names.join(", ")

@@ -1,216 +1,217 @@
-//! A model whose types are erased, for what needs no speed: stateright's Explorer and depth-first search are
-//! compiled once and not once for each model.
+//! A model with its types erased, so that code off the hot path is compiled once.
 
 use std::any::Any;
 use std::fmt::{self, Debug};
-use std::hash::{BuildHasher as _, Hash, Hasher};
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
 use std::sync::Arc;
 
-use stateright::{Model, Path, Property};
+use stateright::Model;
 
-use crate::checker::Checkable;
-use crate::engine::baseline::{Judged, Judges, Stateright, properties};
+use super::declared::Declared;
+use super::{Bounds, Description, Property, PropertyInfo, Settings, Tabling};
+use crate::search::disk::Reloading;
+use crate::search::edges::Instance;
+use crate::search::frontier::Detail;
+use crate::search::pool::ThreadPool;
+use crate::search::visited::fingerprint;
 
-/// Any model, with its claims.
-pub(crate) struct Erased(Box<dyn Steps>);
-
-/// A state or an action of any model.
-trait Value: Any + Debug + Send + Sync {
-    fn equals(&self, other: &dyn Value) -> bool;
+/// A [`Model`] that the checker can search. Implemented for every model whose types meet these bounds.
+pub trait Searchable:
+    Model<State: Clone + PartialEq + Hash + Debug + Send + Sync, Action: Clone + PartialEq + Debug>
+    + Send
+    + Sync
+    + 'static
+{
 }
 
-impl<T: Any + Debug + Send + Sync + PartialEq> Value for T {
-    fn equals(&self, other: &dyn Value) -> bool {
-        (other as &dyn Any).downcast_ref() == Some(self)
+impl<M> Searchable for M
+where
+    M: Model + Send + Sync + 'static,
+    M::State: Clone + PartialEq + Hash + Debug + Send + Sync,
+    M::Action: Clone + PartialEq + Debug,
+{
+}
+
+/// Any model with its definition.
+pub(crate) trait DynModel: Send + Sync {
+    fn schema(&self) -> &Schema;
+    fn declared(&self) -> Option<&dyn Declared>;
+
+    /// Undoes earlier settings and applies these, skipping any that the model refuses. Returns the last one's result.
+    fn configure(&mut self, settings: &Settings) -> Result<(), String>;
+
+    fn initial(&self) -> Vec<State>;
+    fn actions(&self, state: &dyn AnyValue) -> Vec<Action>;
+    fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State>;
+    fn evaluate(&self, state: &dyn AnyValue, open: u64) -> u64;
+    fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16;
+    fn instance(&self, of: &Description<'_>, kind: u16, action: &dyn AnyValue) -> Option<Instance>;
+    /// Returns the fingerprint of the state's representative, if symmetry reduction is on.
+    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<u64>;
+    fn format_action(&self, action: &dyn AnyValue) -> String;
+    fn label(&self, state: &dyn AnyValue) -> Option<String>;
+
+    /// Returns a frontier that works on the model's own types.
+    fn frontier<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Box<dyn Reloading + 'a>;
+    fn memoized<'a>(&'a self, of: &'a Description<'a>) -> Option<Tabling<'a>>;
+
+    /// Runs stateright's breadth-first search on the model's own types.
+    #[cfg(all(feature = "baseline", not(debug_assertions)))]
+    fn baseline(&self, threads: usize) -> super::baseline::Peer;
+}
+
+/// The parts of a definition that do not mention the model's types.
+#[derive(Default)]
+pub(crate) struct Schema {
+    pub(crate) properties: Vec<PropertyInfo>,
+    /// The properties that `list` shows.
+    pub(crate) documented: Vec<Property>,
+    /// Liveness properties that the model is known to have, but that [`Model`] does not expose.
+    pub(crate) omitted: Vec<PropertyInfo>,
+    pub(crate) bounds: Bounds,
+    /// Whether closures select fair actions.
+    pub(crate) has_selectors: bool,
+    /// Whether the model was passed as a `Checkable`: every action kind must then occur, and logs use its vocabulary.
+    pub(crate) is_strict: bool,
+}
+
+impl Schema {
+    /// Attaches documentation to the model's own properties, and appends `added`.
+    pub(super) fn extend(
+        &mut self,
+        added: &[PropertyInfo],
+        docs: Option<Vec<Property>>,
+        last_own: Option<Property>,
+    ) {
+        for doc in docs.iter().flatten().chain(&last_own) {
+            if let Some(own) = self.properties.iter_mut().rfind(|p| p.doc.name == doc.name) {
+                own.doc = *doc;
+            }
+        }
+        self.documented = docs.unwrap_or_else(|| self.properties.iter().map(|p| p.doc).collect());
+        self.documented.extend(added.iter().map(|p| p.doc));
+        self.properties.extend(added);
+        let is_stated = |name| self.properties.iter().any(|p| p.doc.name == name);
+        self.omitted.retain(|omitted| !is_stated(omitted.doc.name));
     }
 }
 
-#[derive(Clone)]
-pub(crate) struct State {
-    value: Arc<dyn Value>,
-    hash: u64,
+/// A state or an action of any model.
+pub(crate) trait AnyValue: Any + Debug {
+    fn equals(&self, other: &dyn AnyValue) -> bool;
 }
 
-#[derive(Clone)]
-pub(crate) struct Action(Arc<dyn Value>);
-
-/// What [`Erased`] asks of the model with its types.
-trait Steps: Send + Sync {
-    /// Of every claim, those of safety first.
-    fn names(&self) -> Vec<&'static str>;
-    /// The name of each `always` and `sometimes`, and whether it is to be reached.
-    fn claims(&self) -> Vec<(&'static str, bool)>;
-    fn holds(&self, claim: usize, state: &State) -> bool;
-    fn init_states(&self) -> Vec<State>;
-    fn actions(&self, state: &State) -> Vec<Action>;
-    fn next_state(&self, state: &State, action: &Action) -> Option<State>;
-    fn format_action(&self, action: &Action) -> String;
-    fn format_step(&self, state: &State, action: &Action) -> Option<String>;
-    fn within_boundary(&self, state: &State) -> bool;
-    fn as_svg(&self, path: Vec<(State, Option<Action>)>) -> Option<String>;
+impl<T: Any + Debug + PartialEq> AnyValue for T {
+    fn equals(&self, other: &dyn AnyValue) -> bool {
+        self == other.get::<T>()
+    }
 }
 
-const SAME_MODEL: &str = "values go back to the model that they came from";
+impl dyn AnyValue {
+    pub(crate) fn get<T: 'static>(&self) -> &T {
+        let value = (self as &dyn Any).downcast_ref();
+        value.expect("values go back to the model that they came from")
+    }
+}
+
+/// A state of the model, or one of two pseudo-states without successors.
+#[derive(Clone)]
+pub(crate) enum State {
+    /// A state with its fingerprint.
+    Within(Arc<dyn AnyValue + Send + Sync>, u64),
+    /// Any state outside the model's boundary.
+    Beyond,
+    /// The result of a transition that panicked or was nondeterministic, with the reason.
+    Failed(String),
+}
 
 impl State {
-    fn new<T: Any + Debug + Send + Sync + Eq + Hash>(state: T) -> Self {
-        State {
-            hash: foldhash::fast::FixedState::default().hash_one(&state),
-            value: Arc::new(state),
+    pub(super) fn new<S: AnyValue + Hash + Send + Sync>(state: S) -> Self {
+        let fingerprint = fingerprint(&state);
+        State::Within(Arc::new(state), fingerprint)
+    }
+
+    pub(crate) fn value(&self) -> Option<&dyn AnyValue> {
+        match self {
+            State::Within(value, _) => Some(&**value),
+            State::Beyond | State::Failed(_) => None,
         }
     }
 
-    fn get<T: 'static>(&self) -> &T {
-        let value: &dyn Any = &*self.value;
-        value.downcast_ref().expect(SAME_MODEL)
-    }
-}
-
-impl Action {
-    fn get<T: 'static>(&self) -> &T {
-        let value: &dyn Any = &*self.0;
-        value.downcast_ref().expect(SAME_MODEL)
-    }
-}
-
-impl<M: Checkable> Steps for Stateright<M> {
-    fn names(&self) -> Vec<&'static str> {
-        Stateright::names(self)
-    }
-
-    fn claims(&self) -> Vec<(&'static str, bool)> {
-        Judged::claims(self)
-    }
-
-    fn holds(&self, claim: usize, state: &State) -> bool {
-        Judges::holds(self, claim, state.get())
-    }
-
-    fn init_states(&self) -> Vec<State> {
-        let states = self.model.init_states().into_iter();
-        states.map(State::new).collect()
-    }
-
-    fn actions(&self, state: &State) -> Vec<Action> {
-        let mut actions = Vec::new();
-        self.model.actions(state.get(), &mut actions);
-        let actions = actions.into_iter();
-        actions.map(|action| Action(Arc::new(action))).collect()
-    }
-
-    fn next_state(&self, state: &State, action: &Action) -> Option<State> {
-        let action: &M::Action = action.get();
-        let next = self.model.next_state(state.get(), action.clone());
-        next.map(State::new)
-    }
-
-    fn format_action(&self, action: &Action) -> String {
-        self.model.describe(action.get())
-    }
-
-    fn format_step(&self, state: &State, action: &Action) -> Option<String> {
-        let action: &M::Action = action.get();
-        self.model.format_step(state.get(), action.clone())
-    }
-
-    fn within_boundary(&self, state: &State) -> bool {
-        self.model.within_boundary(state.get())
-    }
-
-    fn as_svg(&self, path: Vec<(State, Option<Action>)>) -> Option<String> {
-        let first: &M::State = path.first()?.0.get();
-        let actions = path.iter().filter_map(|(_, action)| action.as_ref());
-        let path = Path::from_actions(&self.model, first.clone(), actions.map(Action::get));
-        self.model.as_svg(path?)
-    }
-}
-
-impl Erased {
-    pub(crate) fn new<M: Checkable>(model: M) -> Self {
-        Erased(Box::new(Stateright::new(model)))
-    }
-
-    /// The names of its claims. A predicate of each is known by the place of its name.
-    pub(crate) fn names(&self) -> Vec<&'static str> {
-        self.0.names()
-    }
-}
-
-impl Judged for Erased {
-    fn claims(&self) -> Vec<(&'static str, bool)> {
-        self.0.claims()
-    }
-}
-
-impl Judges for Erased {
-    fn holds(&self, predicate: usize, state: &State) -> bool {
-        self.0.holds(predicate, state)
-    }
-}
-
-impl Model for Erased {
-    type State = State;
-    type Action = Action;
-
-    fn init_states(&self) -> Vec<State> {
-        self.0.init_states()
-    }
-
-    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend(self.0.actions(state));
-    }
-
-    fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        self.0.next_state(state, &action)
-    }
-
-    fn format_action(&self, action: &Action) -> String {
-        self.0.format_action(action)
-    }
-
-    fn format_step(&self, state: &State, action: Action) -> Option<String> {
-        self.0.format_step(state, &action)
-    }
-
-    fn within_boundary(&self, state: &State) -> bool {
-        self.0.within_boundary(state)
-    }
-
-    fn as_svg(&self, path: Path<State, Action>) -> Option<String> {
-        self.0.as_svg(path.into_vec())
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        properties(self)
+    pub(crate) fn fingerprint(&self) -> u64 {
+        // Arbitrary constants: a hash of a small number or a word could be that of a real state.
+        match self {
+            State::Within(_, fingerprint) => *fingerprint,
+            State::Beyond => 0x9d2c_5680_a3f1_7e4b,
+            State::Failed(_) => 0x4f1b_bcdc_61c8_8647,
+        }
     }
 }
 
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
-        self.value.equals(&*other.value)
+        match (self.value(), other.value()) {
+            (Some(one), Some(other)) => one.equals(other),
+            _ => self.fingerprint() == other.fingerprint(),
+        }
     }
 }
 
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.hash.hash(hasher);
+        self.fingerprint().hash(hasher);
     }
 }
 
 impl Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.value.fmt(f)
+        match self {
+            State::Within(state, _) => state.fmt(f),
+            State::Beyond => f.write_str("beyond the boundary"),
+            State::Failed(_) => f.write_str("no state"),
+        }
+    }
+}
+
+/// An action of the model, or one of two pseudo-actions.
+#[derive(Clone)]
+pub(crate) enum Action {
+    /// An action with its position among those that its state lists.
+    Listed(Rc<dyn AnyValue>, u32),
+    Stutter,
+    /// Stands for actions that could not be listed, with the reason.
+    Fail(String),
+}
+
+impl Action {
+    pub(crate) fn value(&self) -> Option<&dyn AnyValue> {
+        match self {
+            Action::Listed(value, _) => Some(&**value),
+            Action::Stutter | Action::Fail(_) => None,
+        }
+    }
+
+    /// Returns the number by which saved counterexamples name an action that has no JSON form.
+    pub(super) fn position(&self) -> u32 {
+        match self {
+            Action::Listed(_, position) => *position,
+            Action::Stutter => u32::MAX,
+            Action::Fail(_) => u32::MAX - 1,
+        }
     }
 }
 
 impl PartialEq for Action {
     fn eq(&self, other: &Self) -> bool {
-        self.0.equals(&*other.0)
-    }
-}
-
-impl Debug for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        match (self.value(), other.value()) {
+            (Some(one), Some(other)) => one.equals(other),
+            _ => self.position() == other.position(),
+        }
     }
 }

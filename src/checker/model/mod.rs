@@ -1,6 +1,37 @@
 //! The description of a model.
+//!
+//! A model and its [`Definition`] become a [`DynModel`], which erases their types. Everything else works on a
+//! [`Description`] of that. Only the search loop in [`typed`] is compiled for each model.
 
-pub(crate) mod bound;
-pub(crate) mod erased;
-pub(crate) mod plan;
-pub(crate) mod stated;
+pub(crate) mod baseline;
+mod bound;
+mod checkable;
+pub(crate) mod declared;
+mod definition;
+mod description;
+mod erased;
+mod kinds;
+mod mark;
+mod presentation;
+pub(crate) mod probe;
+mod property;
+mod stated;
+mod transitions;
+mod typed;
+
+pub use bound::{Bound, Bounds, bounds, set_bound};
+pub use checkable::Checkable;
+pub(crate) use checkable::NO_SYMMETRY;
+pub(crate) use declared::Restore;
+pub use declared::{Tabling, Wanted};
+pub(crate) use definition::{Condition, Definition, Parameter, Settings};
+pub(crate) use description::{COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS};
+pub use erased::Searchable;
+pub(crate) use erased::{Action, DynModel, State};
+pub use mark::{Lane, Mark, MarkKind};
+pub(crate) use presentation::RecordedAction;
+pub(crate) use property::PropertyInfo;
+pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
+pub use stated::{Stated, claims};
+pub(crate) use transitions::panic_message;
+pub(crate) use typed::Typed;

@@ -2,7 +2,7 @@
 
 use stateright::Model;
 
-use crate::checker::Claim;
+use super::{Claim, Property};
 
 /// A claim and its documentation, said in one place.
 ///
@@ -78,13 +78,19 @@ impl<M: Model> Stated<M> {
         self
     }
 
-    pub(crate) fn is_claimed(&self) -> bool {
-        self.is_claimed
+    /// Returns the documentation, unless the property is switched off.
+    pub(super) fn doc(&self) -> Option<Property> {
+        self.is_claimed.then_some(Property {
+            name: self.claim.name,
+            id: self.id,
+            statement: self.statement,
+            witness: self.witness,
+        })
     }
 }
 
 /// The claims alone, as [`Checkable::claims`](crate::checker::Checkable::claims) gives them.
 pub fn claims<M: Model>(properties: Vec<Stated<M>>) -> Vec<Claim<M>> {
-    let claimed = properties.into_iter().filter(Stated::is_claimed);
+    let claimed = properties.into_iter().filter(|stated| stated.is_claimed);
     claimed.map(|stated| stated.claim).collect()
 }

@@ -1,8 +1,11 @@
 //! What the command, the reports and the tests know of every system.
 
+mod baseline;
 mod family;
 mod list;
+pub(crate) mod named;
 mod names;
+mod subject;
 #[cfg(test)]
 mod tests;
 
@@ -12,15 +15,24 @@ use concord_trace::Replayed;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::checker::{
-    self, Bounds, Counterexample, Disk, Drawing, Explanation, FairKinds, Kind, Limits, Observer,
-    Outcome, Peer, Picture, Process, Reproduction, Rerun, SearchError, Simulated, Trial, Walk,
-    Walks,
-};
-
 use crate::conformance::Specification;
-use crate::readable;
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
+use crate::counterexample::walk::Walk;
+use crate::engine::findings::Outcome;
+use crate::engine::simulation::{Simulated, Walks};
+use crate::graph::drawing::Drawing;
+use crate::graph::picture::Picture;
+use crate::model::baseline::Peer;
+use crate::model::{Bounds, FairKinds, Kind};
+use crate::search::backend::SearchError;
+use crate::search::disk::Disk;
+#[cfg(feature = "distributed")]
+use crate::search::distributed::Process;
+use crate::search::limits::{Limits, Observer};
 
+pub use crate::model::Property;
 pub use family::{Family, VariantOf, family};
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
@@ -45,7 +57,7 @@ pub enum Reduction {
 }
 
 /// Why a model allows no [`Reduction`].
-const FIXED: &str = "its claims and its symmetry are up to its program";
+const FIXED: &str = "this flag is unsupported here; configure the `Check` instead";
 
 /// One system with its models, and the defects that no model can express.
 pub struct System {
@@ -84,19 +96,6 @@ pub struct NotExpressible {
     pub id: &'static str,
     /// Why no variant stands for it.
     pub reason: &'static str,
-}
-
-/// The documentation of one property.
-#[derive(Clone, Copy, Debug)]
-pub struct Property {
-    /// Name of the claim.
-    pub name: &'static str,
-    /// Id of the invariant in the spec, if it has one: `CTR-S3`.
-    pub id: Option<&'static str>,
-    /// One sentence.
-    pub statement: &'static str,
-    /// The `sometimes` that shows its interesting case is reached.
-    pub witness: Option<&'static str>,
 }
 
 /// Where a fault comes from.
@@ -203,7 +202,7 @@ pub trait Subject: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As [`checker::check_on_disk`].
+    /// As [`crate::checker::check_on_disk`].
     fn check_on_disk(
         &self,
         _variant: Option<&str>,
@@ -219,7 +218,8 @@ pub trait Subject: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As [`checker::check_distributed`].
+    /// As [`crate::checker::check_distributed`].
+    #[cfg(feature = "distributed")]
     fn check_distributed(
         &self,
         _variant: Option<&str>,
@@ -282,11 +282,14 @@ pub trait Subject: Send + Sync {
     /// Executes actions that were recorded on another variant.
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial;
     /// Serves stateright's Explorer at `address`, for as long as the process lives.
+    #[deprecated(note = "use the `explore` subcommand, or `checker::explore`")]
     fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()>;
     /// Draws the first `max_states` states with the steps between them.
+    #[deprecated(note = "use `picture`")]
     fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing;
     /// The same, with what matters of each state; states that all reach each other are drawn as one if
     /// `components` says so, or if there are too many.
+    #[expect(deprecated, reason = "older implementations provide only `graph`")]
     fn picture(
         &self,
         variant: Option<&str>,
@@ -296,48 +299,22 @@ pub trait Subject: Send + Sync {
     ) -> Picture {
         self.graph(variant, budget, max_states).into()
     }
-    /// Stands for the explored graph: see [`checker::shape()`].
+    /// Stands for the explored graph: see [`crate::checker::shape()`].
     fn shape(&self, _variant: Option<&str>, _budget: Budget) -> String {
         String::new()
     }
     /// Searches with stateright instead, breadth first, on one thread.
     fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer;
-    /// Likewise, on at most so many threads.
+    /// Runs stateright's breadth-first search on at most this many threads.
+    ///
+    /// To compare times, enable the feature `baseline` in an optimized build. Otherwise stateright runs on type-erased
+    /// states, which is slower.
     fn peer_with(&self, variant: Option<&str>, budget: Budget, _threads: usize) -> Peer {
         self.peer(variant, budget)
     }
     /// Likewise, depth first.
+    #[deprecated(note = "use `checker::peer_depth_first`")]
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer;
-}
-
-/// The variant of `subject` that a counterexample was found on; none is the correct model.
-pub(crate) fn variant_of<'a>(
-    recorded: &'a Counterexample,
-    subject: &dyn Subject,
-) -> Result<Option<&'a str>, Reproduction> {
-    let variant = recorded.variant.as_str();
-    let is_known = subject.faults().iter().any(|known| known.name == variant);
-    match variant {
-        checker::CORRECT => Ok(None),
-        _ if is_known => Ok(Some(variant)),
-        _ => {
-            let name = subject.name();
-            let variant = readable::visible(variant);
-            let why = format!("{name} has no variant {variant}");
-            Err(Reproduction::unusable(why))
-        }
-    }
-}
-
-impl Explanation {
-    /// The same with what is documented of the claim.
-    pub(crate) fn of_claim(mut self, property: Option<&Property>) -> Self {
-        if let Some(property) = property {
-            self.statement = property.statement.to_owned();
-            self.id = property.id.map(str::to_owned);
-        }
-        self
-    }
 }
 
 /// A claim without its predicates.

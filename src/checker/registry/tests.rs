@@ -346,6 +346,7 @@ fn variant_that_is_not_listed_is_a_mistake() {
 }
 
 #[test]
+#[expect(deprecated, reason = "it must keep working")]
 fn explorer_shows_actions_as_described_and_no_liveness() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();

@@ -3,12 +3,15 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::checker::{Disk, Process};
+use super::disk::Disk;
+#[cfg(feature = "distributed")]
+use super::distributed::Process;
 
 /// Where a search is made.
 pub(crate) enum Backend {
     Memory,
     Disk(Disk),
+    #[cfg(feature = "distributed")]
     Distributed(Process),
 }
 
@@ -18,6 +21,7 @@ impl Backend {
         match self {
             Backend::Memory => Backend::Memory,
             Backend::Disk(disk) => Backend::Disk(disk.below(name)),
+            #[cfg(feature = "distributed")]
             Backend::Distributed(process) => Backend::Distributed(process.below(name)),
         }
     }
@@ -74,10 +78,6 @@ pub enum SearchError {
     #[error("process {process} is lost: {why}")]
     Lost { process: usize, why: String },
 }
-
-/// The earlier name of [`SearchError`].
-#[deprecated(note = "it is named `SearchError` now")]
-pub type DiskError = SearchError;
 
 impl SearchError {
     pub(crate) fn io(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {

@@ -7,16 +7,17 @@
 
 use std::ops::Range;
 
-use crate::model::plan::CompiledProperties;
-use crate::search::ancestry::Ancestry;
-use crate::search::defects::{Defect, has};
-use crate::search::edges::{Edges, Instance};
-use crate::search::frontier::{Frontier, Steps};
-use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
-use crate::search::pool::ThreadPool;
-use crate::search::predicates::Kept;
-use crate::search::progress::Reports;
-use crate::search::visited::{UNKNOWN, Visited};
+use super::ancestry::Ancestry;
+use super::defects::{Defect, has};
+use super::edges::{Edges, Instance};
+use super::frontier::{Frontier, Steps};
+use super::limits::{Clock, Limits, Notice, Observer, Stop};
+use super::notes::SharedNotes;
+use super::pool::ThreadPool;
+use super::predicates::Kept;
+use super::progress::Reports;
+use super::properties::CompiledProperties;
+use super::visited::{UNKNOWN, Visited};
 
 /// Unknown states from which on the threads insert them together: below, sharing costs more than it saves.
 const MANY: usize = 1024;
@@ -81,7 +82,9 @@ pub(crate) struct Setting<'a> {
     pub(crate) compiled: &'a CompiledProperties,
     /// Indices of `always` claims: the search ends with the layer in which all are violated. None never suffice.
     pub(crate) enough: &'a [usize],
+    pub(crate) max_depth: Option<usize>,
     pub(crate) limits: &'a Limits,
+    pub(crate) notes: &'a SharedNotes,
     pub(crate) clock: &'a Clock<'a>,
     pub(crate) observer: &'a dyn Observer,
     pub(crate) pool: ThreadPool,
@@ -90,10 +93,7 @@ pub(crate) struct Setting<'a> {
 impl Setting<'_> {
     /// Whether the last layer, which is whole, need not be expanded.
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
-        let is_deep = self
-            .compiled
-            .max_depth
-            .is_some_and(|most| explored.depth() >= most);
+        let is_deep = self.max_depth.is_some_and(|most| explored.depth() >= most);
         let is_found = |claim: &usize| explored.found[*claim].is_some();
         is_deep || (!self.enough.is_empty() && self.enough.iter().all(is_found))
     }

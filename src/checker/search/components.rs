@@ -1,6 +1,6 @@
 //! Strongly connected components, without recursion.
 
-use crate::search::edges::{Edges, Row};
+use super::edges::{Edges, Row};
 
 /// No component.
 pub(crate) const NONE: u32 = 0;

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-use crate::search::edges::{Edge, Edges, PLAIN};
-use crate::search::liveness::Constraint;
+use super::edges::{Constraint, Edge, Edges, PLAIN};
 
 /// The steps of a fair cycle from `entry` back to it, each by its number among those of its state; all
 /// states are `within` the component.

@@ -2,6 +2,8 @@
 
 use std::iter::FusedIterator;
 
+use foldhash::fast::FixedState;
+use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 
 /// Label of a step to which no claim owes fairness.
@@ -14,6 +16,43 @@ pub(crate) struct Instance {
     pub(crate) kind: u16,
     /// As the model tells instances apart.
     pub(crate) number: u64,
+    /// The constraint that applies to every property, whatever the kind.
+    pub(crate) selected: Constraint,
+}
+
+/// A fairness constraint on an action instance. A stronger one compares greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) enum Constraint {
+    None,
+    /// The instance is taken if it stays enabled.
+    Weak,
+    /// The instance is taken if it is enabled infinitely often.
+    Strong,
+}
+
+/// Numbers action instances in order of appearance, after [`PLAIN`].
+#[derive(Default)]
+pub(crate) struct Labels(IndexSet<Instance, FixedState>);
+
+impl Labels {
+    pub(crate) fn label(&mut self, instance: Option<Instance>) -> u32 {
+        instance.map_or(PLAIN, |instance| self.0.insert_full(instance).0 as u32 + 1)
+    }
+
+    /// Returns the instance of each label.
+    pub(crate) fn instances(&self) -> Vec<Option<Instance>> {
+        let labelled = self.0.iter().copied().map(Some);
+        [None].into_iter().chain(labelled).collect()
+    }
+
+    /// Converts `labels` from the numbering of `other` to this one.
+    pub(crate) fn adopt(&mut self, other: &Labels, labels: &mut [u32]) {
+        let instances = other.instances().into_iter();
+        let own: Vec<_> = instances.map(|instance| self.label(instance)).collect();
+        for label in labels {
+            *label = own[*label as usize];
+        }
+    }
 }
 
 /// One step out of a state.
@@ -55,8 +94,9 @@ impl Edges {
         let mut last = self.rows();
         for (target, label) in targets.iter().zip(labels) {
             let difference = target.wrapping_sub(last) as i32;
-            self.push(((difference << 1) ^ (difference >> 31)) as u32);
-            self.push(*label);
+            let zigzag = ((difference << 1) ^ (difference >> 31)) as u32;
+            push_varint(&mut self.bytes, zigzag.into());
+            push_varint(&mut self.bytes, (*label).into());
             last = *target;
         }
         let end = self.bytes.len() as u64;
@@ -67,14 +107,6 @@ impl Edges {
         let start = u32::try_from(end - span);
         self.starts
             .push(start.expect("64 states have fewer than four thousand million steps"));
-    }
-
-    fn push(&mut self, mut number: u32) {
-        while number >= 0x80 {
-            self.bytes.push(number as u8 | 0x80);
-            number >>= 7;
-        }
-        self.bytes.push(number as u8);
     }
 
     fn start(&self, state: usize) -> usize {
@@ -98,6 +130,16 @@ impl Edges {
     pub(crate) fn is_terminal(&self, state: u32) -> bool {
         self.row(state).bytes.is_empty()
     }
+}
+
+/// Appends a number in LEB128.
+#[inline]
+pub(super) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
 }
 
 /// What is left of the steps out of a state.

@@ -1,11 +1,48 @@
 //! What the search asks of a model: successors of a layer, by fingerprint, and the values of predicates.
 
-use crate::search::edges::Instance;
-use crate::search::limits::{Clock, Stop};
-use crate::search::visited::{UNKNOWN, Visited};
+use super::edges::Instance;
+use super::limits::{Clock, Stop};
+use super::visited::{UNKNOWN, Visited};
 
 /// States of a layer that are expanded together, at most.
 pub(crate) const PIECE: usize = 256;
+
+/// A model whose states the search keeps as values.
+pub(crate) trait StateSpace: Copy + Send + Sync {
+    type State: Clone + Send + Sync;
+    type Action;
+
+    fn initial(self) -> Vec<Self::State>;
+
+    /// Calls `each` with every enabled action and its successor, in order. A stuttering step may have no action.
+    fn steps(
+        self,
+        state: &Self::State,
+        buffer: &mut Vec<Self::Action>,
+        each: impl FnMut(Option<&Self::Action>, Self::State),
+    );
+
+    /// Returns the action's kind, and its instance if a fairness constraint applies to it.
+    fn classify(self, action: Option<&Self::Action>) -> (u16, Option<Instance>);
+
+    /// Returns the fingerprint of the state or, under symmetry, of its representative.
+    fn fingerprint(self, state: &Self::State) -> u64;
+
+    /// Evaluates the predicates whose bits are set in `open`.
+    fn evaluate(self, state: &Self::State, open: u64) -> u64;
+
+    /// Computes the state's transitions `repeats` more times, and unwinds if they differ.
+    fn audit(self, _state: &Self::State, _repeats: usize) {}
+}
+
+/// How much a frontier reports about each transition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Detail {
+    /// The targets of transitions to unvisited states.
+    NewStates,
+    /// The target and the fairness label of every transition.
+    Graph,
+}
 
 /// The states of the current layer and of the next one, in the form that suits the model.
 pub(crate) trait Frontier {

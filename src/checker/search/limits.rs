@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use crate::search::memory::Memory;
-use crate::search::progress::Estimate;
-use crate::search::visited::MAX_STATES;
+use super::memory::Memory;
+use super::progress::Estimate;
+use super::visited::MAX_STATES;
 
 /// What may end a run before its space is covered.
 #[derive(Clone, Debug)]
@@ -73,7 +73,7 @@ pub struct Progress {
     pub elapsed: Duration,
 }
 
-/// What has happened to a search on disk.
+/// An event or a remark that is not part of the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
@@ -83,6 +83,10 @@ pub enum Notice {
     LivenessGivenUp,
     /// It ends, since its files cannot be written or read: why not.
     DiskFailed(String),
+    /// No action of these declared kinds was taken in a complete search.
+    NeverTaken(Vec<String>),
+    /// The reason for a verdict that no counterexample explains.
+    Reason { property: String, why: String },
 }
 
 impl fmt::Display for Notice {
@@ -95,6 +99,8 @@ impl fmt::Display for Notice {
                 f.write_str("liveness needs more memory and stays open; safety is still checked")
             }
             Notice::DiskFailed(why) => write!(f, "cannot go on on disk: {why}"),
+            Notice::NeverTaken(kinds) => write!(f, "actions never taken: {}", kinds.join(", ")),
+            Notice::Reason { property, why } => write!(f, "{property}: {why}"),
         }
     }
 }

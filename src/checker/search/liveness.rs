@@ -9,33 +9,27 @@
 //! out of a state, also on those that leave the inside. A step from a state to itself counts as
 //! enabled, as taken, and as a cycle.
 
-use crate::checker::Fairness;
-use crate::model::plan::Expectation;
-use crate::search::bfs::Explored;
-use crate::search::components::{NONE, Partition};
-use crate::search::cycle::fair_cycle;
-use crate::search::defects::{Defect, has};
-use crate::search::edges::{Edge, Edges, Instance, PLAIN};
-use crate::search::limits::{Clock, Stop};
-use crate::search::pool::ThreadPool;
+use super::bfs::Explored;
+use super::components::{NONE, Partition};
+use super::cycle::fair_cycle;
+use super::defects::{Defect, has};
+use super::edges::{Constraint, Edge, Edges, Instance, PLAIN};
+use super::limits::{Clock, Stop};
+use super::pool::ThreadPool;
+use super::properties::Expectation;
 
-/// What fairness a claim owes to an instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Constraint {
-    /// None.
-    None,
-    /// It is not enabled for good without being taken.
-    Weak,
-    /// It is not enabled again and again without being taken.
-    Strong,
+/// A liveness property with its fairness.
+pub(crate) struct Liveness {
+    pub(crate) compiled: Expectation,
+    /// The constraint on each declared kind of action.
+    pub(crate) by_kind: Vec<Constraint>,
 }
 
-/// A liveness claim, as the search knows its predicates.
-pub(crate) struct Liveness<'a> {
-    pub(crate) compiled: Expectation,
-    pub(crate) fairness: Fairness,
-    /// Names of the kinds of action.
-    pub(crate) kinds: &'a [&'static str],
+impl Liveness {
+    pub(crate) fn constraint(&self, instance: Instance) -> Constraint {
+        let declared = self.by_kind.get(usize::from(instance.kind));
+        declared.map_or(instance.selected, |kind| instance.selected.max(*kind))
+    }
 }
 
 /// A violating path through the explored graph.
@@ -55,7 +49,7 @@ pub(crate) type Answer = Result<Option<Lasso>, Stop>;
 /// Answers every question: as [`violation`] does, or with the limit that came first.
 pub(crate) fn violations(
     explored: &Explored,
-    questions: &[Liveness<'_>],
+    questions: &[Liveness],
     clock: &Clock<'_>,
     pool: ThreadPool,
 ) -> Vec<Answer> {
@@ -82,7 +76,7 @@ pub(crate) fn violations(
 /// one.
 fn violation(
     explored: &Explored,
-    question: &Liveness<'_>,
+    question: &Liveness,
     clock: &Clock<'_>,
 ) -> Result<Option<Lasso>, Stop> {
     let edges = explored
@@ -125,27 +119,13 @@ fn violation(
     }))
 }
 
-/// The duty to each label.
-pub(crate) fn constraints(
-    question: &Liveness<'_>,
-    instances: &[Option<Instance>],
-) -> Vec<Constraint> {
-    let constraint = |instance: &Instance| {
-        let kind = question.kinds[instance.kind as usize];
-        if has(Defect::IgnoredFairness) {
-            Constraint::None
-        } else if question.fairness.strong.contains(&kind) {
-            Constraint::Strong
-        } else if question.fairness.weak.contains(&kind) {
-            Constraint::Weak
-        } else {
-            Constraint::None
-        }
+/// Returns the fairness constraint on each label.
+pub(crate) fn constraints(question: &Liveness, instances: &[Option<Instance>]) -> Vec<Constraint> {
+    let constraint = |instance: &Option<Instance>| match instance {
+        Some(instance) if !has(Defect::IgnoredFairness) => question.constraint(*instance),
+        _ => Constraint::None,
     };
-    let instances = instances.iter();
-    instances
-        .map(|instance| instance.as_ref().map_or(Constraint::None, constraint))
-        .collect()
+    instances.iter().map(constraint).collect()
 }
 
 /// What one question takes for each state, at most: a [`Region`] and its [`Partition`], and Tarjan's path.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::search::limits::Stop;
+use super::limits::Stop;
 
 /// Least time between two looks. A look takes some microseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(2);

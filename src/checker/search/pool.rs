@@ -6,11 +6,10 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use rayon::iter::{IntoParallelIterator as _, ParallelIterator as _};
-use rayon::{ThreadPoolBuilder, Yield};
+use rayon_core::{ThreadPoolBuilder, Yield};
 
-use crate::search::limits::{Notice, Observer, Progress};
-use crate::search::progress::Estimate;
+use super::limits::{Notice, Observer, Progress};
+use super::progress::Estimate;
 
 /// The threads of a run.
 #[derive(Clone, Copy)]
@@ -96,11 +95,18 @@ impl ThreadPool {
 type Work<'a> = &'a (dyn Fn(usize) + Sync);
 
 fn to_any_thread(count: usize, work: Work<'_>) {
-    (0..count).into_par_iter().for_each(work);
+    fn split(first: usize, end: usize, work: Work<'_>) {
+        let middle = first.midpoint(end);
+        if middle == first {
+            return work(first);
+        }
+        rayon_core::join(|| split(first, middle, work), || split(middle, end, work));
+    }
+    split(0, count, work);
 }
 
 fn to_each_thread(count: usize, work: Work<'_>) {
-    rayon::broadcast(|thread| {
+    rayon_core::broadcast(|thread| {
         if thread.index() < count {
             work(thread.index());
         }
@@ -153,7 +159,7 @@ const REST: Duration = Duration::from_micros(50);
 fn help(has_ended: &AtomicBool) {
     let mut looks = 0;
     while !has_ended.load(Ordering::Acquire) {
-        match rayon::yield_now() {
+        match rayon_core::yield_now() {
             Some(Yield::Executed) => looks = 0,
             _ if looks < LOOKS => {
                 looks += 1;

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::search::bfs::Explored;
-use crate::search::limits::{Clock, Observer, Progress};
+use super::bfs::Explored;
+use super::limits::{Clock, Observer, Progress};
 
 /// Least time between two reports.
 const REPORT_EVERY: Duration = Duration::from_millis(100);

@@ -1,16 +1,14 @@
 //! States kept as the values that they are: for models of which nothing else is known.
 
-use std::collections::HashMap;
 use std::vec;
 
-use crate::checker::Checkable;
-use crate::model::plan::Plan;
-use crate::search::defects::{Defect, has};
-use crate::search::edges::{Instance, PLAIN};
-use crate::search::frontier::{Frontier, Steps};
-use crate::search::limits::Clock;
-use crate::search::pool::ThreadPool;
-use crate::search::visited::{UNKNOWN, Visited};
+use super::audit;
+use super::defects::{Defect, has};
+use super::edges::{Instance, Labels};
+use super::frontier::{Detail, Frontier, StateSpace, Steps};
+use super::limits::Clock;
+use super::pool::ThreadPool;
+use super::visited::{UNKNOWN, Visited};
 
 /// States that each thread expands before their successors are numbered, if they are small. Large ones
 /// own memory, which is cheapest for the thread that wrote it: most of a layer at once lets each keep to
@@ -32,8 +30,8 @@ const RECENT: usize = 1 << 15;
 const TURNS: usize = 16;
 
 /// The layers of a search, as values.
-pub(crate) struct Values<'a, 'm, M: Checkable> {
-    plan: &'a Plan<'m, M>,
+pub(crate) struct Values<M: StateSpace> {
+    space: M,
     pool: ThreadPool,
     layer: vec::IntoIter<Vec<M::State>>,
     next: Vec<Vec<M::State>>,
@@ -41,33 +39,42 @@ pub(crate) struct Values<'a, 'm, M: Checkable> {
     unknown: Vec<Vec<Unknown<M::State>>>,
     /// Whether the search is told where every step leads, not only the new ones.
     needs_targets: bool,
-    /// For each thread, fingerprints of successors that it met lately, by some of their bits; all of
-    /// them were met before those that it is given next. Empty for small states where the search must
-    /// know every target: the look-up that gives it costs as much.
-    recent: Vec<Vec<u64>>,
-    labels: HashMap<Instance, u32>,
-    instances: Vec<Option<Instance>>,
+    workers: Vec<Worker>,
+    pub(super) labels: Labels,
 }
 
-impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
-    /// If `needs_targets`, the search is told where every step leads, not only the new ones.
-    pub(crate) fn new(plan: &'a Plan<'m, M>, pool: ThreadPool, needs_targets: bool) -> Self {
+/// The state that one thread keeps between pieces.
+#[derive(Clone, Default)]
+struct Worker {
+    /// A cache of recent successors' fingerprints. Empty for small states when every target is needed, since looking
+    /// up the target costs no more.
+    recent: Vec<u64>,
+    expanded: usize,
+    calls: usize,
+}
+
+impl<M: StateSpace> Values<M> {
+    pub(crate) fn new(space: M, pool: ThreadPool, detail: Detail) -> Self {
+        let needs_targets = detail == Detail::Graph;
         let is_large = size_of::<M::State>() > SMALL;
         let recent = if needs_targets && !is_large {
             0
         } else {
             RECENT
         };
+        let worker = Worker {
+            recent: vec![0; recent],
+            ..Worker::default()
+        };
         Values {
-            recent: vec![vec![0; recent]; pool.threads()],
+            workers: vec![worker; pool.threads()],
             needs_targets,
-            plan,
+            space,
             pool,
             layer: Vec::new().into_iter(),
             next: Vec::new(),
             unknown: Vec::new(),
-            labels: HashMap::new(),
-            instances: vec![None],
+            labels: Labels::default(),
         }
     }
 
@@ -82,34 +89,19 @@ impl<'a, 'm, M: Checkable> Values<'a, 'm, M> {
 
     /// For a search that no longer knows the successors that were met.
     pub(crate) fn forget_recent(&mut self) {
-        self.recent.iter_mut().for_each(|recent| recent.fill(0));
-    }
-
-    /// The label of an instance; the next one if it has none yet.
-    pub(crate) fn label(&mut self, instance: Instance) -> u32 {
-        *self.labels.entry(instance).or_insert_with(|| {
-            self.instances.push(Some(instance));
-            (self.instances.len() - 1) as u32
-        })
-    }
-
-    /// Replaces the labels of a piece, which count its own instances, by those of the search.
-    fn relabel(&mut self, steps: &mut Steps, instances: Vec<Instance>) {
-        let mut labels = vec![PLAIN];
-        labels.extend(instances.into_iter().map(|instance| self.label(instance)));
-        for label in &mut steps.labels {
-            *label = labels[*label as usize];
+        for worker in &mut self.workers {
+            worker.recent.fill(0);
         }
     }
 }
 
-impl<M: Checkable> Frontier for Values<'_, '_, M> {
+impl<M: StateSpace> Frontier for Values<M> {
     fn begin(&mut self) -> Steps {
-        let initial: Vec<_> = self.plan.initial().collect();
+        let initial = self.space.initial();
         let steps = Steps::beginning(
             initial
                 .iter()
-                .map(|state| self.plan.fingerprint(state))
+                .map(|state| self.space.fingerprint(state))
                 .collect(),
         );
         self.unknown = vec![vec![(0..).zip(initial).collect()]];
@@ -127,25 +119,25 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
             _ if size_of::<M::State>() > SMALL => threads * TURN_OF_LARGE / piece_of::<M::State>(),
             _ => threads * TURN / piece_of::<M::State>(),
         };
-        let (plan, needs_targets) = (self.plan, self.needs_targets);
+        let (space, needs_targets) = (self.space, self.needs_targets);
         let mut pieces = self.layer.by_ref().take(pieces);
         // Each thread has states in a row, so that it meets successors in their order.
         let each = pieces.len().div_ceil(threads);
-        let shares = self.recent.iter_mut();
-        let shares = shares.map(|recent| (pieces.by_ref().take(each).collect(), recent));
+        let shares = self.workers.iter_mut();
+        let shares = shares.map(|worker| (pieces.by_ref().take(each).collect(), worker));
         let expanded = self.pool.each(
             shares.collect(),
-            |(pieces, recent): (Vec<_>, &mut Vec<_>)| {
+            |(pieces, worker): (Vec<_>, &mut Worker)| {
                 let pieces = pieces.into_iter();
-                let expand = |states| expand(plan, visited, clock, states, recent, needs_targets);
+                let expand = |states| expand(space, visited, clock, states, worker, needs_targets);
                 pieces.map(expand).collect::<Vec<_>>()
             },
         );
         let mut block = Vec::new();
         for share in expanded {
             let mut unknown = Vec::with_capacity(share.len());
-            for (mut steps, of_piece, instances) in share {
-                self.relabel(&mut steps, instances);
+            for (mut steps, of_piece, labels) in share {
+                self.labels.adopt(&labels, &mut steps.labels);
                 unknown.push(of_piece);
                 block.push(steps);
             }
@@ -155,7 +147,7 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
     }
 
     fn keep(&mut self, mut fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
-        let plan = self.plan;
+        let space = self.space;
         let shares = self.unknown.drain(..).map(|pieces| {
             let (of_these, rest) = fresh.split_at(pieces.len());
             fresh = rest;
@@ -163,7 +155,7 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
         });
         let kept = self.pool.each(shares.collect(), |share: Vec<_>| {
             let mut next = Vec::new();
-            let keep = |(states, fresh): (_, &Vec<_>)| keep(plan, states, fresh, open, &mut next);
+            let keep = |(states, fresh): (_, &Vec<_>)| keep(space, states, fresh, open, &mut next);
             let bits: Vec<_> = share.into_iter().map(keep).collect();
             (next, bits)
         });
@@ -181,7 +173,7 @@ impl<M: Checkable> Frontier for Values<'_, '_, M> {
     }
 
     fn instances(&mut self) -> Vec<Option<Instance>> {
-        self.instances.clone()
+        self.labels.instances()
     }
 }
 
@@ -195,19 +187,19 @@ fn piece_of<S>() -> usize {
 }
 
 /// The steps out of some states, the unknown states that they lead to, and what their labels stand for.
-fn expand<M: Checkable>(
-    plan: &Plan<'_, M>,
+fn expand<M: StateSpace>(
+    space: M,
     visited: &Visited,
     clock: &Clock<'_>,
     states: Vec<M::State>,
-    recent: &mut [u64],
+    worker: &mut Worker,
     needs_targets: bool,
-) -> (Steps, Unknown<M::State>, Vec<Instance>) {
+) -> (Steps, Unknown<M::State>, Labels) {
     let mut steps = Steps::default();
     let mut unknown = Vec::new();
-    let mut labels: HashMap<Instance, u32> = HashMap::new();
-    let mut instances = Vec::new();
+    let mut labels = Labels::default();
     let mut actions = Vec::new();
+    let (calls, expanded, recent) = (worker.calls, worker.expanded, &mut *worker.recent);
     let mut batch = Batch::default();
     for (at, state) in states.into_iter().enumerate() {
         if at % TURNS == 0 {
@@ -216,24 +208,21 @@ fn expand<M: Checkable>(
                 break;
             }
         }
+        if let repeats @ 1.. = audit::repeats(calls + at + steps.kinds.len(), expanded + at) {
+            space.audit(&state, repeats);
+        }
         let before = steps.kinds.len();
-        plan.steps(&state, &mut actions, |action, next| {
+        space.steps(&state, &mut actions, |action, next| {
             if steps.kinds.len() > before + 1 && has(Defect::SkippedSuccessor) {
                 return;
             }
-            let kind = plan.kind(action);
-            steps.kinds.push(kind as u16);
-            if plan.has_liveness {
-                let label = plan.instance(kind, action).map_or(PLAIN, |instance| {
-                    *labels.entry(instance).or_insert_with(|| {
-                        instances.push(instance);
-                        instances.len() as u32
-                    })
-                });
-                steps.labels.push(label);
+            let (kind, instance) = space.classify(action);
+            steps.kinds.push(kind);
+            if needs_targets {
+                steps.labels.push(labels.label(instance));
             }
             let place = steps.kinds.len() - 1;
-            let fingerprint = plan.fingerprint(&next);
+            let fingerprint = space.fingerprint(&next);
             let last = recent.get_mut((fingerprint >> 20) as usize % RECENT);
             let is_recent =
                 last.is_some_and(|last| std::mem::replace(last, fingerprint) == fingerprint);
@@ -267,12 +256,14 @@ fn expand<M: Checkable>(
         }
     }
     batch.look_up(visited, &mut steps, &mut unknown);
-    (steps.tally(), unknown, instances)
+    worker.expanded += steps.counts.len();
+    worker.calls += steps.counts.len() + steps.kinds.len();
+    (steps.tally(), unknown, labels)
 }
 
 /// Puts the new ones of some states into the next layer, and gives the values of their predicates.
-fn keep<M: Checkable>(
-    plan: &Plan<'_, M>,
+fn keep<M: StateSpace>(
+    space: M,
     unknown: Unknown<M::State>,
     fresh: &[bool],
     open: u64,
@@ -280,7 +271,7 @@ fn keep<M: Checkable>(
 ) -> Vec<u64> {
     let new = unknown.into_iter().filter_map(|(number, state)| {
         fresh.get(number as usize)?.then(|| {
-            let bits = plan.evaluate(&state, open);
+            let bits = space.evaluate(&state, open);
             push(next, state);
             bits
         })

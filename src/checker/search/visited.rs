@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use foldhash::quality::FixedState;
 
-use crate::search::defects::{Defect, has};
-use crate::search::numbers::{First, NONE, Numbers};
-use crate::search::pool::ThreadPool;
+use super::defects::{Defect, has};
+use super::numbers::{First, NONE, Numbers};
+use super::pool::ThreadPool;
 
 /// Ids are `u32` with one value to spare.
 pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;

@@ -21,8 +21,8 @@ use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::{Host, State};
 use super::transition::{Step, Told, at_rest_cause, first_pair};
-use crate::checker::{Checkable as _, Predicate};
-use crate::search::edges::{Instance, PLAIN};
+use crate::model::{Condition, Wanted};
+use crate::search::edges::{Instance, Labels};
 use crate::search::memo::{
     Asked, Becomes, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
 };
@@ -31,16 +31,12 @@ use parts::Parts;
 /// Knows what to compute for each question.
 pub(super) struct Memoized<'a, P: Protocol> {
     cluster: &'a Cluster<P>,
-    predicates: Vec<Predicate<Cluster<P>>>,
+    wanted: Wanted<'a, Cluster<P>>,
     /// The predicates that are asked for, one bit each.
     open: u64,
     /// Of each predicate, the parts that it was ever seen to read, one bit each.
     read: Vec<u32>,
-    kinds: Vec<&'static str>,
-    /// Kinds to which some claim owes fairness.
-    fair: Vec<bool>,
-    labels: HashMap<Instance, u32>,
-    instances: Vec<Option<Instance>>,
+    labels: Labels,
     parts: Parts<P>,
     /// The state that was last computed with, and its row.
     state: State<P>,
@@ -117,8 +113,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// Adds to `machine` what can be asked of every state.
     pub(super) fn new(
         cluster: &'a Cluster<P>,
-        predicates: Vec<Predicate<Cluster<P>>>,
-        fair: Vec<bool>,
+        wanted: Wanted<'a, Cluster<P>>,
         machine: &mut Machine,
     ) -> Self {
         let nodes = cluster.bounds.replicas;
@@ -126,12 +121,9 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let mut memo = Memoized {
             cluster,
             open: u64::MAX,
-            read: vec![0; predicates.len()],
-            predicates,
-            kinds: cluster.kinds(),
-            fair,
-            labels: HashMap::new(),
-            instances: vec![None],
+            read: vec![0; wanted.conditions.len()],
+            wanted,
+            labels: Labels::default(),
             parts: Parts::new(&cluster.bounds, machine),
             state,
             row: Vec::new(),
@@ -160,10 +152,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
         memo.group(machine);
         memo
-    }
-
-    pub(super) fn width(&self) -> usize {
-        self.parts.width()
     }
 
     fn ask(&mut self, asks: Asks<P>, machine: &mut Machine) -> Question {
@@ -370,22 +358,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     }
 
     fn kind_and_label(&mut self, action: &Action<P>) -> (u16, u32) {
-        let name = self.cluster.kind(action);
-        let kind = self.kinds.iter().position(|kind| *kind == name);
-        let kind =
-            kind.unwrap_or_else(|| panic!("{action:?} is of kind {name}, which is not declared"));
-        if !self.fair[kind] {
-            return (kind as u16, PLAIN);
-        }
-        let instance = Instance {
-            kind: kind as u16,
-            number: self.cluster.instance(action),
-        };
-        let label = *self.labels.entry(instance).or_insert_with(|| {
-            self.instances.push(Some(instance));
-            (self.instances.len() - 1) as u32
-        });
-        (kind as u16, label)
+        let (kind, instance) = (self.wanted.classify)(action);
+        (kind, self.labels.label(instance))
     }
 
     /// The crashes in the midst of the step of a move.
@@ -464,15 +438,16 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let mut is_new = false;
         let of = |read| self.parts.of(machine, read);
         let notes_reads = cluster.protocol.claims_note_reads();
-        let open = (0..).zip(&self.predicates).zip(&mut self.read);
+        let open = (0..).zip(self.wanted.conditions).zip(&mut self.read);
         let ((), reads) = reads_of(|| {
             for ((bit, predicate), known) in open.filter(|((bit, _), _)| bits >> bit & 1 == 1) {
                 let (value, parts) = parts_read_by(of, || {
-                    if !notes_reads {
+                    // The protocol's promise covers its own predicates only.
+                    if !notes_reads || matches!(predicate, Condition::Added(_)) {
                         note(View::GHOST);
                         note(View::COUNTS);
                     }
-                    predicate(cluster, state)
+                    predicate.holds(cluster, state)
                 });
                 values |= u64::from(value) << bit;
                 is_new |= *known & parts != parts;
@@ -488,6 +463,10 @@ impl<'a, P: Protocol> Memoized<'a, P> {
 }
 
 impl<P: Protocol> Learner for Memoized<'_, P> {
+    fn width(&self) -> usize {
+        self.parts.width()
+    }
+
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32> {
         let (protocol, state) = (&self.cluster.protocol, self.cluster.initial());
         self.parts.row(protocol, &state, machine)
@@ -645,12 +624,10 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         self.load(&sample.row);
         self.load_network(&sample.row);
         let (cluster, state) = (self.cluster, self.state.clone());
-        for (bit, predicate) in self.predicates.iter().enumerate() {
+        for (bit, predicate) in self.wanted.conditions.iter().enumerate() {
             let known = sample.bits >> bit & 1 == 1;
-            if open >> bit & 1 == 1 && predicate(cluster, &state) != known {
-                let claimed = cluster.claims().into_iter().map(|claim| claim.name);
-                let claimed: Vec<&str> = claimed.collect();
-                return Some(format!("predicate {bit} of {claimed:?} is not {known}"));
+            if open >> bit & 1 == 1 && predicate.holds(cluster, &state) != known {
+                return Some(format!("predicate {bit} is not {known}"));
             }
         }
         let mut actions = Vec::new();
@@ -678,6 +655,6 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
     }
 
     fn instances(&self) -> Vec<Option<Instance>> {
-        self.instances.clone()
+        self.labels.instances()
     }
 }

@@ -14,8 +14,8 @@ pub(super) struct Covered {
     states: Visited,
     /// Steps by kind of action.
     pub(super) actions: Vec<u64>,
-    /// How often one [class](crate::checker::Checkable::class_of) followed another.
-    pairs: HashMap<[u64; 2], u64>,
+    /// How often one kind of action followed another.
+    pairs: HashMap<[u16; 2], u64>,
     /// Steps of the longest walk.
     pub(super) longest: usize,
 }
@@ -40,9 +40,9 @@ impl Covered {
             }
         }
         for kind in &walk.kinds {
-            self.actions[*kind] += 1;
+            self.actions[usize::from(*kind)] += 1;
         }
-        for pair in walk.classes.array_windows() {
+        for pair in walk.kinds.array_windows() {
             *self.pairs.entry(*pair).or_default() += 1;
         }
     }
@@ -51,7 +51,7 @@ impl Covered {
         self.states.len()
     }
 
-    pub(super) fn times(&self, pair: [u64; 2]) -> u64 {
+    pub(super) fn times(&self, pair: [u16; 2]) -> u64 {
         self.pairs.get(&pair).copied().unwrap_or(0)
     }
 

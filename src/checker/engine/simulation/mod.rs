@@ -9,11 +9,10 @@ mod shrink;
 
 use serde::Serialize;
 
-use crate::checker::Checkable;
-use crate::counterexample::format::{Counterexample, Origin};
-use crate::engine::report::{FairKinds, Kind, PropertyVerdict, Reference, Run, Verdict};
-use crate::engine::run::{Job, Outcome, expected};
-use crate::model::plan::{CompiledProperties, Plan};
+use super::findings::{Finding, Findings, Job, Outcome};
+use super::report::Run;
+use super::run::DIVERGED;
+use crate::model::{Description, Kind, Verdict};
 use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
 use crate::search::pool::ThreadPool;
 use coverage::Covered;
@@ -62,83 +61,70 @@ pub struct Coverage {
     pub counts_all_states: bool,
 }
 
-/// Walks through `model` until an `always` is violated; of a variant, until all are that must be. Of the limits, threads,
-/// timeout and interrupt apply.
-pub fn simulate<M: Checkable>(
-    model: &M,
+/// See [`crate::checker::simulate`].
+pub(crate) fn simulate(
+    model: &Description<'_>,
     job: Job<'_>,
     walks: Walks,
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Simulated {
-    let (plan, clock, origin) = (Plan::new(model), Clock::start(limits), job.origin());
-    let properties = plan.claims.iter().map(|claim| PropertyVerdict {
-        name: claim.name.to_owned(),
-        kind: claim.goal.kind(),
-        fairness: FairKinds::of(&claim.goal, claim.fairness),
-        verdict: Verdict::Unknown,
-        expected: expected(claim.name, claim.goal.kind(), job),
-        counterexample: None,
-    });
+    let clock = &Clock::start(limits);
     let mut simulation = Simulation {
-        compiled: &plan.compiled,
+        model,
+        job,
         walks,
-        clock: &clock,
-        properties: properties.collect(),
-        covered: Covered::new(plan.kinds.len()),
-        violations: Vec::new(),
+        clock,
+        covered: Covered::new(model.compiled.kinds),
+        deciding: vec![None; model.properties.len()],
     };
-    let stop = simulation.run(limits.threads, observer, &|policy, open| {
-        random_walk::make(&plan, policy, walks.depth, open)
-    });
-    let mut counterexamples = Vec::new();
-    for (claim, choices) in &simulation.violations {
-        let path = shrink::shrink(&plan, *claim, choices, &clock);
-        simulation.properties[*claim].counterexample = Some(Reference {
-            length: path.actions.len(),
-            file: None,
-        });
-        counterexamples.push(Counterexample::new(&plan, &origin, *claim, &path, None));
-    }
-    let coverage = simulation.covered.coverage();
-    let run = simulation.into_run(&plan, &origin, limits.threads);
-    let stop = stop.or_else(|| clock.stop());
+    let stop = simulation.run(limits.threads, observer);
+    let properties = (0..model.properties.len()).filter_map(|index| simulation.finding(index));
+    let (properties, covered) = (properties.collect(), &simulation.covered);
+    let (origin, seconds) = (job.origin(), clock.elapsed().as_secs_f64());
+    let (states, actions) = (covered.states(), &covered.actions);
+    let run = Run {
+        strategy: "simulation".to_owned(),
+        depth: covered.longest,
+        peak_bytes: clock.memory().look(),
+        ..Run::counted(model, &origin, limits.threads, states, actions, seconds)
+    };
+    let findings = Findings {
+        run,
+        stop: stop.or_else(|| clock.stop()),
+        notices: Vec::new(),
+        properties,
+    };
     Simulated {
-        outcome: Outcome {
-            run,
-            counterexamples,
-            stop,
-        },
-        coverage,
+        outcome: findings.outcome(model, job, observer),
+        coverage: covered.coverage(),
     }
 }
 
-/// Makes a walk by a policy, and judges the predicates with these bits on the way.
-type Make<'a> = &'a (dyn Fn(Policy<'_>, u64) -> RandomWalk + Sync);
-
 struct Simulation<'a> {
-    compiled: &'a CompiledProperties,
+    model: &'a Description<'a>,
+    job: Job<'a>,
     walks: Walks,
     clock: &'a Clock<'a>,
-    properties: Vec<PropertyVerdict>,
     covered: Covered,
-    /// Claims, each with the [`RandomWalk::choices`] that violate it.
-    violations: Vec<(usize, Vec<u32>)>,
+    /// For each property, the first [`RandomWalk::choices`] that decided it.
+    deciding: Vec<Option<Vec<u32>>>,
 }
 
 impl Simulation<'_> {
-    fn run(&mut self, threads: usize, observer: &dyn Observer, make: Make<'_>) -> Option<Stop> {
+    fn run(&mut self, threads: usize, observer: &dyn Observer) -> Option<Stop> {
         let Walks { seed, count, depth } = self.walks;
         let batch = (BATCH / depth.max(1)).clamp(16, 256);
-        let mut found = vec![None; self.properties.len()];
+        let mut found = vec![None; self.deciding.len()];
         ThreadPool::run(threads, observer, |pool, observer| {
             for first in (0..count).step_by(batch) {
                 if let Some(stop) = self.clock.stop() {
                     return Some(stop);
                 }
-                let open = self.compiled.open(&found) & !self.compiled.live();
+                let open = self.model.compiled.open(&found) & !self.model.compiled.live();
                 let made = pool.share((first..count).take(batch).collect(), |number| {
-                    make(Policy::new(seed, number, &self.covered), open)
+                    let policy = Policy::new(seed, number, &self.covered);
+                    random_walk::make(self.model, policy, depth, open)
                 });
                 for walk in made {
                     self.take(&walk, &mut found);
@@ -160,53 +146,35 @@ impl Simulation<'_> {
 
     fn take(&mut self, walk: &RandomWalk, found: &mut [Option<u32>]) {
         self.covered.add(walk);
-        for (claim, property) in self.properties.iter_mut().enumerate() {
-            let (None, Some(steps)) = (found[claim], walk.found[claim]) else {
-                continue;
-            };
-            found[claim] = Some(steps);
-            if property.kind == Kind::Always {
-                property.verdict = Verdict::Violated;
-                self.violations
-                    .push((claim, walk.choices[..=steps as usize].to_vec()));
-            } else {
-                property.verdict = Verdict::Reached;
+        for (index, found) in found.iter_mut().enumerate() {
+            if let (None, Some(steps)) = (*found, walk.found[index]) {
+                *found = Some(steps);
+                self.deciding[index] = Some(walk.choices[..=steps as usize].to_vec());
             }
         }
     }
 
+    /// Returns whether an invariant is violated, and no expected violation is missing.
     fn is_enough(&self) -> bool {
-        let is_missing = |property: &PropertyVerdict| {
-            let is_awaited =
-                property.kind == Kind::Always && property.expected == Some(Verdict::Violated);
-            is_awaited && property.verdict == Verdict::Unknown
-        };
-        !self.violations.is_empty() && !self.properties.iter().any(is_missing)
+        let properties = self.model.properties.iter().zip(&self.deciding);
+        let mut invariants = properties.filter(|(property, _)| property.kind == Kind::Always);
+        let is_awaited = |property| self.job.expected(property) == Some(Verdict::Violated);
+        invariants.clone().any(|(_, walk)| walk.is_some())
+            && invariants.all(|(property, walk)| walk.is_some() || !is_awaited(property))
     }
 
-    fn into_run<M: Checkable>(
-        self,
-        plan: &Plan<'_, M>,
-        origin: &Origin<'_>,
-        threads: usize,
-    ) -> Run {
-        let Covered {
-            actions, longest, ..
-        } = &self.covered;
-        let seconds = self.clock.elapsed().as_secs_f64();
-        Run {
-            strategy: "simulation".to_owned(),
-            depth: *longest,
-            peak_bytes: self.clock.memory().look(),
-            properties: self.properties,
-            ..Run::counted(
-                plan,
-                origin,
-                threads,
-                self.covered.states(),
-                actions,
-                seconds,
-            )
-        }
+    /// Returns the result for a property. The guard is reported only if it is violated.
+    fn finding(&self, index: usize) -> Option<Finding> {
+        let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
+        let finding = |verdict| Finding::new(property, verdict);
+        Some(match &self.deciding[index] {
+            None if model.guard == Some(index) => return None,
+            None => finding(Verdict::Unknown),
+            Some(_) if property.kind == Kind::Sometimes => finding(Verdict::Reached),
+            Some(choices) => match shrink::shrink(model, index, choices, self.clock) {
+                Some(path) => finding(Verdict::Violated).with_path(model, path),
+                None => finding(Verdict::Violated).because(DIVERGED),
+            },
+        })
     }
 }

@@ -5,11 +5,10 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use super::coverage::Covered;
-use crate::checker::Checkable;
-use crate::model::plan::{Plan, successor};
-use crate::search::visited::fingerprint;
+use crate::model::Description;
+use crate::search::frontier::StateSpace as _;
 
-/// What a walk of a swarm draws for each class of action: the first nearly leaves it out.
+/// What a walk of a swarm draws for each kind of action: the first nearly leaves it out.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
 
 /// A walk that was made.
@@ -19,8 +18,7 @@ pub(super) struct RandomWalk {
     pub(super) choices: Vec<u32>,
     /// Fingerprints.
     pub(super) states: Vec<u64>,
-    pub(super) kinds: Vec<usize>,
-    pub(super) classes: Vec<u64>,
+    pub(super) kinds: Vec<u16>,
     /// After how many steps it settled each claim.
     pub(super) found: Vec<Option<u32>>,
 }
@@ -28,8 +26,8 @@ pub(super) struct RandomWalk {
 /// How one walk chooses. Walks take turns in being uniform, of a swarm, guided, and both.
 pub(super) struct Policy<'a> {
     random: ChaCha8Rng,
-    /// Swarm testing: the walk has its own weight for each class, so some walks have many crashes and no losses.
-    mix: Option<Vec<(u64, f64)>>,
+    /// Swarm testing: the walk has its own weight for each kind, so some walks have many crashes and no losses.
+    mix: Option<Vec<(u16, f64)>>,
     /// The walk prefers what has rarely followed its last step.
     guide: Option<&'a Covered>,
 }
@@ -45,23 +43,23 @@ impl<'a> Policy<'a> {
         }
     }
 
-    fn weight(&mut self, last: Option<u64>, class: u64) -> f64 {
+    fn weight(&mut self, last: Option<u16>, kind: u16) -> f64 {
         let times = self
             .guide
             .zip(last)
-            .map_or(0, |(covered, last)| covered.times([last, class]));
-        self.share(class) / (1.0 + times as f64).sqrt()
+            .map_or(0, |(covered, last)| covered.times([last, kind]));
+        self.share(kind) / (1.0 + times as f64).sqrt()
     }
 
-    fn share(&mut self, class: u64) -> f64 {
+    fn share(&mut self, kind: u16) -> f64 {
         let Some(mix) = &mut self.mix else {
             return 1.0;
         };
-        if let Some((_, weight)) = mix.iter().find(|(known, _)| *known == class) {
+        if let Some((_, weight)) = mix.iter().find(|(known, _)| *known == kind) {
             return *weight;
         }
         let weight = WEIGHTS[self.random.random_range(0..WEIGHTS.len())];
-        mix.push((class, weight));
+        mix.push((kind, weight));
         weight
     }
 
@@ -81,49 +79,35 @@ impl<'a> Policy<'a> {
     }
 }
 
-/// Takes at most `depth` steps, and judges the predicates whose bits are `open`.
-pub(super) fn make<M: Checkable>(
-    plan: &Plan<'_, M>,
+/// Takes at most `depth` steps, and evaluates the predicates whose bits are set in `open`.
+pub(super) fn make(
+    model: &Description<'_>,
     mut policy: Policy<'_>,
     depth: usize,
     open: u64,
 ) -> RandomWalk {
-    let model = plan.model;
     let mut walk = RandomWalk {
-        found: vec![None; plan.claims.len()],
+        found: vec![None; model.properties.len()],
         ..RandomWalk::default()
     };
-    let initial: Vec<_> = plan.initial().collect();
-    let (mut actions, mut weights) = (Vec::new(), vec![1.0; initial.len()]);
+    let (initial, compiled) = (model.initial(), &model.compiled);
+    let mut weights = vec![1.0; initial.len()];
     let mut next = policy.draw(&mut weights, |choice| initial.get(choice).cloned());
     while let Some((choice, state)) = next {
-        let steps = walk.choices.len();
+        let (steps, bits) = (walk.choices.len(), model.evaluate(&state, open));
         walk.choices.push(choice as u32);
-        walk.states.push(fingerprint(&state));
-        plan.compiled.settle(
-            &mut walk.found,
-            steps as u32,
-            plan.evaluate(&state, open),
-            open,
-        );
+        walk.states.push(state.fingerprint());
+        compiled.settle(&mut walk.found, steps as u32, bits, open);
         if steps == depth {
             break;
         }
-        actions.clear();
-        model.actions(&state, &mut actions);
-        let last = walk.classes.last().copied();
+        let (actions, last) = (model.listed(&state), walk.kinds.last().copied());
+        let kinds = actions.iter().map(|action| model.kind(action));
         weights.clear();
-        weights.extend(
-            actions
-                .iter()
-                .map(|action| policy.weight(last, model.class_of(action))),
-        );
-        next = policy.draw(&mut weights, |choice| {
-            successor(model, &state, &actions[choice])
-        });
+        weights.extend(kinds.map(|kind| policy.weight(last, kind)));
+        next = policy.draw(&mut weights, |at| model.successor(&state, &actions[at]));
         if let Some((choice, _)) = next {
-            walk.kinds.push(plan.kind(&actions[choice]));
-            walk.classes.push(model.class_of(&actions[choice]));
+            walk.kinds.push(model.kind(&actions[choice]));
         }
     }
     walk

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
+mod builder;
+mod clusters;
 mod defects;
 mod disk;
 mod distributed;

@@ -1,5 +1,6 @@
 //! The document that makes two logs a checkpoint: whose they are, and how much of them counts.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::Path;
@@ -11,11 +12,10 @@ use sha2::{Digest as _, Sha256};
 
 use super::SearchError;
 use super::log::Extent;
-use crate::checker::{Bounds, Checkable};
-use crate::counterexample::format::{Origin, digest, first_digits};
-use crate::model::plan::Plan;
+use crate::digest::{digest, first_digits};
 use crate::search::bfs::Explored;
 use crate::search::edges::Instance;
+use crate::search::notes::{Notes, SharedNotes};
 
 const NAME: &str = "checkpoint.json";
 const SCHEMA: &str = "concord.checkpoint/1";
@@ -23,12 +23,12 @@ const SCHEMA: &str = "concord.checkpoint/1";
 /// Which search it is.
 pub(crate) struct Identity {
     /// With its variant.
-    model: String,
-    bounds: Bounds,
+    pub(crate) model: String,
+    pub(crate) bounds: Value,
     /// Of the claims, the initial states and the steps out of these.
-    digest: String,
+    pub(crate) digest: String,
     /// Which of how many, if several search.
-    pub(super) process: Option<String>,
+    pub(crate) process: Option<String>,
 }
 
 /// How far a search has come, beside what its logs say.
@@ -39,8 +39,9 @@ pub(crate) struct Standing {
     /// None without liveness.
     pub(crate) instances: Option<Vec<Option<Instance>>>,
     pub(crate) sums: Sums,
-    /// See [`Checkable::notes`].
-    pub(crate) notes: u64,
+    /// The fields of [`Notes`].
+    notes: u64,
+    kinds: BTreeMap<u16, String>,
 }
 
 /// Sums of fingerprints, which show whether the states that are computed again are those that were found.
@@ -68,18 +69,21 @@ impl Standing {
         explored: &Explored,
         instances: Vec<Option<Instance>>,
         sums: Sums,
-        notes: u64,
+        notes: Notes,
     ) -> Self {
         Standing {
             actions: explored.actions.clone(),
             found: explored.found.clone(),
             instances: explored.edges.is_some().then_some(instances),
             sums,
-            notes,
+            notes: notes.flags,
+            kinds: notes.kinds,
         }
     }
 
-    pub(crate) fn restore(self, explored: &mut Explored) {
+    pub(crate) fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
+        let (flags, kinds) = (self.notes, self.kinds);
+        notes.lock().merge(&Notes { flags, kinds });
         explored.transitions = self.actions.iter().sum();
         explored.actions = self.actions;
         explored.found = self.found;
@@ -87,32 +91,6 @@ impl Standing {
 }
 
 impl Identity {
-    pub(crate) fn of<M: Checkable>(plan: &Plan<'_, M>, origin: &Origin<'_>) -> Self {
-        let mut first = Vec::new();
-        for state in plan.initial() {
-            first.push(plan.model.representative(&state).is_some().into());
-            first.push(plan.fingerprint(&state));
-            plan.steps(&state, &mut Vec::new(), |_, next| {
-                first.push(plan.fingerprint(&next))
-            });
-        }
-        let claims = plan.claims.iter();
-        let claims = claims.map(|claim| {
-            (
-                claim.name,
-                claim.goal.kind(),
-                claim.fairness.weak,
-                claim.fairness.strong,
-            )
-        });
-        Identity {
-            model: format!("{}@{}", origin.model, origin.variant),
-            bounds: plan.model.bounds(),
-            digest: digest(&(claims.collect::<Vec<_>>(), &plan.kinds, first)),
-            process: None,
-        }
-    }
-
     pub(crate) fn of_process(self, index: usize, count: usize) -> Self {
         Identity {
             process: Some(format!("{index} of {count}")),
@@ -133,7 +111,7 @@ impl Identity {
             ("schema", SCHEMA.into()),
             ("version", env!("CARGO_PKG_VERSION").into()),
             ("model", self.model.as_str().into()),
-            ("bounds", self.bounds.clone().into()),
+            ("bounds", self.bounds.clone()),
             ("program", program.into()),
             ("digest", self.digest.as_str().into()),
             ("process", self.process.clone().into()),

@@ -1,11 +1,11 @@
 //! Successors of states that were computed again, before it is known which of them are new.
 
 use super::replayed::{Reloading, Tree};
-use crate::model::plan::CompiledProperties;
 use crate::search::bfs::Explored;
 use crate::search::edges::Edges;
 use crate::search::frontier::{Frontier, Steps};
 use crate::search::limits::{Clock, Limits};
+use crate::search::properties::CompiledProperties;
 use crate::search::visited::Visited;
 
 /// The states that were met lately, and what was expanded in this round.

@@ -3,6 +3,7 @@
 use std::io::{self, BufRead};
 
 use crate::search::bfs::Explored;
+use crate::search::edges::push_varint;
 
 /// One addition.
 #[derive(Clone, Copy)]
@@ -47,7 +48,7 @@ impl Entry<'_> {
     }
 
     pub(super) fn encode(self, out: &mut Vec<u8>) {
-        let mut put = |number| prost::encoding::encode_varint(number, out);
+        let mut put = |number| push_varint(out, number);
         match self {
             Entry::Child(step) => put(CHILD + u64::from(step)),
             Entry::EndOfFamily => put(END_OF_FAMILY),

@@ -16,7 +16,7 @@ mod store;
 
 use std::path::PathBuf;
 
-use crate::checker::SearchError;
+use super::backend::SearchError;
 
 pub(crate) use checkpoint::{Identity, Standing, Sums};
 pub(crate) use expansion::Expansion;

@@ -5,11 +5,9 @@
 
 use std::ops::Range;
 
-use crate::checker::Checkable;
-use crate::model::plan::Plan;
 use crate::search::ancestry::Ancestry;
 use crate::search::edges::Instance;
-use crate::search::frontier::Frontier;
+use crate::search::frontier::{Detail, Frontier, StateSpace};
 use crate::search::pool::ThreadPool;
 use crate::search::values::Values;
 
@@ -27,11 +25,8 @@ pub(crate) trait Reloading {
     /// The table was emptied: a successor that was met before may be asked for again.
     fn spilled(&mut self);
 
-    /// See [`Checkable::notes`].
-    fn notes(&self) -> u64;
-
-    /// Goes on with the labels and notes of a checkpoint.
-    fn recall(&mut self, instances: &[Option<Instance>], notes: u64);
+    /// Goes on with the labels of a checkpoint.
+    fn recall(&mut self, instances: &[Option<Instance>]);
 }
 
 /// The spanning tree, with its [`Ancestry::index`].
@@ -40,10 +35,10 @@ pub(crate) struct Tree<'a> {
     pub(crate) index: &'a [u32],
 }
 
-pub(crate) struct Replayed<'a, 'm, M: Checkable> {
-    plan: &'a Plan<'m, M>,
+pub(crate) struct Replayed<M: StateSpace> {
+    space: M,
     pool: ThreadPool,
-    values: Values<'a, 'm, M>,
+    values: Values<M>,
     /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
     base: Option<Layer<M::State>>,
     /// The current layer so far, if it is kept.
@@ -58,9 +53,8 @@ struct Layer<S> {
 }
 
 /// The ancestors of a state, the parent first.
-struct Way<M: Checkable> {
+struct Way<M: StateSpace> {
     ancestors: Vec<Ancestor<M::State>>,
-    actions: Vec<M::Action>,
 }
 
 struct Ancestor<S> {
@@ -72,12 +66,12 @@ struct Ancestor<S> {
     successors: Vec<Option<S>>,
 }
 
-impl<'a, 'm, M: Checkable> Replayed<'a, 'm, M> {
-    pub(crate) fn new(plan: &'a Plan<'m, M>, pool: ThreadPool) -> Self {
+impl<M: StateSpace> Replayed<M> {
+    pub(crate) fn new(space: M, pool: ThreadPool, detail: Detail) -> Self {
         Replayed {
-            plan,
+            space,
             pool,
-            values: Values::new(plan, pool, plan.has_liveness),
+            values: Values::new(space, pool, detail),
             base: None,
             kept: None,
             ways: Vec::new(),
@@ -85,7 +79,7 @@ impl<'a, 'm, M: Checkable> Replayed<'a, 'm, M> {
     }
 }
 
-impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
+impl<M: StateSpace> Reloading for Replayed<M> {
     fn frontier(&mut self) -> &mut dyn Frontier {
         &mut self.values
     }
@@ -99,19 +93,18 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
         self.ways.clear();
         self.ways.resize_with(self.pool.threads(), || Way {
             ancestors: Vec::new(),
-            actions: Vec::new(),
         });
     }
 
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
-        let (plan, base) = (self.plan, self.base.as_ref());
+        let (space, base) = (self.space, self.base.as_ref());
         let share = ids.len().div_ceil(self.ways.len()).max(1);
         let shares = ids.clone().step_by(share).zip(&mut self.ways);
         let loaded = self.pool.each(shares.collect(), |(first, way)| {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
             for id in (first..ids.end).take(share) {
-                let state = way.to(id, plan, tree, base)?;
-                sum = sum.wrapping_add(plan.fingerprint(&state));
+                let state = way.to(id, space, tree, base)?;
+                sum = sum.wrapping_add(space.fingerprint(&state));
                 states.push(state);
             }
             Some((states, sum))
@@ -133,24 +126,19 @@ impl<M: Checkable> Reloading for Replayed<'_, '_, M> {
         self.values.forget_recent();
     }
 
-    fn notes(&self) -> u64 {
-        self.plan.model.notes()
-    }
-
-    fn recall(&mut self, instances: &[Option<Instance>], notes: u64) {
-        for instance in instances.iter().flatten() {
-            self.values.label(*instance);
+    fn recall(&mut self, instances: &[Option<Instance>]) {
+        for instance in instances {
+            self.values.labels.label(*instance);
         }
-        self.plan.model.recall(notes);
     }
 }
 
-impl<M: Checkable> Way<M> {
+impl<M: StateSpace> Way<M> {
     /// The state with this id, which is in the same layer as the last one and behind it.
     fn to(
         &mut self,
         id: u32,
-        plan: &Plan<'_, M>,
+        space: M,
         tree: &Tree<'_>,
         base: Option<&Layer<M::State>>,
     ) -> Option<M::State> {
@@ -174,13 +162,13 @@ impl<M: Checkable> Way<M> {
                 break;
             }
             let Some(parent) = id else {
-                ancestor.successors = plan.initial().map(Some).collect();
+                ancestor.successors = space.initial().into_iter().map(Some).collect();
                 break;
             };
             if let Some(state) =
                 base.and_then(|base| base.states.get((parent - base.first) as usize))
             {
-                self.expand(height, state, plan);
+                self.expand(height, state, space);
                 break;
             }
             (child, height) = (parent, height + 1);
@@ -195,14 +183,14 @@ impl<M: Checkable> Way<M> {
                 return Some(state);
             }
             height -= 1;
-            self.expand(height, &state, plan);
+            self.expand(height, &state, space);
         }
     }
 
-    fn expand(&mut self, height: usize, state: &M::State, plan: &Plan<'_, M>) {
+    fn expand(&mut self, height: usize, state: &M::State, space: M) {
         let successors = &mut self.ancestors[height].successors;
         successors.clear();
-        plan.steps(state, &mut self.actions, |_, next| {
+        space.steps(state, &mut Vec::new(), |_, next| {
             successors.push(Some(next))
         });
     }

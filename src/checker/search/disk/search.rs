@@ -126,12 +126,10 @@ impl Search<'_> {
     }
 
     fn resume(&mut self, standing: Standing) {
-        self.model.recall(
-            standing.instances.as_deref().unwrap_or_default(),
-            standing.notes,
-        );
+        self.model
+            .recall(standing.instances.as_deref().unwrap_or_default());
         self.sums = standing.sums;
-        standing.restore(&mut self.explored);
+        standing.restore(&mut self.explored, self.setting.notes);
         self.spill();
         self.tell(Notice::Resumed {
             states: self.explored.states(),
@@ -231,7 +229,7 @@ impl Search<'_> {
             &self.explored,
             instances,
             self.sums,
-            self.model.notes(),
+            self.setting.notes.lock().clone(),
         ))?;
         self.saved = Some(Instant::now());
         Ok(())

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::End;
 use super::graph::Graph;
-use crate::search::liveness::Constraint;
+use crate::search::edges::Constraint;
 
 /// The colour of a state that is trimmed, and the component of one that is in no fair one.
 pub(super) const NONE: u32 = u32::MAX;

@@ -19,7 +19,7 @@ use timely::dataflow::{InputHandleVec, ProbeHandle};
 use timely::worker::Worker;
 
 use super::connection::{Connection, Loss};
-use crate::checker::SearchError;
+use crate::search::backend::SearchError;
 
 /// How long a worker sleeps at most before it looks whether a process is lost.
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 use super::components::{NONE, fair_components};
 use super::graph::Graph;
 use super::{End, Process};
-use crate::checker::SearchError;
-use crate::model::plan::Expectation;
+use crate::search::backend::SearchError;
 use crate::search::bfs::Explored;
 use crate::search::cycle::fair_cycle;
-use crate::search::edges::Edges;
+use crate::search::edges::{Constraint, Edges};
 use crate::search::limits::Clock;
-use crate::search::liveness::{Answer, Constraint, Lasso, Liveness, constraints};
+use crate::search::liveness::{Answer, Lasso, Liveness, constraints};
+use crate::search::properties::Expectation;
 
 /// Answers every question, if the space is covered.
 pub(super) fn violations(
     explored: &Explored,
-    questions: &[Liveness<'_>],
+    questions: &[Liveness],
     clock: &Clock<'_>,
     process: &Process,
 ) -> Result<Vec<Answer>, SearchError> {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use socket2::{SockRef, TcpKeepalive};
 
 use super::Process;
-use crate::checker::SearchError;
+use crate::search::backend::SearchError;
 
 /// How long the others may take to come, and one of them to answer.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -20,10 +20,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::checker::{Disk, SearchError, Stop};
-use crate::search::bfs::{Explored, Setting};
-use crate::search::disk::{Identity, Reloading};
-use crate::search::liveness::{Answer, Liveness};
+use super::backend::SearchError;
+use super::bfs::{Explored, Setting};
+use super::disk::{Disk, Identity, Reloading};
+use super::limits::Stop;
+use super::liveness::{Answer, Liveness};
 use dataflow::Dataflow;
 
 /// One of several processes that search together. All make the same checks in the same order, and get the same results.
@@ -162,7 +163,7 @@ impl Process {
 pub(crate) fn search(
     model: &mut dyn Reloading,
     setting: &Setting<'_>,
-    questions: &[Liveness<'_>],
+    questions: &[Liveness],
     process: &Process,
     identity: Identity,
 ) -> Result<(Vec<Answer>, Explored), SearchError> {

@@ -11,12 +11,14 @@ use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
 
 use super::{End, ModelPanicked, Process};
-use crate::checker::{Notice, SearchError, Stop};
+use crate::search::backend::SearchError;
 use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{
     Entry, Expansion, Identity, Reloading, SAVE_EVERY, Standing, Store, Sums, Tree,
 };
 use crate::search::edges::{Edges, Instance};
+use crate::search::limits::{Notice, Stop};
+use crate::search::notes::Notes;
 use crate::search::progress::Reports;
 use crate::search::visited::Visited;
 
@@ -96,10 +98,7 @@ fn agree_on_search(
     ));
     fields.push((
         "limits of states and depth",
-        format!(
-            "{:?}",
-            (setting.limits.max_states, setting.compiled.max_depth)
-        ),
+        format!("{:?}", (setting.limits.max_states, setting.max_depth)),
     ));
     let values: Vec<String> = fields.iter().map(|(_, value)| value.clone()).collect();
     for (process, theirs) in process.gather(&values)?.into_iter().enumerate() {
@@ -144,7 +143,7 @@ struct Findings {
     actions: Vec<u64>,
     /// Of the fingerprints of what it expanded, and of the children.
     sums: Sums,
-    notes: u64,
+    notes: Notes,
     stop: Option<Stop>,
     wants_save: bool,
 }
@@ -243,9 +242,8 @@ impl Search<'_> {
         }
         self.instances
             .extend(standing.instances.take().unwrap_or_default());
-        self.model.recall(&[], standing.notes);
         self.sums = standing.sums;
-        standing.restore(&mut self.explored);
+        standing.restore(&mut self.explored, self.setting.notes);
         let notice = Notice::Resumed {
             states: self.explored.states(),
             depth: self.explored.depth(),
@@ -387,7 +385,7 @@ impl Search<'_> {
             instances: self.model.frontier().instances(),
             found: found.collect(),
             actions: actions.clone(),
-            notes: self.model.notes(),
+            notes: self.setting.notes.lock().clone(),
             stop: clock.stop().or_else(|| clock.memory().stop()),
             wants_save: self.saved.elapsed() >= SAVE_EVERY,
             ..Findings::default()
@@ -436,7 +434,7 @@ impl Search<'_> {
             self.explored.transitions += of_these;
         }
         self.instances.extend(&findings.instances);
-        self.model.recall(&[], findings.notes);
+        self.setting.notes.lock().merge(&findings.notes);
         self.sums.current = self.sums.current.wrapping_sub(findings.sums.current);
         self.sums.next = self.sums.next.wrapping_add(findings.sums.next);
     }
@@ -485,7 +483,12 @@ impl Search<'_> {
             return Ok(());
         };
         let instances = self.instances.iter().copied().collect();
-        let standing = Standing::of(&self.explored, instances, self.sums, self.model.notes());
+        let standing = Standing::of(
+            &self.explored,
+            instances,
+            self.sums,
+            self.setting.notes.lock().clone(),
+        );
         store
             .written()
             .and_then(|()| store.save(standing))

@@ -65,6 +65,8 @@ pub(crate) struct Machine {
     pub(crate) first: Vec<Question>,
     /// Whether any later moves are possible.
     pub(crate) has_later: Option<Question>,
+    /// The kind of the stuttering step that every state has, if stuttering is allowed.
+    pub(crate) stutter: Option<u16>,
     moves: Vec<Move>,
     lists: Vec<Vec<Entry>>,
     groups: Vec<Group>,

@@ -12,19 +12,22 @@ use std::collections::VecDeque;
 pub(crate) use machine::{Becomes, Entry, Machine, Move};
 pub(crate) use tables::{Asked, Missing, Question, View};
 
-use crate::checker::{Checkable, Predicate};
-use crate::search::defects::{Defect, has};
-use crate::search::edges::Instance;
-use crate::search::frontier::{Frontier, PIECE, Steps};
-use crate::search::limits::Clock;
-use crate::search::pool::ThreadPool;
-use crate::search::visited::{UNKNOWN, Visited, fingerprint};
+use super::audit;
+use super::defects::{Defect, has};
+use super::edges::{Instance, PLAIN};
+use super::frontier::{Detail, Frontier, PIECE, Steps};
+use super::limits::Clock;
+use super::pool::ThreadPool;
+use super::visited::{UNKNOWN, Visited, fingerprint};
 
 /// Pieces that each thread expands before their successors are numbered.
 const PIECES: usize = 8;
 
 /// A model that answers questions about its states.
 pub(crate) trait Learner {
+    /// Returns the number of parts of a state.
+    fn width(&self) -> usize;
+
     /// The initial states as rows, one after the other.
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32>;
 
@@ -40,45 +43,6 @@ pub(crate) trait Learner {
 
     /// What each label stands for.
     fn instances(&self) -> Vec<Option<Instance>>;
-}
-
-/// What the search needs to know of a model.
-#[doc(hidden)]
-pub struct Wanted<M: Checkable> {
-    pub(crate) predicates: Vec<Predicate<M>>,
-    /// Kinds to which some claim owes fairness.
-    pub(crate) fair: Vec<bool>,
-    pub(crate) has_liveness: bool,
-    pub(crate) pool: ThreadPool,
-}
-
-/// A model whose steps are looked up.
-#[doc(hidden)]
-pub struct Tabling<'a>(pub(crate) Memoized<'a>);
-
-impl<M: Checkable> Wanted<M> {
-    /// Has `learner` answer questions; it is made with the number of the parts of a state.
-    pub(crate) fn tabling<'a>(
-        self,
-        learner: impl FnOnce(
-            Vec<Predicate<M>>,
-            Vec<bool>,
-            &mut Machine,
-        ) -> (usize, Box<dyn Learner + 'a>),
-    ) -> Tabling<'a> {
-        let mut machine = Machine::default();
-        let (width, learner) = learner(self.predicates, self.fair, &mut machine);
-        Tabling(Memoized {
-            known: Known { machine, learner },
-            width,
-            has_liveness: self.has_liveness,
-            pool: self.pool,
-            layer: VecDeque::new(),
-            next: VecDeque::new(),
-            block: Vec::new(),
-            open: 0,
-        })
-    }
 }
 
 /// What was looked up for one state.
@@ -104,6 +68,8 @@ pub(crate) struct Memoized<'a> {
     block: Vec<Expanded>,
     /// Bits of the predicates that mattered last.
     open: u64,
+    /// The calls into the model that an unmemoized search would have made; `None` unless the search is audited.
+    calls: Option<usize>,
 }
 
 /// What is known, and who knows the rest.
@@ -139,7 +105,27 @@ struct Moves {
     missing: Vec<usize>,
 }
 
-impl Memoized<'_> {
+impl<'a> Memoized<'a> {
+    pub(crate) fn new(
+        learner: Box<dyn Learner + 'a>,
+        machine: Machine,
+        pool: ThreadPool,
+        detail: Detail,
+        is_audited: bool,
+    ) -> Self {
+        Memoized {
+            width: learner.width(),
+            known: Known { machine, learner },
+            has_liveness: detail == Detail::Graph,
+            pool,
+            layer: VecDeque::new(),
+            next: VecDeque::new(),
+            block: Vec::new(),
+            open: 0,
+            calls: is_audited.then_some(0),
+        }
+    }
+
     /// Completes the steps of those states of which some were missing.
     fn complete(&mut self, rows: &[u32], moves: Moves) -> Moves {
         if moves.missing.is_empty() {
@@ -181,12 +167,24 @@ impl Memoized<'_> {
         }
     }
 
-    /// Has one state of a piece executed again.
-    fn verify(&mut self, piece: &Piece, moves: &Moves) {
-        // Any one will do; this one is often another.
-        let at = piece.rows.iter().sum::<u32>() as usize % moves.counts.len();
+    /// Executes states of a piece again: the first ones of an audited search, and always at least one.
+    fn audit(&mut self, piece: &Piece, moves: &Moves) {
+        // The choice varies from piece to piece.
+        let sample = piece.rows.iter().sum::<u32>() as usize % moves.counts.len();
+        for (at, count) in moves.counts.iter().enumerate() {
+            let repeats = self.calls.map_or(0, audit::initial_repeats);
+            for _ in 0..repeats.max((at == sample).into()) {
+                self.verify(piece, moves, at);
+            }
+            self.calls = self.calls.map(|calls| calls + 1 + *count as usize);
+        }
+    }
+
+    /// Panics if the memoized transitions of a state differ from the model's.
+    fn verify(&mut self, piece: &Piece, moves: &Moves, at: usize) {
+        let stutters = usize::from(self.known.machine.stutter.is_some());
         let begun = moves.counts[..at].iter().sum::<u32>() as usize;
-        let steps = begun..begun + moves.counts[at] as usize;
+        let steps = begun..begun + moves.counts[at] as usize - stutters;
         let sample = Sample {
             row: piece.rows[at * self.width..][..self.width].to_vec(),
             bits: piece.bits[at],
@@ -196,7 +194,7 @@ impl Memoized<'_> {
         };
         let Known { machine, learner } = &mut self.known;
         if let Some(difference) = learner.difference(&sample, self.open, machine) {
-            panic!("what was looked up differs from what the model does: {difference}");
+            panic!("the model is nondeterministic, or a memoized result is stale: {difference}");
         }
     }
 }
@@ -257,7 +255,13 @@ impl Moves {
             self.labels.push(step.label);
             begun.done += 1;
         }
-        self.counts.push(begun.moves.len() as u32);
+        if let Some(kind) = machine.stutter {
+            self.targets.extend_from_slice(row);
+            self.kinds.push(kind);
+            self.labels.push(PLAIN);
+        }
+        let stutters = u32::from(machine.stutter.is_some());
+        self.counts.push(begun.moves.len() as u32 + stutters);
         Ok(())
     }
 
@@ -321,7 +325,7 @@ impl Frontier for Memoized<'_> {
             }
         }
         for (piece, moves) in &complete {
-            self.verify(piece, moves);
+            self.audit(piece, moves);
         }
         let has_liveness = self.has_liveness;
         let looked_up = self.pool.share(complete, |(piece, moves)| {

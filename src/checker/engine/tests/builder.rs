@@ -1,4 +1,4 @@
-#![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
+//! Plain stateright models through `Check`.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use stateright::actor::{Actor, ActorModel, ActorModelAction, Id, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
 
-use super::Check;
-use crate::checker::{Disk, RerunVerdict, SearchError, Verdict};
+use crate::Check;
+use crate::checker::{Claim, Disk, Fairness, RerunVerdict, SearchError, Verdict, safety};
 
 /// A model of plain functions on small numbers.
 #[derive(Clone)]
@@ -433,4 +433,63 @@ fn a_search_on_disk_notices_steps_that_have_changed() {
     run(|state| vec![state + 1], 3).unwrap();
     let other = run(|state| vec![2 * state + 1], 5);
     assert!(matches!(other, Err(SearchError::Unstable)), "{other:?}");
+}
+
+#[test]
+fn liveness_that_stateright_properties_omit_is_not_a_pass() {
+    struct Omitting;
+    impl Model for Omitting {
+        type State = ();
+        type Action = ();
+
+        fn init_states(&self) -> Vec<()> {
+            vec![()]
+        }
+
+        fn actions(&self, (): &(), _: &mut Vec<()>) {}
+
+        fn next_state(&self, (): &(), (): ()) -> Option<()> {
+            None
+        }
+
+        fn properties(&self) -> Vec<Property<Self>> {
+            let fairness = Fairness::default();
+            safety(&[Claim::leads_to("live", |_, _| true, |_, _| false, fairness)])
+        }
+    }
+    let checked = Check::new(Omitting).run();
+    assert_eq!(checked.verdict("live"), Verdict::Unknown);
+    assert!(!checked.holds() && checked.to_string().contains("Check::declared"));
+    Check::new(Omitting).safety_only().run().assert_holds();
+}
+
+#[test]
+fn violation_found_before_a_panic_is_still_reported() {
+    let check = Check::new(Numbers::new(|state| vec![state + 33]));
+    let checked = check.always("zero", |_, state| *state == 0).run();
+    assert_eq!(checked.steps("zero"), Some(1));
+    assert!(checked.to_string().contains("99 is too much"));
+}
+
+#[test]
+fn panic_during_a_rerun_is_not_a_repair() {
+    let check = |steps| Check::new(Numbers::new(steps)).always("not_two", |_, state| *state != 2);
+    let checked = check(restless).run();
+    let broken: [fn(u8) -> Vec<u8>; 2] = [|_| vec![99], |_| panic!("no actions")];
+    for steps in broken {
+        let rerun = check(steps).rerun(checked.counterexample("not_two").unwrap());
+        assert_eq!(rerun.verdict, RerunVerdict::Unusable);
+    }
+}
+
+#[test]
+fn checkpoint_of_another_parameter_value_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |most| {
+        let steps = |state| vec![state + 1];
+        let check = Check::new(Numbers { steps, most }).parameter("most", |model| &mut model.most);
+        check.run_on_disk(&Disk::checkpoint(folder.path()))
+    };
+    assert_eq!(run(5).unwrap().states(), 6);
+    assert!(matches!(run(9), Err(SearchError::Foreign { what, .. }) if what == "bounds"));
 }

@@ -1,0 +1,291 @@
+//! What a check found, and how it is shown.
+
+use std::fmt::{self, Debug, Display};
+
+use stateright::Model;
+
+use super::findings::{Findings, Job};
+use super::report::Run;
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::text::{States, tell_path};
+use crate::counterexample::walk::explain;
+use crate::model::{COMPUTABLE, Description, Property, Searchable, Verdict};
+use crate::search::limits::{Notice, Stop};
+
+/// The result of a check.
+pub struct Checked<M: Model> {
+    summary: Summary,
+    /// One entry for each property of the summary.
+    paths: Vec<Option<Path<M>>>,
+}
+
+/// The part of a result that does not mention the model's types.
+struct Summary {
+    run: Run,
+    stop: Option<Stop>,
+    notices: Vec<Notice>,
+    properties: Vec<PropertyResult>,
+    /// The assumption behind liveness verdicts if no action is fair.
+    assumption: Option<&'static str>,
+}
+
+struct PropertyResult {
+    doc: Property,
+    verdict: Verdict,
+    path: Option<(Counterexample, Explanation)>,
+    why: Option<String>,
+}
+
+/// A path from an initial state.
+pub struct Path<M: Model> {
+    pub start: M::State,
+    /// Each action with the state that it leads to.
+    pub steps: Vec<(M::Action, M::State)>,
+    /// Index of the first step of those that repeat for ever, if any do.
+    pub cycle_start: Option<usize>,
+}
+
+impl<M: Model> Checked<M> {
+    /// The states that were found, each counted once.
+    #[must_use]
+    pub fn states(&self) -> usize {
+        self.summary.run.states
+    }
+
+    /// The steps that were taken from all of them.
+    #[must_use]
+    pub fn transitions(&self) -> u64 {
+        self.summary.run.transitions
+    }
+
+    /// How many steps the state takes that is furthest from the initial ones.
+    #[must_use]
+    pub fn depth(&self) -> usize {
+        self.summary.run.depth
+    }
+
+    /// Whether every reachable state was covered.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.summary.run.complete
+    }
+
+    /// The verdict on a claim.
+    ///
+    /// # Panics
+    ///
+    /// If nothing is claimed under this name.
+    #[must_use]
+    #[track_caller]
+    pub fn verdict(&self, name: &str) -> Verdict {
+        self.summary.properties[self.summary.index(name)].verdict
+    }
+
+    /// The path that violates a claim or reaches a `sometimes`; a shortest one where it has no cycle.
+    ///
+    /// # Panics
+    ///
+    /// If nothing is claimed under this name.
+    #[must_use]
+    #[track_caller]
+    pub fn path(&self, name: &str) -> Option<&Path<M>> {
+        self.paths[self.summary.index(name)].as_ref()
+    }
+
+    /// How many steps [`Checked::path`] has.
+    ///
+    /// # Panics
+    ///
+    /// If nothing is claimed under this name.
+    #[must_use]
+    #[track_caller]
+    pub fn steps(&self, name: &str) -> Option<usize> {
+        self.path(name).map(|path| path.steps.len())
+    }
+
+    /// What violates a claim, to be saved and given to [`Check::rerun`](crate::Check::rerun).
+    ///
+    /// # Panics
+    ///
+    /// If nothing is claimed under this name.
+    #[must_use]
+    #[track_caller]
+    pub fn counterexample(&self, name: &str) -> Option<&Counterexample> {
+        let result = &self.summary.properties[self.summary.index(name)];
+        let (found, _) = result.path.as_ref()?;
+        (result.verdict == Verdict::Violated).then_some(found)
+    }
+
+    /// Whether every claim is proved, and every `sometimes` reached.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        let mut verdicts = self.summary.properties.iter().map(|result| result.verdict);
+        self.is_complete() && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
+    }
+
+    /// Panics unless [`Checked::holds`], with the steps that lead there and what each of them changed.
+    ///
+    /// # Panics
+    ///
+    /// See above.
+    #[track_caller]
+    pub fn assert_holds(&self) {
+        assert!(self.holds(), "{self}");
+    }
+}
+
+impl<M: Searchable> Checked<M> {
+    pub(super) fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
+        let paths = findings.properties.iter().map(|finding| {
+            let path = finding.path.as_ref()?;
+            let state = |at: usize| Some(path.states[at].value()?.get::<M::State>().clone());
+            let action = |at: usize| Some(path.actions[at].value()?.get::<M::Action>().clone());
+            let steps = (0..path.actions.len()).filter_map(|at| action(at).zip(state(at + 1)));
+            let steps: Vec<_> = steps.collect();
+            Some(Path {
+                start: state(0)?,
+                cycle_start: finding.cycle_start.filter(|at| *at < steps.len()),
+                steps,
+            })
+        });
+        Checked {
+            paths: paths.collect(),
+            summary: Summary::new(model, job, findings),
+        }
+    }
+}
+
+impl Summary {
+    fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
+        let properties = findings.properties.into_iter().map(|finding| {
+            let explanation = finding.path.as_ref().map(|path| explain(model, path));
+            PropertyResult {
+                doc: finding.property.doc,
+                verdict: finding.verdict,
+                path: finding.record(model, job).zip(explanation),
+                why: finding.why,
+            }
+        });
+        let mut declared = model.properties.iter().filter_map(|p| p.fairness);
+        let is_unfair = !model.schema().has_selectors
+            && declared.all(|fair| fair.weak.is_empty() && fair.strong.is_empty());
+        Summary {
+            run: findings.run,
+            stop: findings.stop,
+            notices: findings.notices,
+            properties: properties.collect(),
+            assumption: (model.has_liveness && is_unfair).then_some(match model.options.may_stop {
+                true => "nothing is fair, and a path may end anywhere",
+                false => "nothing is fair, but a path goes on while anything is possible",
+            }),
+        }
+    }
+
+    #[track_caller]
+    fn index(&self, name: &str) -> usize {
+        let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
+        let index = names.iter().position(|known| *known == name);
+        index.unwrap_or_else(|| panic!("nothing is claimed as {name:?}, only {names:?}"))
+    }
+}
+
+impl<M: Model> Display for Checked<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.summary.fmt(f)
+    }
+}
+
+impl Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Run {
+            model,
+            states,
+            transitions,
+            depth,
+            ..
+        } = &self.run;
+        writeln!(
+            f,
+            "{model}: {states} states, {transitions} transitions, depth {depth}"
+        )?;
+        for notice in &self.notices {
+            writeln!(f, "{notice}")?;
+        }
+        let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
+        let end = match self.stop {
+            _ if self.run.complete => None,
+            Some(Stop::States) => Some("the most states that it may keep"),
+            Some(Stop::Time) => Some("its time"),
+            Some(Stop::Memory) if matches!(self.notices.last(), Some(Notice::DiskFailed(_))) => {
+                Some("its disk")
+            }
+            Some(Stop::Memory) => Some("the most memory that it may have"),
+            Some(Stop::Interrupt) => Some("an interrupt"),
+            None if has_failed => Some("what cannot be computed"),
+            None => Some("the most steps that it may go"),
+        };
+        if let Some(end) = end {
+            writeln!(f, "not every state was covered: the search ended at {end}")?;
+        }
+        for finding in &self.properties {
+            finding.fmt(f)?;
+        }
+        if let Some(assumption) = self.assumption {
+            writeln!(f, "liveness: {assumption}")?;
+        }
+        Ok(())
+    }
+}
+
+impl Display for PropertyResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verdict = match self.verdict {
+            Verdict::Holds => "holds",
+            Verdict::Violated => "violated",
+            Verdict::Reached => "reached",
+            Verdict::Unreached => "never reached",
+            Verdict::Unknown => "not settled",
+        };
+        let Property {
+            name,
+            statement,
+            id,
+            ..
+        } = self.doc;
+        write!(f, "  {name}: {verdict}")?;
+        if let Some(why) = &self.why {
+            write!(f, ", since {why}")?;
+        }
+        writeln!(f)?;
+        let is_shown = matches!(self.verdict, Verdict::Violated | Verdict::Unknown);
+        let Some((found, explanation)) = self.path.as_ref().filter(|_| is_shown) else {
+            return Ok(());
+        };
+        if !statement.is_empty() {
+            let id = id.map(|id| format!("{id}: ")).unwrap_or_default();
+            writeln!(f, "    {id}{statement}")?;
+        }
+        let violates = (self.verdict == Verdict::Violated).then_some(name);
+        for line in tell_path(found, Some(explanation), States::Changes, violates) {
+            writeln!(f, "{line}")?;
+        }
+        Ok(())
+    }
+}
+
+impl<M: Model> Debug for Checked<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}
+
+impl<M: Model<State: Debug, Action: Debug>> Debug for Path<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Path")
+            .field("start", &self.start)
+            .field("steps", &self.steps)
+            .field("cycle_start", &self.cycle_start)
+            .finish()
+    }
+}

@@ -1,0 +1,171 @@
+//! The result for each property, and its conversion into a report.
+
+use super::report::{PropertyVerdict, Reference, Run};
+use crate::counterexample::format::{CORRECT, Counterexample, Origin};
+use crate::counterexample::path::Path;
+use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use crate::search::limits::{Notice, Observer, Stop};
+
+/// What a run gave.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    pub run: Run,
+    /// A counterexample for each violated property.
+    pub counterexamples: Vec<Counterexample>,
+    /// The limit that ended the run, if one did.
+    pub stop: Option<Stop>,
+}
+
+/// The run to make.
+#[derive(Clone, Copy, Debug)]
+pub struct Job<'a> {
+    /// Name of the model, `system/model`.
+    pub model: &'a str,
+    /// The variant that the model is, with the names of the properties it must violate; none for the
+    /// correct model.
+    pub variant: Option<(&'a str, &'a [&'a str])>,
+}
+
+impl<'a> Job<'a> {
+    /// Returns the verdict that a property must get, if any.
+    pub(super) fn expected(self, property: &PropertyInfo) -> Option<Verdict> {
+        let name = &property.doc.name;
+        match (self.variant, property.kind) {
+            (Some((_, violates)), _) => violates.contains(name).then_some(Verdict::Violated),
+            (None, Kind::Sometimes) => Some(Verdict::Reached),
+            (None, _) => Some(Verdict::Holds),
+        }
+    }
+
+    pub(crate) fn origin(self) -> Origin<'a> {
+        Origin {
+            model: self.model,
+            variant: self.variant.map_or(CORRECT, |(name, _)| name),
+        }
+    }
+}
+
+/// The results of a search or a simulation.
+pub(crate) struct Findings {
+    /// The run, without its properties.
+    pub(super) run: Run,
+    pub(super) stop: Option<Stop>,
+    pub(super) notices: Vec<Notice>,
+    pub(super) properties: Vec<Finding>,
+}
+
+/// The result for one property.
+pub(super) struct Finding {
+    pub(super) property: PropertyInfo,
+    pub(super) verdict: Verdict,
+    /// The path that decides the property, or shows why it is undecided.
+    pub(super) path: Option<Path>,
+    pub(super) cycle_start: Option<usize>,
+    /// Why the property is undecided, or how the model's code failed.
+    pub(super) why: Option<String>,
+}
+
+impl Finding {
+    pub(super) fn new(property: PropertyInfo, verdict: Verdict) -> Self {
+        Finding {
+            property,
+            verdict,
+            path: None,
+            cycle_start: None,
+            why: None,
+        }
+    }
+
+    pub(super) fn because(mut self, why: impl Into<String>) -> Self {
+        self.why = Some(why.into());
+        self
+    }
+
+    pub(super) fn with_path(mut self, model: &Description<'_>, path: Path) -> Self {
+        if self.property.doc.name == COMPUTABLE {
+            self.why = model.failure(path.last());
+        }
+        self.path = Some(path);
+        self
+    }
+
+    /// Returns the path as it is saved.
+    pub(super) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
+        let record = |path| {
+            Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start)
+        };
+        self.path.as_ref().map(record)
+    }
+}
+
+impl Findings {
+    /// Builds the report. Reasons that it has no place for go to the observer.
+    pub(crate) fn outcome(
+        mut self,
+        model: &Description<'_>,
+        job: Job<'_>,
+        observer: &dyn Observer,
+    ) -> Outcome {
+        let mut counterexamples = Vec::new();
+        for finding in self.properties {
+            let (property, name) = (&finding.property, finding.property.doc.name);
+            let mut found = finding.record(model, job);
+            found.take_if(|_| finding.verdict != Verdict::Violated);
+            match (found.as_mut().and_then(|f| f.steps.last_mut()), finding.why) {
+                (Some(last), Some(why)) => last.text = format!("{} ({why})", last.text),
+                (None, Some(why)) => observer.notice(&Notice::Reason {
+                    property: name.to_owned(),
+                    why,
+                }),
+                (_, None) => {}
+            }
+            self.run.properties.push(PropertyVerdict {
+                name: name.to_owned(),
+                kind: property.kind,
+                fairness: model.fair_kinds(property),
+                verdict: finding.verdict,
+                expected: job.expected(property),
+                counterexample: found.as_ref().map(|found| Reference {
+                    length: found.steps.len(),
+                    file: None,
+                }),
+            });
+            counterexamples.extend(found);
+        }
+        Outcome {
+            run: self.run,
+            counterexamples,
+            stop: self.stop,
+        }
+    }
+}
+
+impl Run {
+    /// Returns an incomplete run with these counts and no properties.
+    pub(super) fn counted(
+        model: &Description<'_>,
+        origin: &Origin<'_>,
+        threads: usize,
+        states: usize,
+        actions: &[u64],
+        seconds: f64,
+    ) -> Self {
+        Run {
+            system: origin.system().to_owned(),
+            model: origin.model.to_owned(),
+            variant: origin.variant.to_owned(),
+            bounds: model.schema().bounds.clone(),
+            strategy: "bfs".to_owned(),
+            threads,
+            states,
+            transitions: actions.iter().sum(),
+            depth: 0,
+            complete: false,
+            seconds,
+            states_per_second: (states as f64 / seconds.max(1e-6)) as u64,
+            peak_bytes: 0,
+            actions: model.coverage(actions),
+            properties: Vec::new(),
+        }
+    }
+}

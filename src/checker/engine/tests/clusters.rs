@@ -1,0 +1,247 @@
+//! A cluster keeps everything through `Check` and `model`.
+
+use std::cell::Cell;
+
+use serde::Serialize;
+use stateright::Model;
+
+use super::{counterexample, run, stable, threads};
+use crate::check::{Check, Named, Searchable, model};
+use crate::checker::{Claim, Disk, Fairness, Judgement, Outcome, Reproduction, Saved, Verdict};
+use crate::cluster::{
+    ActionOf, ClientProgram, Cluster, ClusterBounds, Outbox, Replica, Replicas, State, replicas,
+};
+use crate::registry::{Budget, Reduction, Subject as _};
+
+thread_local! {
+    static RECEIVED: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Calls with special effects.
+const PANICS: u8 = 66;
+const VARIES: u8 = 77;
+const MUTE: u8 = 88;
+
+/// Keeps the highest number that it hears of, and announces each call once.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Highest(u8);
+
+impl Replica for Highest {
+    type Call = u8;
+    type Message = u8;
+    const SYMMETRIC: bool = true;
+
+    fn new(_: usize) -> Self {
+        Highest(0)
+    }
+
+    fn call(&mut self, number: u8, outbox: &mut Outbox<u8>) {
+        self.0 = self.0.max(number);
+        if number != MUTE {
+            outbox.broadcast(number);
+        }
+    }
+
+    fn receive(&mut self, _: usize, number: u8, _: &mut Outbox<u8>) {
+        RECEIVED.set(RECEIVED.get() + 1);
+        self.0 = match number {
+            PANICS => panic!("unexpected message"),
+            VARIES => RECEIVED.get() as u8 % 2,
+            _ => self.0.max(number),
+        };
+    }
+}
+
+type Gossip = Cluster<Replicas<Highest>>;
+type Snapshot = State<Replicas<Highest>>;
+
+fn agree(cluster: &Gossip, state: &Snapshot) -> bool {
+    let first = cluster.images(state).next();
+    cluster.images(state).all(|image| Some(image) == first)
+}
+
+/// The only client is at node b.
+fn gossip(nodes: usize, calls: &[u8], losses: u8) -> Gossip {
+    let mut cluster = replicas(ClusterBounds {
+        replicas: nodes,
+        started: true,
+        clients: ClientProgram::of(&[(1, calls)]),
+        ..ClusterBounds::default()
+    });
+    cluster.bounds.faults.losses = losses;
+    cluster.claims = |_| {
+        let fairness = Fairness {
+            weak: &["deliver"],
+            strong: &[],
+        };
+        vec![Claim::leads_to("converges", |_, _| true, agree, fairness)]
+    };
+    cluster
+}
+
+/// Registers a model without knowing that it is a cluster.
+fn register(anything: impl Searchable) -> Named {
+    model("fixture/model", anything)
+}
+
+fn outcome(named: &Named) -> Outcome {
+    named.check(None, Budget::Quick, &threads(1), &())
+}
+
+#[test]
+fn generic_code_gets_the_same_report_as_the_trait() {
+    for (losses, judgement) in [(0, Judgement::Pass), (1, Judgement::Fail)] {
+        let direct = run(&gossip(3, &[1, 2], losses), &threads(1));
+        let generic = outcome(&register(gossip(3, &[1, 2], losses)));
+        assert_eq!(generic.run.judgement(), judgement);
+        assert_eq!(stable(&generic), stable(&direct));
+    }
+}
+
+#[test]
+fn reactions_are_memoized_with_closures_and_stuttering() {
+    let checked = Check::new(gossip(5, &[1, 2, 3, 4], 0))
+        .eventually_always("stays", agree)
+        .weakly_fair(|_| true)
+        .may_stop()
+        .run();
+    checked.assert_holds();
+    assert!(RECEIVED.get() * 20 < checked.transitions() as usize);
+}
+
+#[test]
+fn declared_and_selected_fairness_add_up() {
+    let check = || {
+        Check::new(gossip(2, &[1], 0))
+            .eventually("called", Gossip::clients_done)
+            .eventually_always("stays", agree)
+            .may_stop()
+    };
+    let holding = |check: Check<Gossip>| {
+        let checked = check.run();
+        ["converges", "called", "stays"].map(|name| checked.verdict(name) == Verdict::Holds)
+    };
+    assert_eq!(holding(check()), [true, false, false]);
+    let calls = check().weakly_fair(|action| matches!(action, ActionOf::Call { .. }));
+    assert_eq!(holding(calls), [true, true, false]);
+    assert_eq!(holding(check().strongly_fair(|_| true)), [true; 3]);
+}
+
+#[test]
+fn closure_that_splits_a_declared_instance_proves_nothing() {
+    let mut cluster = gossip(2, &[1, 2], 0);
+    cluster.claims = |_| {
+        let fairness = Fairness {
+            weak: &["call"],
+            strong: &[],
+        };
+        vec![Claim::leads_to("converges", |_, _| true, agree, fairness)]
+    };
+    let check = Check::new(cluster).weakly_fair(|a| matches!(a, ActionOf::Call { call: 2, .. }));
+    assert_eq!(check.run().verdict("converges"), Verdict::Unknown);
+}
+
+/// The search on disk is not memoized, so it is the oracle.
+#[test]
+fn memoized_predicates_may_read_the_state_in_any_way() {
+    let predicates: [fn(&Gossip, &Snapshot) -> bool; 6] = [
+        |_, state| state.clients[0].made == 2 && state.left.losses == 0,
+        |_, state| format!("{:?}", state.network).matches("Packet").count() == 3,
+        |_, state| serde_json::json!(state.network).as_array().unwrap().len() == 3,
+        |_, state| format!("{state:?}").matches("Highest(2)").count() == 3,
+        |_, state| (*state.hosts[2]).clone().machine.take() == Some(Highest(2)),
+        |cluster, state| {
+            let (to, from, message) = (0, 1, 1);
+            let next = cluster.next_state(state, ActionOf::Lose { to, from, message });
+            next.is_some_and(|next| next.network.is_empty())
+        },
+    ];
+    for (at, predicate) in predicates.into_iter().enumerate() {
+        let check = || {
+            Check::new(gossip(3, &[1, 2], 1))
+                .always("never", move |cluster, state| !predicate(cluster, state))
+                .always_eventually("recurs", predicate)
+                .may_stop()
+        };
+        let (memoized, plain) = (check().run(), check().run_on_disk(&Disk::temporary()));
+        assert_eq!(memoized.verdict("never"), Verdict::Violated, "{at}");
+        assert_eq!(memoized.to_string(), plain.unwrap().to_string(), "{at}");
+    }
+}
+
+#[test]
+fn panics_and_nondeterminism_of_a_replica_are_counterexamples() {
+    for (call, why) in [(PANICS, "unexpected message"), (VARIES, "another state")] {
+        let named = register(gossip(2, &[call], 0));
+        let outcome = outcome(&named);
+        let found = counterexample(&outcome, "every step can be computed");
+        assert!(found.steps[1].text.contains(why), "{found:?}");
+        assert_eq!(named.reproduce(found, None), Reproduction::Confirmed);
+        assert_eq!(named.explain(found).unwrap().steps.len(), 2);
+    }
+}
+
+#[test]
+fn call_is_drawn_on_the_lane_of_its_node() {
+    let named = register(gossip(2, &[MUTE], 0));
+    let explanation = named.explain(&outcome(&named).counterexamples[0]).unwrap();
+    let marks = &explanation.steps[0].marks;
+    assert!(!marks.is_empty() && marks.iter().all(|mark| mark.lane == "b"));
+}
+
+#[test]
+fn untaken_kind_fails_only_a_declared_model() {
+    let new = || Check::new(gossip(2, &[MUTE], 0)).safety_only();
+    let declared = Check::declared(gossip(2, &[MUTE], 0)).safety_only();
+    assert!(new().run().to_string().contains("never taken: deliver"));
+    let failures = |check: Check<Gossip>| outcome(&model("mute", check)).run.failures();
+    assert_eq!(failures(new()), [""; 0]);
+    assert_eq!(failures(declared), ["action deliver never fired"]);
+}
+
+#[test]
+fn bounds_and_symmetry_of_a_clone_leave_the_original_unchanged() {
+    let original = register(gossip(2, &[1, 2], 1));
+    let before = stable(&outcome(&original));
+    let mut changed = original.clone();
+    changed.set_bound("calls", 1).unwrap();
+    changed.set_bound("replicas", 4).unwrap();
+    assert!(changed.set_bound("replicas", 9).is_err());
+    let full = outcome(&changed);
+    assert_eq!(
+        stable(&full),
+        stable(&run(&gossip(4, &[1], 1), &threads(1)))
+    );
+
+    let mut reduce = |reduction| changed.reduce(reduction, Budget::Quick);
+    assert!(reduce(Reduction::Symmetry).is_err());
+    reduce(Reduction::SafetyOnly).unwrap();
+    reduce(Reduction::Symmetry).unwrap();
+    assert!(outcome(&changed).run.states < full.run.states);
+
+    let found = &full.counterexamples[0];
+    assert_eq!(original.reproduce(found, None), Reproduction::Confirmed);
+    assert_eq!(stable(&outcome(&original)), before);
+}
+
+#[test]
+fn stuttering_counterexamples_replay_in_both_formats() {
+    let check = || Check::new(gossip(2, &[1], 0)).eventually_always("stays", agree);
+    let current = outcome(&model("gossip", check().may_stop()));
+    // Format 2 names actions by position, and digests `Debug` text.
+    let saved = Saved::read(include_bytes!("format2_cluster.json")).unwrap();
+    for found in [counterexample(&current, "stays"), &saved.counterexample] {
+        let replayed = model("gossip", check()).reproduce(found, None);
+        assert_eq!(replayed, Reproduction::Confirmed);
+    }
+}
+
+#[test]
+fn logs_use_debug_names_unless_the_model_is_declared() {
+    let kinds = |check: Check<Gossip>| check.specification().covered_by(&[]).unwrap().kinds.missed;
+    assert_eq!(kinds(Check::new(gossip(2, &[1], 0))), ["Call", "Deliver"]);
+    assert_eq!(
+        kinds(Check::declared(gossip(2, &[1], 0))),
+        ["call", "deliver"]
+    );
+}

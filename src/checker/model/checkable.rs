@@ -1,0 +1,155 @@
+//! The trait for models that declare their bounds, action kinds and properties.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use stateright::Model;
+
+use super::declared::json;
+use super::mark::mark_of;
+use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
+use crate::readable;
+
+/// Why a model without a symmetry refuses symmetry reduction.
+pub(crate) const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
+
+/// A [`Model`] that declares what stateright's `Property` cannot: liveness goals under fairness,
+/// the kinds of its actions, and its bounds. Check it with [`Check::declared`](crate::Check::declared).
+///
+/// An action is enabled where `next_state` gives a state within the boundary. A step to the same
+/// state is a step: it is enabled, it is taken, and it can be gone round for ever. A state without
+/// enabled actions is where a path ends for good. The claims of one model have at most 64 predicates.
+pub trait Checkable:
+    Model<
+        State: Clone + Eq + Hash + Debug + Serialize + Send + Sync,
+        Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync,
+    > + Send
+    + Sync
+    + Sized
+    + 'static
+{
+    /// Every bound of this model, under the name that reports print.
+    fn bounds(&self) -> Bounds;
+
+    /// Every kind of action that this model declares under its bounds, in the order of reports.
+    fn kinds(&self) -> Vec<&'static str>;
+
+    /// The kind of `action`, one of [`Checkable::kinds`].
+    fn kind_of(&self, action: &Self::Action) -> &'static str;
+
+    /// Whether some bounds of this model, not necessarily these, have actions of this kind. Fairness
+    /// may be owed to such a kind even where it cannot occur.
+    fn knows(&self, kind: &str) -> bool {
+        self.kinds().contains(&kind)
+    }
+
+    /// Tells apart actions of one kind to which fairness is owed separately: delivering one
+    /// message does not discharge the obligation to deliver another.
+    fn instance_of(&self, action: &Self::Action) -> u64;
+
+    /// One line for people, for example `deliver {B1} a->b`.
+    fn describe(&self, action: &Self::Action) -> String;
+
+    /// What this model claims.
+    fn claims(&self) -> Vec<Claim<Self>>;
+
+    /// A state for people, as a [`readable`] value: what steps changed is shown part by part.
+    fn readable(&self, state: &Self::State) -> Value {
+        readable::of(state)
+    }
+
+    /// A state as the lines of a log are compared with it. Equal states give the same.
+    fn logged_state(&self, state: &Self::State) -> Value {
+        self.readable(state)
+    }
+
+    /// The kind and the arguments of an action, likewise: as a rule, its JSON form without the name of its variant.
+    fn logged_action(&self, action: &Self::Action) -> (String, Value) {
+        (self.kind_of(action).to_owned(), arguments(json(action)))
+    }
+
+    /// Whether [`Checkable::logged_action`] may give this kind.
+    fn may_log(&self, kind: &str) -> bool {
+        self.kinds().contains(&kind) || self.knows(kind)
+    }
+
+    /// What a drawing of many states says of one; unless the model says something, how it differs from the
+    /// initial state.
+    fn label(&self, _state: &Self::State) -> Option<String> {
+        None
+    }
+
+    /// Who takes part, in the order of a sequence diagram. Others follow as they first act.
+    fn lanes(&self, _initial: &Self::State) -> Vec<Lane> {
+        Vec::new()
+    }
+
+    /// What a sequence diagram shows of an action; as a rule, what its fields such as `node` or `from` say.
+    fn mark(&self, action: &Self::Action) -> Option<Mark> {
+        mark_of(&readable::of(action), str::to_owned)
+    }
+
+    /// What a sequence diagram shows of each action of a path, whose states are one more.
+    fn marks(&self, _states: &[Self::State], actions: &[Self::Action]) -> Vec<Vec<Mark>> {
+        let marks = actions.iter().map(|action| self.mark(action));
+        marks.map(Vec::from_iter).collect()
+    }
+
+    /// The state that stands for this one and all that differ from it only in which of interchangeable nodes is which.
+    /// The search then expands one of them. Steps and claims must treat them alike, and no claim may be about liveness.
+    fn representative(&self, _state: &Self::State) -> Option<Self::State> {
+        None
+    }
+
+    /// Has [`Checkable::representative`] give representatives from now on.
+    ///
+    /// # Errors
+    ///
+    /// Why it has no interchangeable nodes.
+    fn use_symmetry(&mut self) -> Result<(), String> {
+        Err(NO_SYMMETRY.to_owned())
+    }
+
+    /// The bounds that can be changed by their name.
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        Vec::new()
+    }
+
+    /// Whether the goal of the `eventually` at this index has to hold for good from some time on.
+    #[doc(hidden)]
+    fn is_for_good(&self, _claim: usize) -> bool {
+        false
+    }
+
+    /// Returns a function that undoes later changes of bounds and symmetry. Without one, each changed bound is set
+    /// back to its earlier value.
+    #[doc(hidden)]
+    fn snapshot_bounds(&self) -> Option<Restore<Self>> {
+        None
+    }
+
+    /// Heap bytes owned by `state`.
+    #[deprecated(note = "the checker asks the system what the process has")]
+    fn heap_bytes(&self, _state: &Self::State) -> usize {
+        0
+    }
+
+    /// Returns the memoized form of this model, if it has one.
+    #[doc(hidden)]
+    fn tabling<'a>(&'a self, _wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
+        None
+    }
+}
+
+/// Strips the variant name from the JSON form of an action.
+fn arguments(action: Value) -> Value {
+    match action {
+        Value::Object(tagged) if tagged.len() == 1 => {
+            tagged.into_values().next().unwrap_or_default()
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,150 @@
+//! Adapts [`Checkable`] for code that only knows `M: Model`.
+
+use std::rc::Rc;
+
+use serde::{Deserialize as _, Serialize};
+use serde_json::Value;
+use stateright::Model;
+
+use super::erased::AnyValue;
+use super::{Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
+use crate::digest::digest;
+use crate::search::edges::Instance;
+use crate::search::memo::{Learner, Machine};
+
+/// Restores a model's bounds.
+pub(crate) type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
+
+/// The inputs of a memoized model.
+#[doc(hidden)]
+pub struct Wanted<'a, M: Model> {
+    pub(crate) conditions: &'a [Condition<M>],
+    pub(crate) classify: Classifier<'a, M::Action>,
+}
+
+type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
+
+/// A memoized model.
+#[doc(hidden)]
+pub struct Tabling<'a>(pub(crate) Box<dyn Learner + 'a>, pub(crate) Machine);
+
+/// The methods of [`Checkable`] that the search loop calls, or that mention the model's type.
+pub(super) struct Hooks<M: Model> {
+    pub(super) claims: fn(&M) -> Vec<Claim<M>>,
+    pub(super) is_for_good: fn(&M, usize) -> bool,
+    pub(super) kind_of: fn(&M, &M::Action) -> &'static str,
+    pub(super) instance_of: fn(&M, &M::Action) -> u64,
+    pub(super) representative: fn(&M, &M::State) -> Option<M::State>,
+    pub(super) use_symmetry: fn(&mut M) -> Result<(), String>,
+    pub(super) changeable: fn(&mut M) -> Vec<(&'static str, Bound<'_>)>,
+    pub(super) snapshot_bounds: fn(&M) -> Option<Restore<M>>,
+    pub(super) tabling: for<'a> fn(&'a M, Wanted<'a, M>) -> Option<Tabling<'a>>,
+    pub(super) declared: fn(&M) -> &dyn Declared,
+}
+
+impl<M: Checkable> Hooks<M> {
+    pub(super) fn new() -> Self {
+        Hooks {
+            claims: M::claims,
+            is_for_good: M::is_for_good,
+            kind_of: M::kind_of,
+            instance_of: M::instance_of,
+            representative: M::representative,
+            use_symmetry: M::use_symmetry,
+            changeable: M::changeable,
+            snapshot_bounds: M::snapshot_bounds,
+            tabling: M::tabling,
+            declared: |model| model,
+        }
+    }
+}
+
+/// The remaining methods of [`Checkable`], on erased states and actions.
+pub(crate) trait Declared {
+    fn bounds(&self) -> Bounds;
+    fn kinds(&self) -> Vec<&'static str>;
+    fn knows(&self, kind: &str) -> bool;
+    fn may_log(&self, kind: &str) -> bool;
+    fn describe(&self, action: &dyn AnyValue) -> String;
+    fn encode(&self, action: &dyn AnyValue) -> Value;
+    fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>>;
+    fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>);
+    fn digest(&self, state: &dyn AnyValue) -> String;
+    fn readable(&self, state: &dyn AnyValue) -> Value;
+    fn label(&self, state: &dyn AnyValue) -> Option<String>;
+    fn logged_state(&self, state: &dyn AnyValue) -> Value;
+    fn logged_action(&self, action: &dyn AnyValue) -> (String, Value);
+    fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
+}
+
+/// The lanes of a sequence diagram, and the marks of each step.
+pub(super) type Diagram = (Vec<Lane>, Vec<Vec<Mark>>);
+
+impl<M: Checkable> Declared for M {
+    fn bounds(&self) -> Bounds {
+        Checkable::bounds(self)
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        Checkable::kinds(self)
+    }
+
+    fn knows(&self, kind: &str) -> bool {
+        Checkable::knows(self, kind)
+    }
+
+    fn may_log(&self, kind: &str) -> bool {
+        Checkable::may_log(self, kind)
+    }
+
+    fn describe(&self, action: &dyn AnyValue) -> String {
+        Checkable::describe(self, action.get())
+    }
+
+    fn encode(&self, action: &dyn AnyValue) -> Value {
+        json(action.get::<M::Action>())
+    }
+
+    fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>> {
+        Ok(Rc::new(M::Action::deserialize(action)?))
+    }
+
+    fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>) {
+        serde_json::to_writer(out, action.get::<M::Action>()).expect(SERIALIZABLE);
+    }
+
+    fn digest(&self, state: &dyn AnyValue) -> String {
+        digest(state.get::<M::State>())
+    }
+
+    fn readable(&self, state: &dyn AnyValue) -> Value {
+        Checkable::readable(self, state.get())
+    }
+
+    fn label(&self, state: &dyn AnyValue) -> Option<String> {
+        Checkable::label(self, state.get())
+    }
+
+    fn logged_state(&self, state: &dyn AnyValue) -> Value {
+        Checkable::logged_state(self, state.get())
+    }
+
+    fn logged_action(&self, action: &dyn AnyValue) -> (String, Value) {
+        Checkable::logged_action(self, action.get())
+    }
+
+    fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram {
+        let (states, actions) = (cloned(states), cloned(actions));
+        (self.lanes(&states[0]), self.marks(&states, &actions))
+    }
+}
+
+fn cloned<T: Clone + 'static>(values: &[&dyn AnyValue]) -> Vec<T> {
+    values.iter().map(|any| any.get::<T>().clone()).collect()
+}
+
+const SERIALIZABLE: &str = "a model's actions have a JSON form";
+
+pub(super) fn json(action: &impl Serialize) -> Value {
+    serde_json::to_value(action).expect(SERIALIZABLE)
+}

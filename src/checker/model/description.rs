@@ -1,0 +1,190 @@
+//! The one form in which the engine takes a model.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+use super::erased::Schema;
+use super::kinds::Kinds;
+use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Tabling, Typed};
+use crate::search::disk::{Reloading, Replayed};
+use crate::search::edges::Constraint;
+use crate::search::frontier::{Detail, Frontier};
+use crate::search::liveness::Liveness;
+use crate::search::memo::Memoized;
+use crate::search::notes::SharedNotes;
+use crate::search::pool::ThreadPool;
+use crate::search::properties::{CompiledProperties, Expectation};
+
+/// The values of all predicates in a state are the bits of one word.
+const MAX_PREDICATES: u32 = u64::BITS;
+
+/// The name of the invariant that the model neither panics nor is nondeterministic.
+pub(crate) const COMPUTABLE: &str = "every step can be computed";
+
+/// Why a model with both is refused.
+pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with claims about liveness: among \
+    representatives, a cycle does not tell whether one node is starved or all take turns. Check these claims without it";
+
+/// How far the engine trusts a model's code. Each mode is slower than the one before.
+#[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
+pub(crate) enum Mode {
+    /// Panics propagate.
+    #[default]
+    Trusted,
+    /// The search also repeats a sample of transitions, and unwinds if one differs.
+    Audited,
+    /// A panic or a differing sample violates the invariant [`COMPUTABLE`], which yields a path to it.
+    Guarded,
+    /// As `Guarded`, and every transition is repeated.
+    Diagnosing,
+}
+
+/// Choices that leave the model's value unchanged.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options {
+    pub(crate) mode: Mode,
+    /// Whether every state has a stuttering step.
+    pub(crate) may_stop: bool,
+    pub(crate) safety_only: bool,
+    pub(crate) symmetry: bool,
+    /// Whether transitions across the boundary lead to a pseudo-state instead of being disabled.
+    pub(crate) shows_beyond: bool,
+}
+
+/// A model with its compiled properties, ready for one search or replay.
+pub(crate) struct Description<'a> {
+    pub(crate) model: Arc<dyn DynModel + 'a>,
+    pub(crate) options: Options,
+    /// The properties to check, in the order of `compiled`.
+    pub(crate) properties: Vec<PropertyInfo>,
+    pub(crate) compiled: CompiledProperties,
+    /// The index of [`COMPUTABLE`] among the properties, in guarded modes.
+    pub(crate) guard: Option<usize>,
+    pub(crate) has_liveness: bool,
+    pub(crate) kinds: Kinds,
+    pub(crate) notes: SharedNotes,
+    /// Whether `notes` record a cut, which spares the search loop the lock.
+    pub(super) has_noted_cut: AtomicBool,
+    /// Guarded calls into the model so far.
+    pub(super) calls: AtomicUsize,
+}
+
+impl<'a> Description<'a> {
+    pub(crate) fn of(model: &'a impl Checkable) -> Self {
+        Self::new(Typed::borrowed(model), Options::default())
+    }
+
+    pub(crate) fn new(model: Arc<dyn DynModel + 'a>, options: Options) -> Self {
+        let (mut properties, mut expectations, mut bit) = (Vec::new(), Vec::new(), 0);
+        for property in &model.schema().properties {
+            if !(options.safety_only && property.kind.is_liveness()) {
+                properties.push(*property);
+                expectations.push(match property.kind {
+                    Kind::Always => Expectation::Always(bit),
+                    Kind::Sometimes => Expectation::Sometimes(bit),
+                    Kind::Eventually if property.is_stable => Expectation::Stays(bit),
+                    Kind::Eventually => Expectation::LeadsTo(None, bit),
+                    Kind::LeadsTo => Expectation::LeadsTo(Some(bit), bit + 1),
+                });
+            }
+            bit += property.kind.predicates();
+        }
+        assert!(
+            bit <= MAX_PREDICATES,
+            "a model has at most {MAX_PREDICATES} predicates, not {bit}"
+        );
+        // Without a spare bit, panics propagate.
+        let guard = (options.mode >= Mode::Guarded && bit < MAX_PREDICATES).then(|| {
+            properties.push(PropertyInfo::new(COMPUTABLE, Kind::Always));
+            expectations.push(Expectation::Always(bit));
+            properties.len() - 1
+        });
+        let kinds = Kinds::new(model.declared(), &properties);
+        let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
+        Description {
+            has_liveness: compiled.has_liveness(),
+            model,
+            options,
+            properties,
+            compiled,
+            guard,
+            kinds,
+            notes: SharedNotes::default(),
+            has_noted_cut: AtomicBool::new(false),
+            calls: AtomicUsize::new(0),
+        }
+    }
+
+    /// Returns a fresh description of the same model with changed options.
+    pub(crate) fn with(&self, change: impl FnOnce(&mut Options)) -> Self {
+        let mut options = self.options;
+        change(&mut options);
+        Self::new(Arc::clone(&self.model), options)
+    }
+
+    pub(crate) fn guarded(&self) -> Self {
+        self.with(|options| options.mode = Mode::Guarded)
+    }
+
+    pub(crate) fn schema(&self) -> &Schema {
+        self.model.schema()
+    }
+
+    /// Returns a property's fairness as reports print it, or `None` for a safety property.
+    pub(crate) fn fair_kinds(&self, property: &PropertyInfo) -> Option<FairKinds> {
+        let has_selectors = property.fairness.is_none() || self.schema().has_selectors;
+        let names = |declared: &[&str], selected| {
+            let names = declared.iter().copied();
+            let names = names.chain(has_selectors.then_some(selected));
+            names.map(str::to_owned).collect()
+        };
+        let declared = property.fairness.unwrap_or_default();
+        property.kind.is_liveness().then(|| FairKinds {
+            weak: names(declared.weak, "weakly fair action"),
+            strong: names(declared.strong, "strongly fair action"),
+        })
+    }
+
+    pub(crate) fn liveness(&self, property: usize) -> Liveness {
+        let fairness = self.properties[property].fairness.unwrap_or_default();
+        let constraint = |kind| match (fairness.strong.contains(kind), fairness.weak.contains(kind))
+        {
+            (true, _) => Constraint::Strong,
+            (_, true) => Constraint::Weak,
+            _ => Constraint::None,
+        };
+        Liveness {
+            compiled: self.compiled.claims[property],
+            by_kind: self.kinds.declared.iter().map(constraint).collect(),
+        }
+    }
+
+    /// Returns a frontier that keeps states as values.
+    pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
+        match self.has_pseudo_states() {
+            true => Box::new(Replayed::new(self, pool, detail)),
+            false => self.model.frontier(self, pool, detail),
+        }
+    }
+
+    /// Calls `search` with the fastest frontier for a search in memory.
+    pub(crate) fn with_frontier<R>(
+        &self,
+        pool: ThreadPool,
+        detail: Detail,
+        search: impl FnOnce(&mut dyn Frontier) -> R,
+    ) -> R {
+        if !self.has_pseudo_states()
+            && let Some(Tabling(learner, mut machine)) = self.model.memoized(self)
+        {
+            machine.stutter = self.options.may_stop.then(|| self.kinds.pseudo());
+            let audits = self.options.mode == Mode::Audited;
+            return search(&mut Memoized::new(learner, machine, pool, detail, audits));
+        }
+        search(self.values(pool, detail).frontier())
+    }
+
+    fn has_pseudo_states(&self) -> bool {
+        self.guard.is_some() || self.options.shows_beyond
+    }
+}

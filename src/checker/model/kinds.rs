@@ -1,0 +1,139 @@
+//! Action kinds: declared by the model, or inferred from the variants of its action type.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Debug, Write as _};
+use std::hash::{BuildHasher as _, Hash as _, Hasher};
+use std::mem::Discriminant;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::declared::Declared;
+use super::{Description, PropertyInfo};
+use crate::search::notes::UNNAMED;
+
+/// The action kinds of a model, by index.
+pub(crate) struct Kinds {
+    pub(crate) declared: Vec<&'static str>,
+    /// For each declared kind, whether a liveness property is fair to it.
+    fair: Vec<bool>,
+    /// For each possible inferred kind, whether the notes have its name. Empty if the model declares its kinds.
+    named: Vec<AtomicBool>,
+}
+
+impl Kinds {
+    pub(super) fn new(model: Option<&dyn Declared>, properties: &[PropertyInfo]) -> Self {
+        let declared = model.map_or_else(Vec::new, Declared::kinds);
+        let mut fair = vec![false; declared.len()];
+        for property in properties {
+            let fairness = property.fairness.unwrap_or_default();
+            for name in fairness.weak.iter().chain(fairness.strong) {
+                assert!(
+                    model.is_some_and(|model| model.knows(name)),
+                    "claim {} is fair to {name}, which is no kind of action",
+                    property.doc.name
+                );
+                if let Some(kind) = declared.iter().position(|kind| kind == name) {
+                    fair[kind] |= property.kind.is_liveness();
+                }
+            }
+        }
+        let inferred = (0..=u8::MAX).filter(|_| model.is_none());
+        Kinds {
+            declared,
+            fair,
+            named: inferred.map(|_| AtomicBool::new(false)).collect(),
+        }
+    }
+
+    /// Returns the kind of pseudo-actions such as stuttering. It comes last, and reports omit it.
+    #[inline]
+    pub(super) fn pseudo(&self) -> u16 {
+        (self.declared.len() + self.named.len()) as u16
+    }
+
+    #[inline]
+    pub(crate) fn is_fair(&self, kind: u16) -> bool {
+        self.fair.get(usize::from(kind)) == Some(&true)
+    }
+}
+
+impl Description<'_> {
+    #[inline]
+    pub(super) fn declared_kind(&self, name: &str, action: &dyn Debug) -> u16 {
+        let kinds = || self.kinds.declared.iter();
+        // Most models name a kind by one literal, so comparing addresses suffices.
+        let kind = kinds().position(|kind| std::ptr::eq(*kind, name));
+        let kind = kind.or_else(|| kinds().position(|kind| *kind == name));
+        kind.unwrap_or_else(|| panic!("{action:?} is of kind {name}, which is not declared")) as u16
+    }
+
+    #[inline]
+    pub(super) fn inferred_kind(&self, variant: u8, action: &dyn Debug) -> u16 {
+        if !self.kinds.named[usize::from(variant)].load(Ordering::Relaxed) {
+            self.name_kind(variant.into(), action);
+        }
+        variant.into()
+    }
+
+    /// Names an inferred kind after the type or variant name that starts the action's `Debug` text.
+    pub(super) fn name_kind(&self, kind: u16, action: &dyn Debug) {
+        let Some(named) = self.kinds.named.get(usize::from(kind)) else {
+            return;
+        };
+        let text = format!("{action:?}");
+        let word = text
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .next();
+        let name = word.filter(|word| word.starts_with(char::is_alphabetic));
+        self.notes.lock().name_kind(kind, name.unwrap_or(UNNAMED));
+        named.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns transition counts by the name of their kind.
+    pub(crate) fn coverage(&self, counts: &[u64]) -> BTreeMap<String, u64> {
+        let names = self.kinds.declared.iter().map(|kind| (*kind).to_owned());
+        let mut coverage: BTreeMap<_, _> = names.zip(counts.iter().copied()).collect();
+        for (kind, name) in &self.notes.lock().kinds {
+            if let count @ 1.. = counts[usize::from(*kind)] {
+                *coverage.entry(name.clone()).or_default() += count;
+            }
+        }
+        coverage
+    }
+}
+
+/// Folds a discriminant into a byte, so that all threads and processes number kinds alike without coordination.
+#[inline]
+pub(super) fn variant_index<A>(discriminant: Discriminant<A>) -> u8 {
+    struct Sum(u8);
+
+    impl Hasher for Sum {
+        #[inline]
+        fn write(&mut self, bytes: &[u8]) {
+            self.0 = bytes.iter().copied().fold(self.0, u8::wrapping_add);
+        }
+
+        fn finish(&self) -> u64 {
+            self.0.into()
+        }
+    }
+
+    let mut sum = Sum(0);
+    discriminant.hash(&mut sum);
+    sum.0
+}
+
+/// Hashes the `Debug` text of an action without allocating.
+pub(super) fn debug_hash(action: &dyn Debug) -> u64 {
+    struct Sink<H>(H);
+
+    impl<H: Hasher> fmt::Write for Sink<H> {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            self.0.write(text.as_bytes());
+            Ok(())
+        }
+    }
+
+    let mut sink = Sink(foldhash::quality::FixedState::default().build_hasher());
+    write!(sink, "{action:?}").expect("hashing does not fail");
+    sink.0.finish()
+}

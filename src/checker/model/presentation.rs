@@ -1,0 +1,130 @@
+//! States and actions as people and saved files see them. Without declarations, `Debug` text stands in.
+
+use std::rc::Rc;
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::declared::Diagram;
+use super::erased::AnyValue;
+use super::mark::mark_of;
+use super::{Action, Description, State};
+use crate::digest::digest;
+use crate::readable;
+
+/// A stuttering step among actions in JSON form, where a number could be a real action.
+const STUTTER: &str = "(stutter)";
+
+/// An action as a file identifies it.
+pub(crate) enum RecordedAction {
+    Value(Rc<dyn AnyValue>),
+    Position(u32),
+}
+
+impl RecordedAction {
+    pub(crate) fn matches(&self, action: &Action) -> bool {
+        match self {
+            Self::Value(value) => action.value().is_some_and(|action| action.equals(&**value)),
+            Self::Position(position) => action.position() == *position,
+        }
+    }
+}
+
+impl Description<'_> {
+    pub(crate) fn describe(&self, action: &Action) -> String {
+        match (action, self.model.declared()) {
+            (Action::Listed(action, _), Some(model)) => model.describe(&**action),
+            (Action::Listed(action, _), None) => self.model.format_action(&**action),
+            (Action::Stutter, _) => "nothing happens any more".to_owned(),
+            (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
+        }
+    }
+
+    /// Returns the action's JSON form, or its position if it has none or `by_position` is set.
+    pub(crate) fn encode(&self, action: &Action, by_position: bool) -> Value {
+        match (action, self.model.declared().filter(|_| !by_position)) {
+            (Action::Listed(action, _), Some(model)) => model.encode(&**action),
+            (Action::Stutter, Some(_)) => STUTTER.into(),
+            _ => action.position().into(),
+        }
+    }
+
+    pub(crate) fn decode(
+        &self,
+        value: &Value,
+        by_position: bool,
+    ) -> Result<RecordedAction, String> {
+        let position = || u32::deserialize(value).map(RecordedAction::Position);
+        let decoded = match self.model.declared().filter(|_| !by_position) {
+            None => position(),
+            Some(_) if value == STUTTER => Ok(RecordedAction::Position(Action::Stutter.position())),
+            // Files of earlier releases name the actions of a user's cluster by position.
+            Some(_) if value.is_number() && !self.schema().is_strict => position(),
+            Some(model) => model.decode(value).map(RecordedAction::Value),
+        };
+        decoded.map_err(|error| format!("{value} is no action of the model: {error}"))
+    }
+
+    pub(crate) fn digest(&self, state: &State) -> String {
+        match self.model.declared().zip(state.value()) {
+            Some((model, state)) => model.digest(state),
+            None => text_digest(state),
+        }
+    }
+
+    /// Returns whether a saved digest is the state's. Files of earlier releases digest a cluster's `Debug` text.
+    pub(crate) fn has_digest(&self, state: &State, saved: &str) -> bool {
+        self.digest(state) == saved || text_digest(state) == saved
+    }
+
+    pub(crate) fn readable(&self, state: &State) -> Value {
+        match self.model.declared().zip(state.value()) {
+            Some((model, state)) => model.readable(state),
+            None => readable::of(state),
+        }
+    }
+
+    /// Returns the sequence diagram of a path, which has one more state than actions.
+    pub(crate) fn diagram(&self, states: &[State], actions: &[Action]) -> Diagram {
+        let Some(model) = self.model.declared() else {
+            return self.inferred_diagram(&states[0], actions);
+        };
+        // The model is shown its own transitions only; `steps` maps them back to the path.
+        let (mut steps, mut own_actions) = (vec![0], Vec::new());
+        let mut own_states = Vec::from_iter(states[0].value());
+        for (step, action) in (1..).zip(actions) {
+            if let Some((action, state)) = action.value().zip(states[step].value()) {
+                steps.push(step);
+                own_actions.push(action);
+                own_states.push(state);
+            }
+        }
+        let (lanes, own_marks) = model.diagram(&own_states, &own_actions);
+        let mut marks = vec![Vec::new(); actions.len()];
+        for (step, mut own) in steps[1..].iter().zip(own_marks) {
+            for sent in own.iter_mut().filter_map(|mark| mark.sent.as_mut()) {
+                *sent = *steps.get(*sent).unwrap_or(sent);
+            }
+            marks[step - 1] = own;
+        }
+        (lanes, marks)
+    }
+
+    fn inferred_diagram(&self, first: &State, actions: &[Action]) -> Diagram {
+        let first = self.readable(first);
+        // A model that wraps a cluster numbers its nodes in actions, and names them by letters in states.
+        let name = |lane: &str| {
+            let node = lane.parse::<u8>().ok().filter(|node| *node < 8);
+            let letter = node.map(|node| char::from(b'a' + node).to_string());
+            let letter = letter.filter(|letter| first.get(letter).is_some());
+            letter.unwrap_or_else(|| lane.to_owned())
+        };
+        let mark = |action: &Action| mark_of(&readable::of(&action.value()?), name);
+        let marks = actions.iter().map(mark).map(Vec::from_iter);
+        (Vec::new(), marks.collect())
+    }
+}
+
+fn text_digest(state: &State) -> String {
+    digest(&format!("{state:?}"))
+}

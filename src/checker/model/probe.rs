@@ -1,0 +1,47 @@
+//! Recognizes a cluster behind a bare `M: Model`.
+//!
+//! Without specialization, generic code cannot ask whether `M` also implements [`Checkable`]. It can call
+//! [`Model::properties`], though, and a cluster answers that call through a thread-local slot.
+
+use std::any::Any;
+use std::cell::RefCell;
+
+use stateright::Model;
+
+use super::declared::Hooks;
+use super::{Checkable, PropertyInfo};
+
+#[derive(Default)]
+struct Answers {
+    hooks: Vec<Box<dyn Any>>,
+    omitted: Vec<PropertyInfo>,
+}
+
+thread_local! {
+    /// `Some` during [`probe`].
+    static ANSWERS: RefCell<Option<Answers>> = const { RefCell::new(None) };
+}
+
+/// Returns the model's hooks if it offers them, and the liveness properties that [`Model::properties`] omits.
+pub(super) fn probe<M: Model + 'static>(model: &M) -> (Option<Hooks<M>>, Vec<PropertyInfo>) {
+    let outer = ANSWERS.replace(Some(Answers::default()));
+    model.properties();
+    let Answers { hooks, omitted } = ANSWERS.replace(outer).unwrap_or_default();
+    // A wrapper may have asked a model of another type.
+    let hooks = hooks.into_iter().find_map(|hooks| hooks.downcast().ok());
+    (hooks.map(|hooks| *hooks), omitted)
+}
+
+/// Tells a running probe that `M` is [`Checkable`].
+pub(crate) fn offer<M: Checkable>() {
+    answer(|answers| answers.hooks.push(Box::new(Hooks::<M>::new())));
+}
+
+/// Tells a running probe about a property that stateright cannot express.
+pub(super) fn omit(property: PropertyInfo) {
+    answer(|answers| answers.omitted.push(property));
+}
+
+fn answer(update: impl FnOnce(&mut Answers)) {
+    ANSWERS.with_borrow_mut(|answers| answers.as_mut().map(update));
+}

@@ -1,0 +1,77 @@
+//! A type-erased model for stateright's searches and Explorer, so that these are compiled once.
+
+use std::sync::Arc;
+
+use stateright::Model;
+
+use crate::counterexample::path::Path;
+use crate::counterexample::sequence::Sequence;
+use crate::counterexample::walk::explain;
+use crate::model::baseline::Baseline;
+use crate::model::{Definition, Description, State};
+use crate::readable;
+use crate::search::properties::Expectation;
+
+pub(super) struct Adapter(Description<'static>);
+
+/// An action by its source state and its index among the enabled ones, since the Explorer needs `Send` actions.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Transition {
+    source: State,
+    index: u32,
+    target: State,
+}
+
+pub(super) fn baseline(model: Description<'static>) -> Baseline<Adapter> {
+    let adapter = Adapter(model);
+    let mut definition = Definition::of(&adapter);
+    for (property, compiled) in adapter.0.properties.iter().zip(&adapter.0.compiled.claims) {
+        if let Expectation::Always(bit) | Expectation::Sometimes(bit) = *compiled {
+            let holds = move |adapter: &Adapter, state: &State| adapter.0.holds(bit, state);
+            definition.properties.push(*property);
+            definition.predicates.push(Arc::new(holds));
+        }
+    }
+    Baseline::of(Arc::new(adapter), &definition)
+}
+
+impl Model for Adapter {
+    type State = State;
+    type Action = Transition;
+
+    fn init_states(&self) -> Vec<State> {
+        self.0.initial()
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Transition>) {
+        let enabled = (0..).zip(self.0.enabled(state));
+        actions.extend(enabled.map(|(index, (_, target))| Transition {
+            source: state.clone(),
+            index,
+            target,
+        }));
+    }
+
+    fn next_state(&self, _: &State, step: Transition) -> Option<State> {
+        Some(step.target)
+    }
+
+    fn format_action(&self, step: &Transition) -> String {
+        let enabled = self.0.enabled(&step.source).nth(step.index as usize);
+        enabled.map_or_else(String::new, |(action, _)| self.0.describe(&action))
+    }
+
+    fn format_step(&self, state: &State, step: Transition) -> Option<String> {
+        let [before, after] = [state, &step.target].map(|state| self.0.readable(state));
+        Some(readable::changes(&before, &after).join("\n"))
+    }
+
+    fn as_svg(&self, path: stateright::Path<State, Transition>) -> Option<String> {
+        let (model, steps) = (&self.0, path.into_actions());
+        let source = &steps.first()?.source;
+        let mut indices = vec![model.initial().iter().position(|state| state == source)? as u32];
+        indices.extend(steps.iter().map(|step| step.index));
+        let path = Path::of_enabled(model, &indices)?;
+        Some(Sequence::new(&path.steps(model, true), &explain(model, &path)).to_svg())
+    }
+}

@@ -1,0 +1,334 @@
+//! A named model with its variants: the one way to register a model.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::{Budget, Reduction, Variant, VariantOf};
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::{CORRECT, Counterexample};
+use crate::counterexample::rerun::{Reproduction, RerunVerdict};
+use crate::counterexample::walk::explain_found;
+use crate::engine::check::Check;
+use crate::engine::findings::{Job, Outcome};
+use crate::engine::run::Search;
+use crate::model::{
+    Description, DynModel, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable, Settings,
+};
+use crate::search::backend::{Backend, SearchError};
+use crate::search::limits::{Limits, Observer};
+use crate::{engine, readable};
+
+/// A model with a name, and with the variants that its properties must catch.
+#[derive(Clone)]
+pub struct Named {
+    pub(super) name: &'static str,
+    pub(super) properties: Vec<Property>,
+    pub(super) variants: Vec<Variant>,
+    quick: Source,
+    full: Option<Source>,
+    /// One source for each variant.
+    faulty: Vec<Source>,
+    settings: Settings,
+    may_stop: bool,
+    safety_only: bool,
+}
+
+/// Names a model, or a [`Check`] with properties and fairness. The command sets the limits.
+///
+/// Clones of the result share the model, so they cannot use it with different bounds at the same time.
+pub fn model<M: Searchable>(name: &'static str, check: impl Into<Check<M>>) -> Named {
+    Named::new(name, Source::shared(check.into().erase()))
+}
+
+/// Names a check that is built on demand for a budget.
+///
+/// Each variant changes the model of the quick budget. Its search ends as soon as it is caught.
+pub fn model_with<M: Searchable>(
+    name: &'static str,
+    check: impl Fn(Budget) -> Check<M> + Send + Sync + 'static,
+    variants: Vec<VariantOf<M>>,
+) -> Named {
+    Named::on_demand(name, Arc::new(check), variants)
+}
+
+impl Named {
+    fn new(name: &'static str, quick: Source) -> Self {
+        Named {
+            name,
+            properties: quick.documented(),
+            variants: Vec::new(),
+            quick,
+            full: None,
+            faulty: Vec::new(),
+            settings: Settings::default(),
+            may_stop: false,
+            safety_only: false,
+        }
+    }
+
+    fn on_demand<M: Searchable>(
+        name: &'static str,
+        build: Arc<dyn Fn(Budget) -> Check<M> + Send + Sync>,
+        variants: Vec<VariantOf<M>>,
+    ) -> Self {
+        let source = |budget, variant: Option<VariantOf<M>>| {
+            let build = Arc::clone(&build);
+            Source::OnDemand(Arc::new(move || {
+                let mut check = build(budget);
+                if let Some(variant) = &variant {
+                    (variant.make)(&mut check.model);
+                }
+                check.erase()
+            }))
+        };
+        let mut named = Named::new(name, source(Budget::Quick, None));
+        named.full = Some(source(Budget::Full, None));
+        for variant in variants {
+            named.variants.push(variant.variant);
+            named.faulty.push(source(Budget::Quick, Some(variant)));
+        }
+        named
+    }
+
+    /// Sets the larger model that `--budget full` checks.
+    #[must_use]
+    pub fn full<M: Searchable>(mut self, check: impl Into<Check<M>>) -> Self {
+        self.full = Some(Source::shared(check.into().erase()));
+        self
+    }
+
+    /// Adds a variant with a seeded bug, which must violate these properties. It is searched completely.
+    #[must_use]
+    pub fn variant<M: Searchable>(
+        mut self,
+        name: &'static str,
+        violates: &'static [&'static str],
+        check: impl Into<Check<M>>,
+    ) -> Self {
+        let source = Source::shared(check.into().erase());
+        let mut added = source.documented();
+        added.retain(|new| self.properties.iter().all(|known| known.name != new.name));
+        self.properties.extend(added);
+        self.faulty.push(source);
+        self.variants.push(Variant::mutant(name, violates, ""));
+        self
+    }
+
+    /// Allows stuttering in the model and all variants, as [`Check::may_stop`] does.
+    #[must_use]
+    pub fn may_stop(mut self) -> Self {
+        self.may_stop = true;
+        self
+    }
+
+    /// Returns the correct model or a variant. A variant ignores the settings that it does not support.
+    pub(super) fn describe(&self, variant: Option<&str>, budget: Budget) -> Description<'static> {
+        self.description(self.source(variant, budget).configured(&self.settings))
+    }
+
+    fn description(&self, configured: Configured) -> Description<'static> {
+        let mut model = Description::new(
+            configured.model,
+            Options {
+                may_stop: configured.options.may_stop || self.may_stop,
+                safety_only: configured.options.safety_only || self.safety_only,
+                ..configured.options
+            },
+        );
+        model.options.symmetry |= self.settings.symmetry;
+        model.options.symmetry &= !model.has_liveness;
+        model
+    }
+
+    fn source(&self, variant: Option<&str>, budget: Budget) -> &Source {
+        match (variant, budget, &self.full) {
+            (Some(variant), ..) => &self.faulty[self.position(variant)],
+            (None, Budget::Full, Some(full)) => full,
+            (None, ..) => &self.quick,
+        }
+    }
+
+    fn position(&self, variant: &str) -> usize {
+        let position = self.variants.iter().position(|known| known.name == variant);
+        position.unwrap_or_else(|| panic!("{} has no variant {variant}", self.name))
+    }
+
+    pub(super) fn job(&self, variant: Option<&str>) -> Job<'static> {
+        let variant = variant.map(|variant| &self.variants[self.position(variant)]);
+        Job {
+            model: self.name,
+            variant: variant.map(|variant| (variant.name, variant.violates)),
+        }
+    }
+
+    pub(super) fn search(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        backend: &Backend,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
+        let mut search = Search::new(self.job(variant), limits, observer);
+        search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
+        search.outcome(&self.describe(variant, budget), backend)
+    }
+
+    pub(super) fn change_bound(&mut self, bound: &str, to: u64) -> Result<(), String> {
+        let mut settings = self.settings.clone();
+        settings.bounds.push((bound.to_owned(), to));
+        settings.symmetry = false;
+        self.quick.configured(&settings).accepted?;
+        self.settings.bounds = settings.bounds;
+        Ok(())
+    }
+
+    pub(super) fn add_reduction(
+        &mut self,
+        reduction: Reduction,
+        budget: Budget,
+    ) -> Result<(), String> {
+        match reduction {
+            Reduction::SafetyOnly => self.safety_only = true,
+            Reduction::Symmetry => {
+                let mut settings = self.settings.clone();
+                settings.symmetry = true;
+                let configured = self.source(None, budget).configured(&settings);
+                configured.accepted.clone()?;
+                if self.description(configured).has_liveness {
+                    return Err(format!(
+                        "{SYMMETRY_WITH_LIVENESS}, and the others with --safety-only"
+                    ));
+                }
+                self.settings = settings;
+            }
+        }
+        Ok(())
+    }
+
+    /// Replays a counterexample under the first budget that confirms it.
+    pub(super) fn replay(
+        &self,
+        recorded: &Counterexample,
+        explanation: Option<&Explanation>,
+    ) -> Reproduction {
+        let replay =
+            |model: &Description<'_>| engine::reproduce(&model.guarded(), recorded, explanation);
+        let best = self.candidates(recorded).and_then(|models| {
+            let results = models.iter().map(replay);
+            let best = results.min_by_key(|result| result.verdict() != RerunVerdict::Confirmed);
+            best.ok_or_else(|| format!("{} has these bounds under no budget", self.name))
+        });
+        best.unwrap_or_else(Reproduction::unusable)
+    }
+
+    pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {
+        self.candidates(found).ok()?.iter().find_map(|model| {
+            let mut explanation = match found.is_failure() {
+                true => explain_found(&model.guarded(), found)?,
+                false => explain_found(model, found)?,
+            };
+            let docs = model.schema().documented.iter().chain(&self.properties);
+            let docs = docs.filter(|doc| doc.name == found.property);
+            if let Some(doc) = docs.min_by_key(|doc| doc.statement.is_empty()) {
+                explanation.statement = doc.statement.to_owned();
+                explanation.id = doc.id.map(str::to_owned);
+            }
+            Some(explanation)
+        })
+    }
+
+    /// Returns the model of each budget that can take a counterexample's bounds. Bounds that only the model or only
+    /// the counterexample has are ignored.
+    fn candidates(&self, found: &Counterexample) -> Result<Vec<Description<'static>>, String> {
+        let sources = match self.variants.iter().position(|v| v.name == found.variant) {
+            _ if found.variant == CORRECT => [Some(&self.quick), self.full.as_ref()],
+            Some(position) => [Some(&self.faulty[position]), None],
+            None => {
+                let variant = readable::visible(&found.variant);
+                return Err(format!("{} has no variant {variant}", self.name));
+            }
+        };
+        let differences = |configured: &Configured| {
+            let (bounds, mut differing) = (&configured.model.schema().bounds, found.bounds.clone());
+            differing.retain(|name, value| bounds.get(name).is_some_and(|now| now != value));
+            differing
+        };
+        let candidate = |source: &Source| {
+            let mut settings = self.settings.clone();
+            let changes = differences(&source.configured(&settings)).into_iter();
+            let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));
+            settings.bounds.extend(changes);
+            let configured = source.configured(&settings);
+            let fits = differences(&configured).is_empty();
+            fits.then(|| self.description(configured))
+        };
+        Ok(sources
+            .into_iter()
+            .flatten()
+            .filter_map(candidate)
+            .collect())
+    }
+}
+
+/// Provides a model under given settings.
+#[derive(Clone)]
+enum Source {
+    OnDemand(Arc<dyn Fn() -> Erased + Send + Sync>),
+    /// Models need not be `Clone`, so one that was passed by value is reconfigured in place.
+    Shared(Arc<Mutex<Configured>>),
+}
+
+type Erased = (Arc<dyn DynModel>, Options);
+
+/// A model with the settings that were applied to it.
+#[derive(Clone)]
+struct Configured {
+    model: Arc<dyn DynModel>,
+    options: Options,
+    settings: Settings,
+    /// Whether the model accepted the last setting.
+    accepted: Result<(), String>,
+}
+
+impl Source {
+    fn shared(erased: Erased) -> Self {
+        Source::Shared(Arc::new(Mutex::new(Configured::new(erased))))
+    }
+
+    fn configured(&self, settings: &Settings) -> Configured {
+        match self {
+            Source::OnDemand(build) => Configured::new(build()).apply(settings),
+            Source::Shared(shared) => {
+                let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                shared.apply(settings)
+            }
+        }
+    }
+
+    fn documented(&self) -> Vec<Property> {
+        let model = self.configured(&Settings::default()).model;
+        model.schema().documented.clone()
+    }
+}
+
+impl Configured {
+    fn new((model, options): Erased) -> Self {
+        Configured {
+            model,
+            options,
+            settings: Settings::default(),
+            accepted: Ok(()),
+        }
+    }
+
+    fn apply(&mut self, settings: &Settings) -> Self {
+        if self.settings != *settings {
+            let Some(model) = Arc::get_mut(&mut self.model) else {
+                panic!("the model is in use with other bounds; register it with `model_with`");
+            };
+            self.accepted = model.configure(settings);
+            self.settings.clone_from(settings);
+        }
+        self.clone()
+    }
+}

@@ -1,0 +1,223 @@
+//! The implementation of [`Subject`].
+
+use std::borrow::Cow;
+use std::io;
+
+use serde_json::Value;
+
+use super::baseline::baseline;
+use super::named::Named;
+use super::{Budget, Claimed, FIXED, Reduction, Subject, Variant};
+use crate::conformance::Specification;
+use crate::counterexample::explanation::Explanation;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
+use crate::counterexample::walk::Walk;
+use crate::counterexample::{rerun, walk};
+use crate::engine::findings::Outcome;
+use crate::engine::run::IN_MEMORY;
+use crate::engine::simulation::{Simulated, Walks};
+use crate::engine::{shape, simulation};
+use crate::graph::drawing::Drawing;
+use crate::graph::picture::Picture;
+use crate::graph::{drawing, picture};
+use crate::model::baseline::Peer;
+use crate::model::{Bounds, Property};
+use crate::search::backend::{Backend, SearchError};
+use crate::search::disk::Disk;
+use crate::search::limits::{Limits, Observer};
+
+/// A [`Named`] model, or a value that converts into one.
+#[doc(hidden)]
+pub trait Registered: Send + Sync {
+    fn documented(&self) -> (&'static str, &[Property], &[Variant]);
+
+    fn named(&self) -> Cow<'_, Named>;
+
+    /// Returns `None` if changes would not persist.
+    fn named_mut(&mut self) -> Option<&mut Named> {
+        None
+    }
+}
+
+impl Registered for Named {
+    fn documented(&self) -> (&'static str, &[Property], &[Variant]) {
+        (self.name, &self.properties, &self.variants)
+    }
+
+    fn named(&self) -> Cow<'_, Named> {
+        Cow::Borrowed(self)
+    }
+
+    fn named_mut(&mut self) -> Option<&mut Named> {
+        Some(self)
+    }
+}
+
+impl From<Named> for Box<dyn Subject> {
+    fn from(named: Named) -> Self {
+        Box::new(named)
+    }
+}
+
+impl<T: Registered> Subject for T {
+    fn name(&self) -> &'static str {
+        self.documented().0
+    }
+
+    fn properties(&self) -> &[Property] {
+        self.documented().1
+    }
+
+    fn faults(&self) -> &[Variant] {
+        self.documented().2
+    }
+
+    fn bounds(&self, budget: Budget) -> Bounds {
+        self.named().describe(None, budget).schema().bounds.clone()
+    }
+
+    fn claims(&self, variant: Option<&str>, budget: Budget) -> Vec<Claimed> {
+        let model = self.named().describe(variant, budget);
+        let claims = model.schema().properties.iter().map(|property| Claimed {
+            name: property.doc.name,
+            kind: property.kind,
+            fairness: model.fair_kinds(property),
+        });
+        claims.collect()
+    }
+
+    fn check(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Outcome {
+        self.named()
+            .search(variant, budget, limits, &Backend::Memory, observer)
+            .expect(IN_MEMORY)
+    }
+
+    fn check_on_disk(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        disk: &Disk,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
+        let (named, backend) = (self.named(), Backend::Disk(disk.clone()));
+        named.search(variant, budget, limits, &backend, observer)
+    }
+
+    #[cfg(feature = "distributed")]
+    fn check_distributed(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        limits: &Limits,
+        process: &super::Process,
+        observer: &dyn Observer,
+    ) -> Result<Outcome, SearchError> {
+        let (named, backend) = (self.named(), Backend::Distributed(process.clone()));
+        named.search(variant, budget, limits, &backend, observer)
+    }
+
+    fn simulate(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        walks: Walks,
+        limits: &Limits,
+        observer: &dyn Observer,
+    ) -> Option<Simulated> {
+        let model = self.named().describe(variant, budget).guarded();
+        let job = self.named().job(variant);
+        Some(simulation::simulate(&model, job, walks, limits, observer))
+    }
+
+    fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
+        let model = self.named().describe(variant, budget).model;
+        Some(Specification::of(model, self.name(), variant))
+    }
+
+    fn rerun(&self, recorded: &Counterexample) -> Rerun {
+        self.reproduce(recorded, None).into()
+    }
+
+    fn reproduce(&self, recorded: &Counterexample, saved: Option<&Explanation>) -> Reproduction {
+        self.named().replay(recorded, saved)
+    }
+
+    fn explain(&self, found: &Counterexample) -> Option<Explanation> {
+        self.named().explanation(found)
+    }
+
+    fn walk(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        beginning: usize,
+        actions: &[Value],
+    ) -> Result<Walk, String> {
+        let model = self.named().describe(variant, budget).guarded();
+        walk::walk(&model, beginning, actions)
+    }
+
+    fn set_bound(&mut self, bound: &str, to: u64) -> Result<(), String> {
+        let fixed = format!("the bounds of {} cannot be changed", self.name());
+        self.named_mut().ok_or(fixed)?.change_bound(bound, to)
+    }
+
+    fn reduce(&mut self, reduction: Reduction, budget: Budget) -> Result<(), String> {
+        let named = self.named_mut().ok_or(FIXED)?;
+        named.add_reduction(reduction, budget)
+    }
+
+    fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial {
+        rerun::trial(&self.named().describe(variant, budget).guarded(), steps)
+    }
+
+    fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()> {
+        baseline(self.named().describe(variant, budget)).serve(address)
+    }
+
+    fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing {
+        let model = self.named().describe(variant, budget).guarded();
+        drawing::draw(&model, max_states)
+    }
+
+    fn picture(
+        &self,
+        variant: Option<&str>,
+        budget: Budget,
+        max_states: usize,
+        components: bool,
+    ) -> Picture {
+        let model = self.named().describe(variant, budget).guarded();
+        picture::picture(&model, max_states, components)
+    }
+
+    fn shape(&self, variant: Option<&str>, budget: Budget) -> String {
+        shape::shape(&self.named().describe(variant, budget))
+    }
+
+    fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer {
+        self.peer_with(variant, budget, 1)
+    }
+
+    fn peer_with(&self, variant: Option<&str>, budget: Budget, threads: usize) -> Peer {
+        let model = self.named().describe(variant, budget);
+        // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
+        #[cfg(all(feature = "baseline", not(debug_assertions)))]
+        if !model.options.may_stop {
+            return model.model.baseline(threads);
+        }
+        baseline(model).bfs(threads)
+    }
+
+    fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
+        baseline(self.named().describe(variant, budget)).dfs()
+    }
+}

@@ -1,0 +1,92 @@
+//! Properties, compiled to one bit per predicate.
+
+/// The properties that a search checks.
+pub(crate) struct CompiledProperties {
+    pub(crate) claims: Vec<Expectation>,
+    /// Number of kinds of action.
+    pub(crate) kinds: usize,
+    /// The bits of all `always` properties.
+    pub(crate) invariants: u64,
+    reached: u64,
+}
+
+/// A claim by the bits of its predicates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expectation {
+    /// An `always`: settled by a state without.
+    Always(u32),
+    /// A `sometimes`: settled by a state with it.
+    Sometimes(u32),
+    /// About liveness: what the goal is owed after, if not from the start, and the goal.
+    LeadsTo(Option<u32>, u32),
+    /// About liveness: the goal is to be met from some time on.
+    Stays(u32),
+}
+
+impl Expectation {
+    /// Returns the bits of this property's predicates.
+    pub(crate) fn mask(self) -> u64 {
+        match self {
+            Self::Always(bit) | Self::Sometimes(bit) | Self::Stays(bit) => 1 << bit,
+            Self::LeadsTo(from, to) => from.map_or(0, |from| 1 << from) | 1 << to,
+        }
+    }
+
+    /// Whether a state with these values settles the claim.
+    pub(crate) fn is_settled_by(self, bits: u64) -> bool {
+        match self {
+            Expectation::Always(bit) => bits >> bit & 1 == 0,
+            Expectation::Sometimes(bit) => bits >> bit & 1 == 1,
+            Expectation::LeadsTo(..) | Expectation::Stays(_) => false,
+        }
+    }
+}
+
+impl CompiledProperties {
+    pub(crate) fn new(claims: Vec<Expectation>, kinds: usize) -> Self {
+        let (mut invariants, mut reached) = (0, 0);
+        for claim in &claims {
+            match claim {
+                Expectation::Always(bit) => invariants |= 1 << bit,
+                Expectation::Sometimes(bit) => reached |= 1 << bit,
+                Expectation::LeadsTo(..) | Expectation::Stays(_) => {}
+            }
+        }
+        CompiledProperties {
+            claims,
+            kinds,
+            invariants,
+            reached,
+        }
+    }
+
+    /// Notes a new state with these values for the claims that it settles, of those whose bits are `open`.
+    #[inline]
+    pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, open: u64) {
+        if (self.invariants & !bits | self.reached & bits) & open == 0 {
+            return;
+        }
+        for (claim, found) in self.claims.iter().zip(found) {
+            if found.is_none() && claim.is_settled_by(bits) {
+                *found = Some(state);
+            }
+        }
+    }
+
+    pub(crate) fn has_liveness(&self) -> bool {
+        self.live() != 0
+    }
+
+    /// Returns the bits of all liveness properties.
+    pub(crate) fn live(&self) -> u64 {
+        let all = self.claims.iter().fold(0, |all, claim| all | claim.mask());
+        all & !(self.invariants | self.reached)
+    }
+
+    /// Returns the bits of the properties that no state has decided yet.
+    pub(crate) fn open(&self, found: &[Option<u32>]) -> u64 {
+        let claims = self.claims.iter().zip(found);
+        let open = claims.filter(|(_, found)| found.is_none());
+        open.fold(0, |all, (claim, _)| all | claim.mask())
+    }
+}
