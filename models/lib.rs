@@ -25,6 +25,7 @@ pub use concord_checker::*;
 use registry::System;
 
 /// Every system, in the order of reports.
+// Each `SYSTEM` names functions. A closure in a constant is compiled again by every crate that uses the constant.
 pub const SYSTEMS: &[System] = &[
     counter::SYSTEM,
     stats::SYSTEM,

@@ -13,8 +13,10 @@ mod variants;
 use std::num::NonZeroU64;
 
 use concord_systems::broadcast::{Strategies, trace};
+use concord_systems::replay::Replayed;
 
-use crate::registry::{Budget, NotExpressible, System, family};
+use crate::check::{Check, model_with};
+use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::properties;
 use variants::variants;
@@ -25,23 +27,8 @@ pub use threads::{Action, Call, End, Process, Program, Publications, Returned, T
 pub const SYSTEM: System = System {
     name: "broadcast",
     summary: "Gossip broadcaster: a drop-oldest queue between network and store, with cancellation",
-    models: || {
-        vec![
-            family(
-                "broadcast/capacity_one",
-                capacity_one,
-                properties,
-                variants(ONE),
-            ),
-            family(
-                "broadcast/capacity_two",
-                capacity_two,
-                properties,
-                variants(TWO),
-            ),
-        ]
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: &[
         NotExpressible {
             id: "B-4",
@@ -60,6 +47,26 @@ pub const SYSTEM: System = System {
         },
     ],
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let models = [
+        model_with(
+            "broadcast/capacity_one",
+            |budget| Check::declared(capacity_one(budget)).documented(properties),
+            variants(ONE),
+        ),
+        model_with(
+            "broadcast/capacity_two",
+            |budget| Check::declared(capacity_two(budget)).documented(properties),
+            variants(TWO),
+        ),
+    ];
+    models.map(Into::into).into()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 const ONE: NonZeroU64 = NonZeroU64::MIN;
 const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");

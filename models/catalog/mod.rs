@@ -7,28 +7,36 @@ mod records;
 pub mod store;
 
 use concord_systems::catalog::trace;
+use concord_systems::replay::Replayed;
 
-use crate::registry::{NotExpressible, System};
+use crate::registry::{NotExpressible, Source, Subject, System};
 
 /// The catalog.
 pub const SYSTEM: System = System {
     name: "catalog",
     summary: "Versioned route catalog on an MVCC store: saves, splits, engines, watchers, deltas",
-    models: || {
-        [
-            nodes::families(),
-            engine::families(),
-            commits::families(),
-            store::families(),
-            records::families(),
-        ]
-        .into_iter()
-        .flatten()
-        .collect()
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: NOT_EXPRESSIBLE,
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    [
+        nodes::models(),
+        engine::models(),
+        commits::models(),
+        store::models(),
+        records::models(),
+    ]
+    .into_iter()
+    .flatten()
+    .map(Into::into)
+    .collect()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     kept(

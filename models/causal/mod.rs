@@ -15,10 +15,12 @@ pub mod workload;
 use std::sync::Arc;
 
 use concord_systems::causal::{Clock, Group, Profile, Settings, Strategies, trace};
+use concord_systems::replay::Replayed;
 
+use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
-use crate::registry::{Budget, NotExpressible, System, family};
+use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::{Cluster, properties};
 
@@ -28,50 +30,63 @@ pub use protocol::{Applies, Call, Causal, Packet, Tick, Wire};
 pub const SYSTEM: System = System {
     name: "causal",
     summary: "Reliable, causally ordered messages with vector clocks, and the OR-set they carry",
-    models: || {
-        vec![
-            family(
-                "causal/text",
-                |budget| {
-                    let mut cluster = cluster(Profile::Text, text_bounds(budget));
-                    // Any other step may come between receiving and applying.
-                    if budget == Budget::Full {
-                        cluster.protocol.applies = Applies::Anytime;
-                    }
-                    cluster
-                },
-                properties,
-                variants::text(),
-            ),
-            family(
-                "causal/framed",
-                |budget| cluster(Profile::Framed, framed_bounds(budget)),
-                properties,
-                variants::framed(),
-            ),
-            family(
-                "causal/text_operations",
-                |budget| operations(Profile::Text, text_operations(budget)),
-                properties::of_operations,
-                variants::text_operations(),
-            ),
-            family(
-                "causal/framed_operations",
-                |budget| operations(Profile::Framed, framed_operations(budget)),
-                properties::of_operations,
-                variants::framed_operations(),
-            ),
-            family(
-                "causal/incarnations",
-                incarnations::cluster,
-                incarnations::properties,
-                incarnations::variants(),
-            ),
-        ]
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: NOT_EXPRESSIBLE,
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let models = [
+        model_with(
+            "causal/text",
+            |budget| {
+                let mut cluster = cluster(Profile::Text, text_bounds(budget));
+                // Any other step may come between receiving and applying.
+                if budget == Budget::Full {
+                    cluster.protocol.applies = Applies::Anytime;
+                }
+                Check::declared(cluster).documented(properties)
+            },
+            variants::text(),
+        ),
+        model_with(
+            "causal/framed",
+            |budget| {
+                Check::declared(cluster(Profile::Framed, framed_bounds(budget)))
+                    .documented(properties)
+            },
+            variants::framed(),
+        ),
+        model_with(
+            "causal/text_operations",
+            |budget| {
+                Check::declared(operations(Profile::Text, text_operations(budget)))
+                    .documented(properties::of_operations)
+            },
+            variants::text_operations(),
+        ),
+        model_with(
+            "causal/framed_operations",
+            |budget| {
+                Check::declared(operations(Profile::Framed, framed_operations(budget)))
+                    .documented(properties::of_operations)
+            },
+            variants::framed_operations(),
+        ),
+        model_with(
+            "causal/incarnations",
+            |budget| {
+                Check::declared(incarnations::cluster(budget)).documented(incarnations::properties)
+            },
+            incarnations::variants(),
+        ),
+    ];
+    models.map(Into::into).into()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {

@@ -9,10 +9,12 @@ mod variants;
 pub mod workload;
 
 use concord_systems::counter::{Acknowledged, Commit, Strategies, trace};
+use concord_systems::replay::Replayed;
 
+use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
-use crate::registry::{Budget, NotExpressible, System, family};
+use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::{Cluster, properties};
 
@@ -22,59 +24,8 @@ pub use protocol::{Call, Counter, Generations};
 pub const SYSTEM: System = System {
     name: "counter",
     summary: "PN-counter with per-process generations on a Merkle-CRDT key-value store",
-    models: || {
-        vec![
-            family(
-                "counter/replicated",
-                |budget| cluster(Commit::EachBump, replicated(budget)),
-                properties,
-                variants::replicated(),
-            ),
-            family(
-                "counter/recovery",
-                |budget| cluster(Commit::EachBump, recovery(budget)),
-                properties,
-                variants::recovery(),
-            ),
-            family(
-                "counter/restarts",
-                restarts,
-                properties,
-                variants::restarts(),
-            ),
-            family(
-                "counter/fetches",
-                |budget| cluster(Commit::EachBump, fetches(budget)),
-                properties,
-                variants::fetches(),
-            ),
-            family(
-                "counter/publication",
-                |budget| cluster(Commit::EachBump, publication(budget)),
-                properties,
-                variants::publication(),
-            ),
-            family(
-                "counter/grouped",
-                |budget| cluster(FLUSHED, grouped(budget)),
-                properties,
-                variants::grouped(),
-            ),
-            family(
-                "counter/deferred",
-                |budget| cluster(COUNTED, deferred(budget)),
-                properties,
-                variants::deferred(),
-            ),
-            family(
-                "counter/reads",
-                reads::correct,
-                reads::properties,
-                reads::variants(),
-            ),
-        ]
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: &[
         NotExpressible {
             id: "C-7",
@@ -103,6 +54,66 @@ pub const SYSTEM: System = System {
         },
     ],
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let models = [
+        model_with(
+            "counter/replicated",
+            |budget| {
+                Check::declared(cluster(Commit::EachBump, replicated(budget)))
+                    .documented(properties)
+            },
+            variants::replicated(),
+        ),
+        model_with(
+            "counter/recovery",
+            |budget| {
+                Check::declared(cluster(Commit::EachBump, recovery(budget))).documented(properties)
+            },
+            variants::recovery(),
+        ),
+        model_with(
+            "counter/restarts",
+            |budget| Check::declared(restarts(budget)).documented(properties),
+            variants::restarts(),
+        ),
+        model_with(
+            "counter/fetches",
+            |budget| {
+                Check::declared(cluster(Commit::EachBump, fetches(budget))).documented(properties)
+            },
+            variants::fetches(),
+        ),
+        model_with(
+            "counter/publication",
+            |budget| {
+                Check::declared(cluster(Commit::EachBump, publication(budget)))
+                    .documented(properties)
+            },
+            variants::publication(),
+        ),
+        model_with(
+            "counter/grouped",
+            |budget| Check::declared(cluster(FLUSHED, grouped(budget))).documented(properties),
+            variants::grouped(),
+        ),
+        model_with(
+            "counter/deferred",
+            |budget| Check::declared(cluster(COUNTED, deferred(budget))).documented(properties),
+            variants::deferred(),
+        ),
+        model_with(
+            "counter/reads",
+            |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
+            reads::variants(),
+        ),
+    ];
+    models.map(Into::into).into()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 const FLUSHED: Commit = Commit::Grouped(Acknowledged::Flushed);
 const COUNTED: Commit = Commit::Grouped(Acknowledged::Counted);

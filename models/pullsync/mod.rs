@@ -5,22 +5,29 @@ mod intervals;
 mod stream;
 
 use concord_systems::pullsync::trace;
+use concord_systems::replay::Replayed;
 
-use crate::registry::{NotExpressible, System};
+use crate::registry::{NotExpressible, Source, Subject, System};
 
 /// Pullsync.
 pub const SYSTEM: System = System {
     name: "pullsync",
     summary: "Chunk replication by intervals: offer, want, delivery, cursors, cancel",
-    models: || {
-        let mut models = chain::families();
-        models.push(stream::subject());
-        models.push(intervals::subject());
-        models
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: NOT_EXPRESSIBLE,
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let mut models = chain::models();
+    models.push(stream::model());
+    models.push(intervals::model());
+    models.into_iter().map(Into::into).collect()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 const NOT_EXPRESSIBLE: &[NotExpressible] = &[
     NotExpressible {

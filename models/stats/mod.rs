@@ -13,11 +13,13 @@ mod repositories;
 mod tests;
 mod variants;
 
+use concord_systems::replay::Replayed;
 use concord_systems::stats::{Layout, Op, Strategies, trace};
 
+use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
-use crate::registry::{Budget, NotExpressible, System, family};
+use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::Cluster;
 
@@ -27,29 +29,8 @@ pub use protocol::{Call, Identities, Stats};
 pub const SYSTEM: System = System {
     name: "stats",
     summary: "Per-node counters for tweet statistics on a Merkle-CRDT store, before generations",
-    models: || {
-        vec![
-            family(
-                "stats/documented",
-                |budget| cluster(Layout::Documented, documented(budget)),
-                properties::documented,
-                variants::documented(),
-            ),
-            family(
-                "stats/shipped",
-                |budget| cluster(Layout::Shipped, shipped(budget)),
-                properties::shipped,
-                variants::shipped(),
-            ),
-            family(
-                "stats/repositories",
-                repositories::correct,
-                repositories::properties,
-                repositories::variants(),
-            ),
-        ]
-    },
-    replay: |source| trace::replay(source),
+    models,
+    replay,
     not_expressible: &[
         NotExpressible {
             id: "T-11",
@@ -68,6 +49,39 @@ pub const SYSTEM: System = System {
         },
     ],
 };
+
+fn models() -> Vec<Box<dyn Subject>> {
+    let models = [
+        model_with(
+            "stats/documented",
+            |budget| {
+                Check::declared(cluster(Layout::Documented, documented(budget)))
+                    .documented(properties::documented)
+            },
+            variants::documented(),
+        ),
+        model_with(
+            "stats/shipped",
+            |budget| {
+                Check::declared(cluster(Layout::Shipped, shipped(budget)))
+                    .documented(properties::shipped)
+            },
+            variants::shipped(),
+        ),
+        model_with(
+            "stats/repositories",
+            |budget| {
+                Check::declared(repositories::correct(budget)).documented(repositories::properties)
+            },
+            repositories::variants(),
+        ),
+    ];
+    models.map(Into::into).into()
+}
+
+fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
+    trace::replay(source)
+}
 
 /// The tweet of most workloads.
 const TWEET: u8 = 1;

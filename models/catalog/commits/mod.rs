@@ -9,15 +9,19 @@ use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker;
-use crate::registry::{Subject, family};
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
 
 /// The models.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
-    vec![family("catalog/commits", correct, properties, variants())]
+pub(super) fn models() -> Vec<Named> {
+    vec![model_with(
+        "catalog/commits",
+        |budget| Check::declared(correct(budget)).documented(properties),
+        variants(),
+    )]
 }
 
 /// Nodes that judge, each by its own engine.

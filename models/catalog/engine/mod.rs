@@ -11,16 +11,20 @@ use concord_systems::catalog::{Engine, EngineRoute, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker;
-use crate::registry::{Subject, family};
 
 use properties::{correct, properties, variants};
 
 /// The models.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
+pub(super) fn models() -> Vec<Named> {
     vec![
-        family("catalog/engine", correct, properties, variants()),
-        registrations::subject(),
+        model_with(
+            "catalog/engine",
+            |budget| Check::declared(correct(budget)).documented(properties),
+            variants(),
+        ),
+        registrations::model(),
     ]
 }
 

@@ -6,8 +6,9 @@ use concord_systems::catalog::{Engine, Level, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
-use crate::registry::{Budget, Status, Subject, VariantOf, family};
+use crate::registry::{Budget, Status, VariantOf};
 
 /// What may be registered, again and again.
 const RANGES: [(&[u8], Option<&[u8]>); 4] = [
@@ -289,6 +290,10 @@ fn variants() -> Vec<Variant> {
 }
 
 /// `catalog/registrations`.
-pub(super) fn subject() -> Box<dyn Subject> {
-    family("catalog/registrations", correct, properties, variants())
+pub(super) fn model() -> Named {
+    model_with(
+        "catalog/registrations",
+        |budget| Check::declared(correct(budget)).documented(properties),
+        variants(),
+    )
 }

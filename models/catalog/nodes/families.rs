@@ -2,63 +2,68 @@
 
 use concord_systems::catalog::{Admission, Level, Settings};
 
-use crate::registry::{Budget, Subject, family};
+use crate::check::{Check, Named, model_with};
+use crate::registry::Budget;
 
 use super::properties::properties;
 use super::workload::{Client, Edit, Write};
 use super::{Nodes, variants};
 
-pub(super) fn subjects() -> Vec<Box<dyn Subject>> {
+pub(super) fn models() -> Vec<Named> {
     vec![
-        family("catalog/saves", saves, properties, variants::saves()),
-        family(
+        model_with(
+            "catalog/saves",
+            |budget| Check::declared(saves(budget)).documented(properties),
+            variants::saves(),
+        ),
+        model_with(
             "catalog/histories",
-            histories,
-            properties,
+            |budget| Check::declared(histories(budget)).documented(properties),
             variants::histories(),
         ),
-        family("catalog/tables", tables, properties, variants::tables()),
-        family(
+        model_with(
+            "catalog/tables",
+            |budget| Check::declared(tables(budget)).documented(properties),
+            variants::tables(),
+        ),
+        model_with(
             "catalog/permissive",
-            permissive,
-            properties,
+            |budget| Check::declared(permissive(budget)).documented(properties),
             variants::permissive(),
         ),
-        family(
+        model_with(
             "catalog/bootstraps",
-            bootstraps,
-            properties,
+            |budget| Check::declared(bootstraps(budget)).documented(properties),
             variants::bootstraps(),
         ),
-        family("catalog/deltas", deltas, properties, variants::deltas()),
-        family(
+        model_with(
+            "catalog/deltas",
+            |budget| Check::declared(deltas(budget)).documented(properties),
+            variants::deltas(),
+        ),
+        model_with(
             "catalog/rollbacks",
-            rollbacks,
-            properties,
+            |budget| Check::declared(rollbacks(budget)).documented(properties),
             variants::rollbacks(),
         ),
-        family(
+        model_with(
             "catalog/delta_rollbacks",
-            delta_rollbacks,
-            properties,
+            |budget| Check::declared(delta_rollbacks(budget)).documented(properties),
             variants::rollbacks(),
         ),
-        family(
+        model_with(
             "catalog/foreign_writes",
-            foreign_writes,
-            properties,
+            |budget| Check::declared(foreign_writes(budget)).documented(properties),
             variants::rollbacks(),
         ),
-        family(
+        model_with(
             "catalog/foreign_deltas",
-            foreign_deltas,
-            properties,
+            |budget| Check::declared(foreign_deltas(budget)).documented(properties),
             variants::rollbacks(),
         ),
-        family(
+        model_with(
             "catalog/clean_up",
-            clean_up,
-            properties,
+            |budget| Check::declared(clean_up(budget)).documented(properties),
             variants::clean_up(),
         ),
     ]

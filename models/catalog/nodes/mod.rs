@@ -20,16 +20,16 @@ use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
-use crate::registry::Subject;
 
 use history::{History, Intent, Met, Wrong};
 use oracle::{Op, Ret};
 use workload::{Client, Edit, Write};
 
 /// The models.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
-    families::subjects()
+pub(super) fn models() -> Vec<Named> {
+    families::models()
 }
 
 /// Nodes, their clients, and what else may happen.

@@ -14,25 +14,23 @@ use concord_systems::catalog::{Change, Delta, Error, Route};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim};
-use crate::registry::{Subject, family};
 
 use properties::{correct, properties, variants, variants_of_level_one};
 use writing::Fields;
 
 /// The models: records of level 1, and of level 2.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
+pub(super) fn models() -> Vec<Named> {
     vec![
-        family(
+        model_with(
             "catalog/records",
-            |budget| correct(Level::One, budget),
-            properties,
+            |budget| Check::declared(correct(Level::One, budget)).documented(properties),
             variants_of_level_one(),
         ),
-        family(
+        model_with(
             "catalog/records_v2",
-            |budget| correct(Level::Two, budget),
-            properties,
+            |budget| Check::declared(correct(Level::Two, budget)).documented(properties),
             variants(),
         ),
     ]

@@ -12,8 +12,9 @@ use concord_systems::catalog::{
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
-use crate::registry::{Budget, Status, Subject, VariantOf, family};
+use crate::registry::{Budget, Status, VariantOf};
 
 use oracle::History;
 
@@ -551,6 +552,10 @@ fn variants() -> Vec<Variant> {
 }
 
 /// `catalog/store`.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
-    vec![family("catalog/store", correct, properties, variants())]
+pub(super) fn models() -> Vec<Named> {
+    vec![model_with(
+        "catalog/store",
+        |budget| Check::declared(correct(budget)).documented(properties),
+        variants(),
+    )]
 }

@@ -12,9 +12,10 @@ use std::sync::Arc;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Chunk, Mode, Settings, SmallData, Strategies, Worker, limits};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Links, Order, Timers};
-use crate::registry::{Budget, Subject, VariantOf, family};
+use crate::registry::{Budget, VariantOf};
 
 use properties::{Cluster, properties};
 
@@ -42,26 +43,31 @@ const fn chunk(address: u8) -> Chunk<Ids> {
 }
 
 /// The models.
-pub(super) fn families() -> Vec<Box<dyn Subject>> {
+pub(super) fn models() -> Vec<Named> {
     vec![
-        family("pullsync/cancels", cancels, properties, variants::cancels()),
-        family(
+        model_with(
+            "pullsync/cancels",
+            |budget| Check::declared(cancels(budget)).documented(properties),
+            variants::cancels(),
+        ),
+        model_with(
             "pullsync/restarts",
-            restarts,
-            properties,
+            |budget| Check::declared(restarts(budget)).documented(properties),
             variants::restarts(),
         ),
-        family(
+        model_with(
             "pullsync/neighbours",
-            neighbours,
-            properties,
+            |budget| Check::declared(neighbours(budget)).documented(properties),
             variants::neighbours(),
         ),
-        family("pullsync/stores", stores, properties, variants::stores()),
-        family(
+        model_with(
+            "pullsync/stores",
+            |budget| Check::declared(stores(budget)).documented(properties),
+            variants::stores(),
+        ),
+        model_with(
             "pullsync/forgeries",
-            forgeries,
-            properties,
+            |budget| Check::declared(forgeries(budget)).documented(properties),
             variants::forgeries(),
         ),
     ]

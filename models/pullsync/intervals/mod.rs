@@ -10,8 +10,9 @@ use concord_systems::pullsync::{Gap, IntervalSet};
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
-use crate::registry::{Budget, Status, Subject, VariantOf, family};
+use crate::registry::{Budget, Status, VariantOf};
 
 use oracle::{Held, Spans};
 
@@ -427,6 +428,10 @@ fn variants() -> Vec<Variant> {
 }
 
 /// `pullsync/intervals`.
-pub(super) fn subject() -> Box<dyn Subject> {
-    family("pullsync/intervals", correct, properties, variants())
+pub(super) fn model() -> Named {
+    model_with(
+        "pullsync/intervals",
+        |budget| Check::declared(correct(budget)).documented(properties),
+        variants(),
+    )
 }

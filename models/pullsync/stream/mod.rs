@@ -15,8 +15,8 @@ use concord_systems::pullsync::{
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
-use crate::registry::{Subject, family};
 
 use pipe::Pipe;
 use properties::{correct, properties, variants};
@@ -27,8 +27,12 @@ const SERVER: Address = Address([0x80; HASH_SIZE]);
 const PULLER: Address = Address([0xc0; HASH_SIZE]);
 
 /// The model.
-pub(super) fn subject() -> Box<dyn Subject> {
-    family("pullsync/stream", correct, properties, variants())
+pub(super) fn model() -> Named {
+    model_with(
+        "pullsync/stream",
+        |budget| Check::declared(correct(budget)).documented(properties),
+        variants(),
+    )
 }
 
 /// A puller, a server and what is between them.
