@@ -447,18 +447,6 @@ impl Protocol for Lives {
         ticks.collect()
     }
 
-    fn queries(&self, _: &Running) -> Vec<()> {
-        Vec::new()
-    }
-
-    fn publications(&self, _: &Running) -> Vec<(u32, Packet)> {
-        Vec::new()
-    }
-
-    fn answer(&self, _: &Running, (): &()) -> Option<()> {
-        None
-    }
-
     fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {
         if let Cause::DataLoss = seen.cause {
             // Which client calls which node is in its number: client and node are the same.

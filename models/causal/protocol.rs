@@ -389,18 +389,6 @@ impl Protocol for Causal {
         matches!(tick, Tick::Flush(_))
     }
 
-    fn queries(&self, _: &State) -> Vec<()> {
-        Vec::new()
-    }
-
-    fn publications(&self, _: &State) -> Vec<(u32, Packet)> {
-        Vec::new()
-    }
-
-    fn answer(&self, _: &State, (): &()) -> Option<()> {
-        None
-    }
-
     fn claims_note_reads(&self) -> bool {
         true
     }

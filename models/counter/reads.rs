@@ -283,10 +283,6 @@ impl Checkable for Reads {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let name = |key: &u8| KEYS[usize::from(*key)];
         match action {

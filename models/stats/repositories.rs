@@ -392,10 +392,6 @@ impl Checkable for Repositories {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         match action {
             Action::Start(Crdt::With) => "start".to_owned(),

@@ -116,10 +116,6 @@ impl Checkable for Commits {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let node = |node: &u8| NODES[usize::from(*node)];
         let key = |key: &u8| String::from_utf8_lossy(KEYS[usize::from(*key)]).into_owned();

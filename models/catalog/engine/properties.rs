@@ -140,10 +140,6 @@ impl Checkable for Engines {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let name = |key: &[u8]| String::from_utf8_lossy(key).into_owned();
         match action {

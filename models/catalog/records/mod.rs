@@ -371,10 +371,6 @@ impl Checkable for Records {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         match action {
             Action::Set(field) => self.fields.describe(*field),

@@ -355,10 +355,6 @@ impl Checkable for Stores {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let key = |key: &u8| KEY_NAMES[usize::from(*key)];
         let client = |client: &u8| CLIENT_NAMES[usize::from(*client)];

@@ -624,18 +624,6 @@ impl Protocol for Chain {
         ticks
     }
 
-    fn queries(&self, _: &Member) -> Vec<()> {
-        Vec::new()
-    }
-
-    fn publications(&self, _: &Member) -> Vec<(u32, Packet)> {
-        Vec::new()
-    }
-
-    fn answer(&self, _: &Member, (): &()) -> Option<()> {
-        None
-    }
-
     fn claims_note_reads(&self) -> bool {
         true
     }

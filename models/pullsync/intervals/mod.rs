@@ -272,10 +272,6 @@ impl Checkable for Sets {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let name = |set: &u8| NAMES[usize::from(*set)];
         let span = |span: &u8| self.spans[usize::from(*span)];

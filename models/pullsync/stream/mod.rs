@@ -277,10 +277,6 @@ impl Checkable for Stream {
         }
     }
 
-    fn instance_of(&self, _: &Action) -> u64 {
-        0
-    }
-
     fn describe(&self, action: &Action) -> String {
         let reader = |to: &To| match to {
             To::Server => "server",

@@ -21,7 +21,8 @@ use crate::readable;
 /// the highest number that it hears of, with everything that this trait asks for:
 ///
 /// ```
-/// use concord_checker::checker::{self, Claim, Fairness, Job, Judgement, Limits};
+/// use concord_checker::Check;
+/// use concord_checker::checker::{Claim, Fairness};
 /// use concord_checker::cluster::{
 ///     ClientProgram, Cluster, ClusterBounds, Effect, Event, Faults, Protocol, Seen, State,
 /// };
@@ -82,18 +83,6 @@ use crate::readable;
 ///
 ///     fn ticks(&self, highest: &u8) -> Vec<()> {
 ///         Vec::from_iter((*highest > 0).then_some(()))
-///     }
-///
-///     fn queries(&self, _: &u8) -> Vec<()> {
-///         Vec::new()
-///     }
-///
-///     fn publications(&self, _: &u8) -> Vec<(u32, u8)> {
-///         Vec::new()
-///     }
-///
-///     fn answer(&self, _: &u8, _: &()) -> Option<()> {
-///         None
 ///     }
 ///
 ///     fn observe(&self, _: &mut (), _: &Seen<'_, Self>) {}
@@ -157,13 +146,8 @@ use crate::readable;
 ///         },
 ///         ..ClusterBounds::default()
 ///     };
-///     let job = Job {
-///         model: "highest/replicated",
-///         variant: None,
-///     };
 ///     let cluster = Cluster::new(Highest, bounds, claims);
-///     let outcome = checker::check(&cluster, job, &Limits::default(), &());
-///     assert_eq!(outcome.run.judgement(), Judgement::Pass, "{outcome:?}");
+///     Check::new(cluster).run().assert_holds();
 /// }
 /// ```
 pub trait Protocol: Debug + Send + Sync + Sized + 'static {
@@ -277,19 +261,25 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         true
     }
 
-    /// Outstanding requests.
-    fn queries(&self, machine: &Self::Machine) -> Vec<Self::Query>;
+    /// Outstanding requests. Defaults to none.
+    fn queries(&self, _machine: &Self::Machine) -> Vec<Self::Query> {
+        Vec::new()
+    }
 
     /// Whether an outstanding request ever times out.
     fn may_give_up(&self, _machine: &Self::Machine, _query: &Self::Query) -> bool {
         true
     }
 
-    /// Broadcasts whose outcome the machine awaits, each with its ticket.
-    fn publications(&self, machine: &Self::Machine) -> Vec<(u32, Self::Message)>;
+    /// Broadcasts whose outcome the machine awaits, each with its ticket. Defaults to none.
+    fn publications(&self, _machine: &Self::Machine) -> Vec<(u32, Self::Message)> {
+        Vec::new()
+    }
 
-    /// What this running machine answers when a peer asks it.
-    fn answer(&self, machine: &Self::Machine, query: &Self::Query) -> Option<Self::Answer>;
+    /// What this running machine answers when a peer asks it. Defaults to no answer.
+    fn answer(&self, _machine: &Self::Machine, _query: &Self::Query) -> Option<Self::Answer> {
+        None
+    }
 
     /// A damaged form of `answer`, if damage is to be considered.
     fn corrupt(&self, _answer: Self::Answer) -> Option<Self::Answer> {

@@ -147,18 +147,6 @@ impl<R: Replica> Protocol for Replicas<R> {
         Vec::from_iter((R::TIMER.is_some() && replica.awaits_timer()).then_some(()))
     }
 
-    fn queries(&self, _: &R) -> Vec<()> {
-        Vec::new()
-    }
-
-    fn publications(&self, _: &R) -> Vec<(u32, R::Message)> {
-        Vec::new()
-    }
-
-    fn answer(&self, _: &R, (): &()) -> Option<()> {
-        None
-    }
-
     fn observe(&self, (): &mut (), _: &Seen<'_, Self>) {}
 
     fn write_name(&self, _: &R) -> &'static str {

@@ -48,7 +48,11 @@ pub trait Checkable:
 
     /// Tells apart actions of one kind to which fairness is owed separately: delivering one
     /// message does not discharge the obligation to deliver another.
-    fn instance_of(&self, action: &Self::Action) -> u64;
+    ///
+    /// By default, all actions of a kind are one instance, so taking any of them satisfies fairness.
+    fn instance_of(&self, _action: &Self::Action) -> u64 {
+        0
+    }
 
     /// One line for people, for example `deliver {B1} a->b`.
     fn describe(&self, action: &Self::Action) -> String;
