@@ -10,7 +10,7 @@ use concord_systems::counter::{
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::registry::{Budget, Status, VariantOf};
@@ -245,10 +245,6 @@ impl Model for Reads {
             Self::returned(&mut process, result);
         }
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

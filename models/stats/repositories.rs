@@ -10,7 +10,7 @@ use concord_systems::stats::{
     CallId, Disk, Failure, Input, Layout, Op, Output, Query, Returns, Stat, State, Strategies, Text,
 };
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
 use crate::registry::{Budget, Status, VariantOf};
@@ -349,10 +349,6 @@ impl Model for Repositories {
             Action::Read(counter, trouble) => Self::read(&mut node, counter, trouble)?,
         }
         Some(node)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

@@ -7,10 +7,9 @@ mod properties;
 use bytes::Bytes;
 use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
-use crate::checker;
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
@@ -338,9 +337,5 @@ impl Model for Commits {
         let mut process = last.clone();
         self.step(&mut process, action)?;
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&checker::claims(properties(self)))
     }
 }

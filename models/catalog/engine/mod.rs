@@ -9,10 +9,9 @@ use bytes::Bytes;
 use concord_systems::catalog::engine::Prepared;
 use concord_systems::catalog::{Engine, EngineRoute, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
-use crate::checker;
 
 use properties::{correct, properties, variants};
 
@@ -309,9 +308,5 @@ impl Model for Engines {
         let mut process = last.clone();
         self.step(&mut process, action)?;
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&checker::claims(properties(self)))
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use concord_systems::catalog::strategy::EqualStarts;
 use concord_systems::catalog::{Engine, Level, Settings};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
@@ -135,10 +135,6 @@ impl Model for Registry {
             }
         }
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

@@ -12,7 +12,7 @@ use concord_systems::catalog::codec::{
 use concord_systems::catalog::strategy::{Level, Settings};
 use concord_systems::catalog::{Change, Delta, Error, Route};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim};
@@ -318,10 +318,6 @@ impl Model for Records {
             writing.draft = self.fields.first();
         }
         Some(writing)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

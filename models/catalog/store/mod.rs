@@ -10,7 +10,7 @@ use concord_systems::catalog::{
     CommitAt, Error, KeyRange, Memory, Mutation, Op, Store, Strategies,
 };
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
@@ -302,10 +302,6 @@ impl Model for Stores {
             Action::Read(ts) => process.read(ts),
         }
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

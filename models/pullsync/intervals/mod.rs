@@ -8,7 +8,7 @@ use concord_systems::pullsync::strategy::{
 };
 use concord_systems::pullsync::{Gap, IntervalSet};
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
@@ -236,10 +236,6 @@ impl Model for Sets {
             Action::Next(set, ceiling) => self.next(&mut process, set, ceiling),
         }
         Some(process)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 

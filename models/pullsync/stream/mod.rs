@@ -13,7 +13,7 @@ use concord_systems::pullsync::{
     Address, Batches, Chunk, Disk, Real, Server, Storage as _, Strategies, chunk, wire,
 };
 use serde::{Deserialize, Serialize};
-use stateright::{Model, Property as Peer};
+use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
@@ -250,10 +250,6 @@ impl Model for Stream {
         let mut state = last.clone();
         self.step(&mut state, action)?;
         Some(state)
-    }
-
-    fn properties(&self) -> Vec<Peer<Self>> {
-        checker::safety(&self.claims())
     }
 }
 
