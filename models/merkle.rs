@@ -6,7 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use concord_systems::merkle::{Block, Disk, Ids};
 use serde_json::Value;
 
+use crate::cluster::{ClientProgram, ClusterBounds, Protocol, Publications, Timers};
 use crate::readable;
+
+/// Returns the bounds that workloads start from: two replicas with these clients, and no faults.
+pub(crate) fn pair<P: Protocol>(clients: &[(usize, &[P::Call])]) -> ClusterBounds<P> {
+    ClusterBounds {
+        replicas: 2,
+        timers: Timers::AfterDelivery,
+        publications: Publications::AtOnce,
+        clients: ClientProgram::of(clients),
+        ..ClusterBounds::default()
+    }
+}
 
 /// Whether every entry is the greatest write, by height and then by value, among the blocks merged
 /// for its key, and no key is without its entry. A block merged by a step that a crash cut short is

@@ -49,17 +49,13 @@ pub const SYSTEM: System = System {
 };
 
 fn models() -> Vec<Box<dyn Subject>> {
+    let model = |name, build: fn(Budget) -> Threads, variants| {
+        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        model_with(name, check, variants)
+    };
     let models = [
-        model_with(
-            "broadcast/capacity_one",
-            |budget| Check::declared(capacity_one(budget)).documented(properties),
-            variants(ONE),
-        ),
-        model_with(
-            "broadcast/capacity_two",
-            |budget| Check::declared(capacity_two(budget)).documented(properties),
-            variants(TWO),
-        ),
+        model("broadcast/capacity_one", capacity_one, variants(ONE)),
+        model("broadcast/capacity_two", capacity_two, variants(TWO)),
     ];
     models.map(Into::into).into()
 }

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::calls::framed::create;
 use super::protocol::{Call, Wire};
 use super::{group, text};
+use crate::check::Check;
 use crate::checker::{Claim, Fairness, Stated, claims};
 use crate::cluster::{
     self, Cause, ClientProgram, ClusterBounds, Effect, Event, Faults, Protocol, Seen, Timers,
@@ -102,7 +103,7 @@ pub(super) struct History {
 /// Node `a` submits before and after it loses its directory, or as much of it as came after its last start.
 /// Within full bounds a third member may miss messages that only the lost directory had; a node whose peers
 /// never met its former life could not tell, so all have met there.
-pub(super) fn cluster(budget: Budget) -> Cluster {
+pub(super) fn check(budget: Budget) -> Check<Cluster> {
     let (replicas, crashes) = match budget {
         Budget::Quick => (2, 2),
         Budget::Full => (3, 1),
@@ -125,11 +126,12 @@ pub(super) fn cluster(budget: Budget) -> Cluster {
         acquainted: budget == Budget::Full,
         fair: true,
     };
-    Cluster::new(lives, bounds, |cluster| claims(properties(cluster)))
+    let cluster = Cluster::new(lives, bounds, |cluster| claims(properties(cluster)));
+    Check::declared(cluster).documented(properties)
 }
 
 /// What such nodes claim.
-pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = match cluster.protocol.fair {
         true => Fairness {
             weak: &["start"],

@@ -37,47 +37,21 @@ pub const SYSTEM: System = System {
 
 fn models() -> Vec<Box<dyn Subject>> {
     let models = [
-        model_with(
-            "causal/text",
-            |budget| {
-                let mut cluster = cluster(Profile::Text, text_bounds(budget));
-                // Any other step may come between receiving and applying.
-                if budget == Budget::Full {
-                    cluster.protocol.applies = Applies::Anytime;
-                }
-                Check::declared(cluster).documented(properties)
-            },
-            variants::text(),
-        ),
-        model_with(
-            "causal/framed",
-            |budget| {
-                Check::declared(cluster(Profile::Framed, framed_bounds(budget)))
-                    .documented(properties)
-            },
-            variants::framed(),
-        ),
+        model_with("causal/text", text, variants::text()),
+        model_with("causal/framed", framed, variants::framed()),
         model_with(
             "causal/text_operations",
-            |budget| {
-                Check::declared(operations(Profile::Text, text_operations(budget)))
-                    .documented(properties::of_operations)
-            },
+            text_operations,
             variants::text_operations(),
         ),
         model_with(
             "causal/framed_operations",
-            |budget| {
-                Check::declared(operations(Profile::Framed, framed_operations(budget)))
-                    .documented(properties::of_operations)
-            },
+            framed_operations,
             variants::framed_operations(),
         ),
         model_with(
             "causal/incarnations",
-            |budget| {
-                Check::declared(incarnations::cluster(budget)).documented(incarnations::properties)
-            },
+            incarnations::check,
             incarnations::variants(),
         ),
     ];
@@ -167,17 +141,20 @@ fn group(profile: Profile, members: usize, preset: u64) -> Causal {
 }
 
 /// Two messages of one node, of which the second is no operation, and one of another.
-fn text_bounds(budget: Budget) -> Bounds {
+fn text(budget: Budget) -> Check<Cluster> {
     use calls::text::{create, send};
+    let mut group = group(Profile::Text, MEMBERS, 0);
     let mut bounds = bounds(&[create("M", "t1"), send("?")], &[create("M", "t2")]);
     if budget == Budget::Full {
+        // Any other step may come between receiving and applying.
+        group.applies = Applies::Anytime;
         bounds.faults.losses = 0;
     }
-    bounds
+    check(group, bounds)
 }
 
 /// Likewise. Within full bounds a second crash may strike, also in the midst of a recovery.
-fn framed_bounds(budget: Budget) -> Bounds {
+fn framed(budget: Budget) -> Check<Cluster> {
     use calls::framed::{create, send_empty};
     let mut bounds = bounds(
         &[create("M", "t1"), send_empty("store")],
@@ -188,12 +165,12 @@ fn framed_bounds(budget: Budget) -> Bounds {
         bounds.faults.duplicates = 0;
         bounds.never = &[FAULTY];
     }
-    bounds
+    check(group(Profile::Framed, MEMBERS, 0), bounds)
 }
 
 fn bounds(first: &[Call], second: &[Call]) -> Bounds {
     Bounds {
-        replicas: 3,
+        replicas: MEMBERS,
         started: true,
         timers: Timers::AfterDelivery,
         clients: ClientProgram::of(&[(0, first), (1, second)]),
@@ -209,20 +186,19 @@ fn bounds(first: &[Call], second: &[Call]) -> Bounds {
     }
 }
 
+const MEMBERS: usize = 3;
 const FAULTY: &str = "crash_between_faulty_writes";
 
-/// The correct cluster of these bounds.
-fn cluster(profile: Profile, bounds: Bounds) -> Cluster {
-    let members = bounds.replicas;
-    Cluster::new(group(profile, members, 0), bounds, |cluster| {
-        claims(properties(cluster))
-    })
+/// Returns the check of a correct group within these bounds.
+fn check(group: Causal, bounds: Bounds) -> Check<Cluster> {
+    let cluster = Cluster::new(group, bounds, |cluster| claims(properties(cluster)));
+    Check::declared(cluster).documented(properties)
 }
 
 /// Every operation of the text profile, where nothing fails.
-fn text_operations(budget: Budget) -> [Vec<Call>; 2] {
+fn text_operations(budget: Budget) -> Check<Cluster> {
     use calls::text::{append, create, delete, expunge, rename, send, store};
-    let first = vec![
+    let first = [
         create("M", "t1"),
         append("M", "m", "t2"),
         store("M", "m", "n", "t3"),
@@ -233,11 +209,11 @@ fn text_operations(budget: Budget) -> [Vec<Call>; 2] {
         second.push(delete("M"));
     }
     second.push(send("?"));
-    [first, second]
+    operations(Profile::Text, &first, &second)
 }
 
 /// Every operation of the framed profile, where nothing fails.
-fn framed_operations(budget: Budget) -> [Vec<Call>; 2] {
+fn framed_operations(budget: Budget) -> Check<Cluster> {
     use calls::framed::{append, create, delete, expunge, send_empty, store};
     let mut first = vec![create("M", "t1"), append("M", "t2"), store("M", "t2", "t3")];
     let mut second = vec![
@@ -250,21 +226,22 @@ fn framed_operations(budget: Budget) -> [Vec<Call>; 2] {
         second.push(store("M", "u2", "u4"));
     }
     second.push(send_empty("store"));
-    [first, second]
+    operations(Profile::Framed, &first, &second)
 }
 
 /// A correct pair of nodes, each with a client.
-fn operations(profile: Profile, [first, second]: [Vec<Call>; 2]) -> Cluster {
+fn operations(profile: Profile, first: &[Call], second: &[Call]) -> Check<Cluster> {
     let bounds = Bounds {
         replicas: 2,
         started: true,
         timers: Timers::AfterDelivery,
-        clients: ClientProgram::of(&[(0, &first), (1, &second)]),
+        clients: ClientProgram::of(&[(0, first), (1, second)]),
         // What arrives is applied at once, and nothing is left over by a crash.
         never: &["apply"],
         ..Bounds::default()
     };
-    Cluster::new(group(profile, 2, 0), bounds, |cluster| {
+    let cluster = Cluster::new(group(profile, 2, 0), bounds, |cluster| {
         claims(properties::of_operations(cluster))
-    })
+    });
+    Check::declared(cluster).documented(properties::of_operations)
 }

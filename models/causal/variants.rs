@@ -21,19 +21,11 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Cluster>;
 
-/// The faults of variants that need no other.
-const ONE_CRASH: Faults = Faults {
-    crashes: 1,
-    data_losses: 0,
-    closes: 0,
-    losses: 0,
-    damages: 0,
-    duplicates: 0,
-    partitions: 0,
-    failed_queries: 0,
-    corrupt_answers: 0,
-    failed_publications: 0,
-};
+/// Replaces the fault budgets with a single crash.
+fn allow_one_crash(cluster: &mut Cluster) {
+    cluster.bounds.faults = Faults::default();
+    cluster.bounds.faults.crashes = 1;
+}
 
 /// Changes how every node chooses, and opens the crash points that correct nodes do not have.
 fn choose(cluster: &mut Cluster, change: impl Fn(&mut Strategies)) {
@@ -65,7 +57,7 @@ fn common(profile: Profile) -> Vec<Variant> {
             "The own clock entry is durable before the message: a crash in between skips a number.",
             |cluster| {
                 choose(cluster, |how| how.submit_order = SubmitOrder::ClockFirst);
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
             },
         ),
         Variant::upstream(
@@ -100,18 +92,13 @@ fn common(profile: Profile) -> Vec<Variant> {
             "The clock file is overwritten in place: a crash leaves a prefix of it.",
             move |cluster| {
                 choose(cluster, |how| how.clock_save = ClockSave::InPlace);
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
                 // What is cut is the entry of the last member.
-                let (first, last) = match profile {
-                    Profile::Text => (
-                        calls::text::create("M", "t1"),
-                        calls::text::create("N", "t2"),
-                    ),
-                    Profile::Framed => (
-                        calls::framed::create("M", "t1"),
-                        calls::framed::create("N", "t2"),
-                    ),
+                let create = match profile {
+                    Profile::Text => calls::text::create,
+                    Profile::Framed => calls::framed::create,
                 };
+                let (first, last) = (create("M", "t1"), create("N", "t2"));
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[first]), (2, &[last])]);
             },
         ),
@@ -149,7 +136,7 @@ fn common(profile: Profile) -> Vec<Variant> {
              it.",
             |cluster| {
                 choose(cluster, |how| how.submit_order = SubmitOrder::StateFirst);
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
             },
         ),
         Variant::upstream(
@@ -183,7 +170,7 @@ fn common(profile: Profile) -> Vec<Variant> {
             |cluster| {
                 choose(cluster, |_| {});
                 cluster.protocol.fair = false;
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
             },
         ),
     ]
@@ -217,7 +204,7 @@ pub(super) fn text() -> Vec<Variant> {
              under new numbers.",
             |cluster| {
                 choose(cluster, |how| how.stamping = Stamping::AtSend);
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
             },
         ),
         Variant::upstream(
@@ -246,7 +233,7 @@ pub(super) fn text() -> Vec<Variant> {
                 choose(cluster, |how| how.removal = Removal::InPlace);
                 cluster.protocol.applies = Applies::Anytime;
                 cluster.bounds.timers = Timers::Anytime;
-                cluster.bounds.faults = ONE_CRASH;
+                allow_one_crash(cluster);
             },
         ),
         Variant::upstream(

@@ -13,7 +13,8 @@ use concord_systems::replay::Replayed;
 
 use crate::check::{Check, model_with};
 use crate::checker::claims;
-use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
+use crate::cluster::{ClientProgram, ClusterBounds, Publications};
+use crate::merkle::pair;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::{Cluster, properties};
@@ -56,52 +57,18 @@ pub const SYSTEM: System = System {
 };
 
 fn models() -> Vec<Box<dyn Subject>> {
+    let model = |name, build: fn(Budget) -> Cluster, variants| {
+        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        model_with(name, check, variants)
+    };
     let models = [
-        model_with(
-            "counter/replicated",
-            |budget| {
-                Check::declared(cluster(Commit::EachBump, replicated(budget)))
-                    .documented(properties)
-            },
-            variants::replicated(),
-        ),
-        model_with(
-            "counter/recovery",
-            |budget| {
-                Check::declared(cluster(Commit::EachBump, recovery(budget))).documented(properties)
-            },
-            variants::recovery(),
-        ),
-        model_with(
-            "counter/restarts",
-            |budget| Check::declared(restarts(budget)).documented(properties),
-            variants::restarts(),
-        ),
-        model_with(
-            "counter/fetches",
-            |budget| {
-                Check::declared(cluster(Commit::EachBump, fetches(budget))).documented(properties)
-            },
-            variants::fetches(),
-        ),
-        model_with(
-            "counter/publication",
-            |budget| {
-                Check::declared(cluster(Commit::EachBump, publication(budget)))
-                    .documented(properties)
-            },
-            variants::publication(),
-        ),
-        model_with(
-            "counter/grouped",
-            |budget| Check::declared(cluster(FLUSHED, grouped(budget))).documented(properties),
-            variants::grouped(),
-        ),
-        model_with(
-            "counter/deferred",
-            |budget| Check::declared(cluster(COUNTED, deferred(budget))).documented(properties),
-            variants::deferred(),
-        ),
+        model("counter/replicated", replicated, variants::replicated()),
+        model("counter/recovery", recovery, variants::recovery()),
+        model("counter/restarts", restarts, variants::restarts()),
+        model("counter/fetches", fetches, variants::fetches()),
+        model("counter/publication", publication, variants::publication()),
+        model("counter/grouped", grouped, variants::grouped()),
+        model("counter/deferred", deferred, variants::deferred()),
         model_with(
             "counter/reads",
             |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
@@ -115,8 +82,8 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
     trace::replay(source)
 }
 
-const FLUSHED: Commit = Commit::Grouped(Acknowledged::Flushed);
-const COUNTED: Commit = Commit::Grouped(Acknowledged::Counted);
+const UP: Call = Call::Increment(0);
+const DOWN: Call = Call::Decrement(0);
 
 type Bounds = ClusterBounds<Counter>;
 
@@ -135,152 +102,85 @@ pub(crate) fn cluster(commit: Commit, bounds: Bounds) -> Cluster {
     Cluster::new(counter, bounds, |cluster| claims(properties(cluster)))
 }
 
-fn replicated(budget: Budget) -> Bounds {
-    let quick = Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&[
-            (0, &[Call::Increment(0), Call::Increment(0)]),
-            (1, &[Call::Decrement(0)]),
-        ]),
-        faults: Faults {
-            crashes: 1,
-            losses: 1,
-            duplicates: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    };
-    match budget {
-        Budget::Quick => quick,
-        Budget::Full => Bounds {
-            replicas: 3,
-            clients: ClientProgram::of(&[(0, &[Call::Increment(0)]), (1, &[Call::Decrement(0)])]),
-            faults: Faults {
-                failed_queries: 1,
-                ..quick.faults
-            },
-            ..quick
-        },
+fn replicated(budget: Budget) -> Cluster {
+    let mut bounds = pair(&[(0, &[UP, UP]), (1, &[DOWN])]);
+    bounds.faults.crashes = 1;
+    bounds.faults.losses = 1;
+    bounds.faults.duplicates = 1;
+    if budget == Budget::Full {
+        bounds.replicas = 3;
+        bounds.clients = ClientProgram::of(&[(0, &[UP]), (1, &[DOWN])]);
+        bounds.faults.failed_queries = 1;
     }
+    cluster(Commit::EachBump, bounds)
 }
 
-fn recovery(budget: Budget) -> Bounds {
+fn recovery(budget: Budget) -> Cluster {
     let writes: &[Call] = match budget {
-        Budget::Quick => &[Call::Increment(0), Call::Increment(0)],
-        Budget::Full => &[Call::Increment(0), Call::Increment(0), Call::Increment(0)],
+        Budget::Quick => &[UP, UP],
+        Budget::Full => &[UP, UP, UP],
     };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&[(0, writes), (1, &[Call::Increment(0)])]),
-        faults: Faults {
-            crashes: 1,
-            data_losses: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    }
+    let mut bounds = pair(&[(0, writes), (1, &[UP])]);
+    bounds.faults.crashes = 1;
+    bounds.faults.data_losses = 1;
+    cluster(Commit::EachBump, bounds)
 }
 
 /// Restarted nodes go on with the generation of their store.
 fn restarts(budget: Budget) -> Cluster {
-    let mut restarts = cluster(Commit::EachBump, recovery(budget));
+    let mut restarts = recovery(budget);
     restarts.protocol.generations = Generations::OfStore;
     restarts.protocol.strategies = restarts.protocol.strategies.resuming();
     restarts
 }
 
-fn fetches(budget: Budget) -> Bounds {
+fn fetches(budget: Budget) -> Cluster {
     let theirs: &[Call] = match budget {
         Budget::Quick => &[],
-        Budget::Full => &[Call::Increment(0)],
+        Budget::Full => &[UP],
     };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&[
-            (
-                0,
-                &[Call::Increment(0), Call::Increment(1), Call::Increment(0)],
-            ),
-            (1, theirs),
-        ]),
-        faults: Faults {
-            crashes: 1,
-            failed_queries: 1,
-            corrupt_answers: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    }
+    let mut bounds = pair(&[(0, &[UP, Call::Increment(1), UP]), (1, theirs)]);
+    bounds.faults.crashes = 1;
+    bounds.faults.failed_queries = 1;
+    bounds.faults.corrupt_answers = 1;
+    cluster(Commit::EachBump, bounds)
 }
 
-fn publication(budget: Budget) -> Bounds {
+fn publication(budget: Budget) -> Cluster {
     let last: &[Call] = match budget {
-        Budget::Quick => &[Call::Increment(0)],
-        Budget::Full => &[Call::Increment(0), Call::Increment(1)],
+        Budget::Quick => &[UP],
+        Budget::Full => &[UP, Call::Increment(1)],
     };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        clients: ClientProgram::of(&[(0, &[Call::Decrement(0), Call::Increment(0)]), (0, last)]),
-        faults: Faults {
-            failed_publications: 1,
-            partitions: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    }
+    let mut bounds = pair(&[(0, &[DOWN, UP]), (0, last)]);
+    bounds.publications = Publications::Awaited;
+    bounds.faults.failed_publications = 1;
+    bounds.faults.partitions = 1;
+    cluster(Commit::EachBump, bounds)
 }
 
 /// Every bump returns once it is flushed: clients share flushes.
-fn grouped(budget: Budget) -> Bounds {
-    let ours: [&[Call]; 2] = [
-        &[Call::Increment(0), Call::Increment(0)],
-        &[Call::Decrement(1)],
-    ];
-    committed_later(budget, &ours, 0)
+fn grouped(budget: Budget) -> Cluster {
+    let bounds = committed_later(budget, &[(0, &[UP, UP]), (0, &[Call::Decrement(1)])], 0);
+    cluster(Commit::Grouped(Acknowledged::Flushed), bounds)
 }
 
 /// Bumps return at once; a timer flushes, and so does a client that wants to be sure.
-fn deferred(budget: Budget) -> Bounds {
-    let ours: &[Call] = &[
-        Call::Increment(0),
-        Call::Decrement(1),
-        Call::Flush,
-        Call::Increment(0),
-    ];
-    committed_later(budget, &[ours], 1)
+fn deferred(budget: Budget) -> Cluster {
+    let calls = [UP, Call::Decrement(1), Call::Flush, UP];
+    let bounds = committed_later(budget, &[(0, &calls)], 1);
+    cluster(Commit::Grouped(Acknowledged::Counted), bounds)
 }
 
 /// Clients of one node, whose other node receives and within full bounds also counts.
-fn committed_later(budget: Budget, ours: &[&[Call]], duplicates: u8) -> Bounds {
-    let mut clients: Vec<(usize, &[Call])> = ours.iter().map(|calls| (0, *calls)).collect();
-    let faults = match budget {
-        Budget::Quick => Faults {
-            crashes: 1,
-            losses: 1,
-            duplicates,
-            ..Faults::default()
-        },
-        Budget::Full => {
-            clients.push((1, &[Call::Decrement(0)]));
-            Faults {
-                crashes: 1,
-                ..Faults::default()
-            }
+fn committed_later(budget: Budget, clients: &[(usize, &[Call])], duplicates: u8) -> Bounds {
+    let mut bounds: Bounds = pair(clients);
+    bounds.faults.crashes = 1;
+    match budget {
+        Budget::Quick => {
+            bounds.faults.losses = 1;
+            bounds.faults.duplicates = duplicates;
         }
-    };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&clients),
-        faults,
-        ..Bounds::default()
+        Budget::Full => bounds.clients.extend(ClientProgram::of(&[(1, &[DOWN])])),
     }
+    bounds
 }

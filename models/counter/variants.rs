@@ -13,12 +13,11 @@ use crate::registry::{Status, VariantOf};
 
 use super::properties::Cluster;
 use super::protocol::{Call, Generations};
+use super::{DOWN, UP};
 
 use Status::{Fixed, Present};
 
 type Variant = VariantOf<Cluster>;
-
-const UP: Call = Call::Increment(0);
 
 /// Variants of every cluster: each needs nothing but two nodes.
 fn common() -> Vec<Variant> {
@@ -190,7 +189,7 @@ fn difference_wraps() -> Variant {
         "A read below zero wraps to a huge number.",
         |cluster| {
             cluster.protocol.strategies.difference = Difference::Wrapping;
-            cluster.bounds.clients = ClientProgram::of(&[(0, &[Call::Decrement(0)])]);
+            cluster.bounds.clients = ClientProgram::of(&[(0, &[DOWN])]);
         },
     )
 }

@@ -18,7 +18,8 @@ use concord_systems::stats::{Layout, Op, Strategies, trace};
 
 use crate::check::{Check, model_with};
 use crate::checker::claims;
-use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
+use crate::cluster::ClusterBounds;
+use crate::merkle::pair;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::Cluster;
@@ -52,29 +53,9 @@ pub const SYSTEM: System = System {
 
 fn models() -> Vec<Box<dyn Subject>> {
     let models = [
-        model_with(
-            "stats/documented",
-            |budget| {
-                Check::declared(cluster(Layout::Documented, documented(budget)))
-                    .documented(properties::documented)
-            },
-            variants::documented(),
-        ),
-        model_with(
-            "stats/shipped",
-            |budget| {
-                Check::declared(cluster(Layout::Shipped, shipped(budget)))
-                    .documented(properties::shipped)
-            },
-            variants::shipped(),
-        ),
-        model_with(
-            "stats/repositories",
-            |budget| {
-                Check::declared(repositories::correct(budget)).documented(repositories::properties)
-            },
-            repositories::variants(),
-        ),
+        model_with("stats/documented", documented, variants::documented()),
+        model_with("stats/shipped", shipped, variants::shipped()),
+        model_with("stats/repositories", repositories, repositories::variants()),
     ];
     models.map(Into::into).into()
 }
@@ -88,10 +69,8 @@ const TWEET: u8 = 1;
 /// A tweet whose id reads like a path below the likes of [`TWEET`].
 const NESTED: u8 = 0x21;
 
-type Bounds = ClusterBounds<Stats>;
-
 /// The correct statistics in these bounds.
-fn cluster(layout: Layout, bounds: Bounds) -> Cluster {
+fn cluster(layout: Layout, bounds: ClusterBounds<Stats>) -> Cluster {
     let stats = Stats {
         layout,
         strategies: Strategies::CORRECT,
@@ -118,40 +97,28 @@ fn unlike(tweet: u8, user: u8) -> Call {
 }
 
 /// Two callers of node a and one of node b.
-fn documented(budget: Budget) -> Bounds {
+fn documented(budget: Budget) -> Check<Cluster> {
     let second: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 1)],
         Budget::Full => &[like(TWEET, 1), unlike(TWEET, 1)],
     };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&[(0, &[like(TWEET, 0)]), (0, second), (1, &[like(TWEET, 0)])]),
-        faults: Faults {
-            crashes: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    }
+    let mut bounds = pair(&[(0, &[like(TWEET, 0)]), (0, second), (1, &[like(TWEET, 0)])]);
+    bounds.faults.crashes = 1;
+    Check::declared(cluster(Layout::Documented, bounds)).documented(properties::documented)
 }
 
 /// Two callers of node a, one of whom may take back what the other does.
-fn shipped(budget: Budget) -> Bounds {
+fn shipped(budget: Budget) -> Check<Cluster> {
     let first: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 0)],
         Budget::Full => &[like(TWEET, 0), like(TWEET, 1)],
     };
-    Bounds {
-        replicas: 2,
-        timers: Timers::AfterDelivery,
-        publications: Publications::AtOnce,
-        clients: ClientProgram::of(&[(0, first), (0, &[unlike(TWEET, 0)]), (1, &[like(TWEET, 0)])]),
-        faults: Faults {
-            crashes: 1,
-            losses: 1,
-            ..Faults::default()
-        },
-        ..Bounds::default()
-    }
+    let mut bounds = pair(&[(0, first), (0, &[unlike(TWEET, 0)]), (1, &[like(TWEET, 0)])]);
+    bounds.faults.crashes = 1;
+    bounds.faults.losses = 1;
+    Check::declared(cluster(Layout::Shipped, bounds)).documented(properties::shipped)
+}
+
+fn repositories(budget: Budget) -> Check<repositories::Repositories> {
+    Check::declared(repositories::correct(budget)).documented(repositories::properties)
 }

@@ -10,71 +10,43 @@ use super::workload::{Client, Edit, Write};
 use super::{Nodes, variants};
 
 pub(super) fn models() -> Vec<Named> {
+    let model = |name, build: fn(Budget) -> Nodes, variants| {
+        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        model_with(name, check, variants)
+    };
     vec![
-        model_with(
-            "catalog/saves",
-            |budget| Check::declared(saves(budget)).documented(properties),
-            variants::saves(),
-        ),
-        model_with(
-            "catalog/histories",
-            |budget| Check::declared(histories(budget)).documented(properties),
-            variants::histories(),
-        ),
-        model_with(
-            "catalog/tables",
-            |budget| Check::declared(tables(budget)).documented(properties),
-            variants::tables(),
-        ),
-        model_with(
-            "catalog/permissive",
-            |budget| Check::declared(permissive(budget)).documented(properties),
-            variants::permissive(),
-        ),
-        model_with(
-            "catalog/bootstraps",
-            |budget| Check::declared(bootstraps(budget)).documented(properties),
-            variants::bootstraps(),
-        ),
-        model_with(
-            "catalog/deltas",
-            |budget| Check::declared(deltas(budget)).documented(properties),
-            variants::deltas(),
-        ),
-        model_with(
-            "catalog/rollbacks",
-            |budget| Check::declared(rollbacks(budget)).documented(properties),
-            variants::rollbacks(),
-        ),
-        model_with(
+        model("catalog/saves", saves, variants::saves()),
+        model("catalog/histories", histories, variants::histories()),
+        model("catalog/tables", tables, variants::tables()),
+        model("catalog/permissive", permissive, variants::permissive()),
+        model("catalog/bootstraps", bootstraps, variants::bootstraps()),
+        model("catalog/deltas", deltas, variants::deltas()),
+        model("catalog/rollbacks", rollbacks, variants::rollbacks()),
+        model(
             "catalog/delta_rollbacks",
-            |budget| Check::declared(delta_rollbacks(budget)).documented(properties),
+            delta_rollbacks,
             variants::rollbacks(),
         ),
-        model_with(
+        model(
             "catalog/foreign_writes",
-            |budget| Check::declared(foreign_writes(budget)).documented(properties),
+            foreign_writes,
             variants::rollbacks(),
         ),
-        model_with(
+        model(
             "catalog/foreign_deltas",
-            |budget| Check::declared(foreign_deltas(budget)).documented(properties),
+            foreign_deltas,
             variants::rollbacks(),
         ),
-        model_with(
-            "catalog/clean_up",
-            |budget| Check::declared(clean_up(budget)).documented(properties),
-            variants::clean_up(),
-        ),
+        model("catalog/clean_up", clean_up, variants::clean_up()),
     ]
 }
 
-/// Two nodes with watchers, seeded, without clients.
-fn pair(level: Level, claimed: &'static [&'static str]) -> Nodes {
+/// `count` nodes with watchers, seeded, without clients.
+fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
     Nodes {
         settings: Settings::strict(level),
-        defaults: vec![true; 2],
-        watchers: vec![true; 2],
+        defaults: vec![true; count],
+        watchers: vec![true; count],
         batch: 1,
         clients: Vec::new(),
         writes: Vec::new(),
@@ -117,7 +89,7 @@ const SAVES: &[&str] = &[
 ];
 
 fn saves(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, SAVES);
+    let mut model = nodes(2, Level::One, SAVES);
     model.clients = vec![
         client(0, &[Edit::Fence("a")]),
         client(1, &[Edit::Split("b")]),
@@ -139,7 +111,7 @@ const HISTORIES: &[&str] = &[
 ];
 
 fn histories(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, HISTORIES);
+    let mut model = nodes(2, Level::One, HISTORIES);
     model.watchers = vec![false; 2];
     model.linear = true;
     model.writes = vec![Write::User];
@@ -170,7 +142,7 @@ const TABLES: &[&str] = &[
 
 /// Tables that strict admission refuses.
 fn tables(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, TABLES);
+    let mut model = nodes(2, Level::One, TABLES);
     model.clients = vec![
         client(0, &[Edit::Split("b"), Edit::Merge]),
         client(1, &[Edit::Revive, Edit::Overlap]),
@@ -218,7 +190,7 @@ const BOOTSTRAPS: &[&str] = &[
 
 /// Nodes that start on an empty store, one of them without routes.
 fn bootstraps(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, BOOTSTRAPS);
+    let mut model = nodes(3, Level::One, BOOTSTRAPS);
     model.defaults = vec![true, true, false];
     model.watchers = vec![false; 3];
     model.clients = vec![
@@ -273,17 +245,12 @@ const ROLLBACKS: &[&str] = &[
 
 /// A store that goes back, as if restored from a copy.
 fn rollbacks(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, ROLLBACKS);
+    let count = if budget == Budget::Full { 2 } else { 1 };
+    let mut model = nodes(count, Level::One, ROLLBACKS);
     model.seeded = false;
     model.rebootstraps = true;
     model.rollbacks = 1;
     model.clients = vec![client(0, &[Edit::Move("a", 2), Edit::Move("a", 3)])];
-    model.defaults = vec![true];
-    model.watchers = vec![true];
-    if budget == Budget::Full {
-        model.defaults = vec![true; 2];
-        model.watchers = vec![true; 2];
-    }
     model
 }
 
@@ -311,10 +278,8 @@ const FOREIGN: &[&str] = &[
 
 /// Others write reserved keys.
 fn foreign_writes(budget: Budget) -> Nodes {
-    let mut model = pair(Level::One, FOREIGN);
+    let mut model = nodes(1, Level::One, FOREIGN);
     model.seeded = false;
-    model.defaults = vec![true];
-    model.watchers = vec![true];
     model.clients = vec![client(0, &[Edit::Fence("a"), Edit::Split("b")])];
     model.writes = vec![
         Write::Route(5),
@@ -338,9 +303,7 @@ const FOREIGN_DELTAS: &[&str] = &[
 
 /// A writer without delta log, and a route that is registered with one engine only.
 fn foreign_deltas(budget: Budget) -> Nodes {
-    let mut model = pair(Level::Two, FOREIGN_DELTAS);
-    model.defaults = vec![true];
-    model.watchers = vec![true];
+    let mut model = nodes(1, Level::Two, FOREIGN_DELTAS);
     model.clients = vec![
         client(0, &[Edit::Fence("a")]),
         client(0, &[Edit::Split("b")]),
@@ -361,9 +324,7 @@ const CLEAN_UP: &[&str] = &[
 
 /// A version that jumps past the window of the delta log.
 fn clean_up(_: Budget) -> Nodes {
-    let mut model = pair(Level::Two, CLEAN_UP);
-    model.defaults = vec![true];
-    model.watchers = vec![true];
+    let mut model = nodes(1, Level::Two, CLEAN_UP);
     model.clients = vec![client(0, &[Edit::Move("a", 2)])];
     model.writes = vec![Write::Version(2200)];
     model

@@ -22,17 +22,15 @@ use writing::Fields;
 
 /// The models: records of level 1, and of level 2.
 pub(super) fn models() -> Vec<Named> {
+    let check =
+        |level| move |budget| Check::declared(correct(level, budget)).documented(properties);
     vec![
         model_with(
             "catalog/records",
-            |budget| Check::declared(correct(Level::One, budget)).documented(properties),
+            check(Level::One),
             variants_of_level_one(),
         ),
-        model_with(
-            "catalog/records_v2",
-            |budget| Check::declared(correct(Level::Two, budget)).documented(properties),
-            variants(),
-        ),
+        model_with("catalog/records_v2", check(Level::Two), variants()),
     ]
 }
 

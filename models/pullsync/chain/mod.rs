@@ -42,34 +42,25 @@ const fn chunk(address: u8) -> Chunk<Ids> {
     }
 }
 
+/// Times out the exchange of the live worker.
+const EXPIRE: Call = Call::Expire(Worker::Live);
+
+const fn upload(chunk: Chunk<Ids>) -> Call {
+    Call::Put(Mode::Upload, chunk)
+}
+
 /// The models.
 pub(super) fn models() -> Vec<Named> {
+    let model = |name, build: fn(Budget) -> Cluster, variants| {
+        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        model_with(name, check, variants)
+    };
     vec![
-        model_with(
-            "pullsync/cancels",
-            |budget| Check::declared(cancels(budget)).documented(properties),
-            variants::cancels(),
-        ),
-        model_with(
-            "pullsync/restarts",
-            |budget| Check::declared(restarts(budget)).documented(properties),
-            variants::restarts(),
-        ),
-        model_with(
-            "pullsync/neighbours",
-            |budget| Check::declared(neighbours(budget)).documented(properties),
-            variants::neighbours(),
-        ),
-        model_with(
-            "pullsync/stores",
-            |budget| Check::declared(stores(budget)).documented(properties),
-            variants::stores(),
-        ),
-        model_with(
-            "pullsync/forgeries",
-            |budget| Check::declared(forgeries(budget)).documented(properties),
-            variants::forgeries(),
-        ),
+        model("pullsync/cancels", cancels, variants::cancels()),
+        model("pullsync/restarts", restarts, variants::restarts()),
+        model("pullsync/neighbours", neighbours, variants::neighbours()),
+        model("pullsync/stores", stores, variants::stores()),
+        model("pullsync/forgeries", forgeries, variants::forgeries()),
     ]
 }
 
@@ -111,10 +102,7 @@ fn cluster(chain: Chain, bounds: Bounds) -> Cluster {
 /// is given up, its cancel may be lost.
 fn cancels(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
-    let mut bounds = bounds(&[
-        (0, &[Call::Put(Mode::Upload, Z)]),
-        (1, &[Call::Expire(Worker::Live)]),
-    ]);
+    let mut bounds = bounds(&[(0, &[upload(Z)]), (1, &[EXPIRE])]);
     bounds.faults.damages = 1;
     bounds.faults.losses = 1;
     bounds.never = &["idle"];
@@ -127,10 +115,7 @@ fn cancels(budget: Budget) -> Cluster {
 /// Pages of two chunks, likewise. A chunk is collected, a stream is cut, a node crashes.
 fn restarts(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
-    let mut bounds = bounds(&[
-        (0, &[Call::Put(Mode::Upload, Z)]),
-        (0, &[Call::Delete(X.address)]),
-    ]);
+    let mut bounds = bounds(&[(0, &[upload(Z)]), (0, &[Call::Delete(X.address)])]);
     bounds.faults.crashes = 1;
     bounds.never = &["crash_after_reset"];
     if budget == Budget::Full {
@@ -148,7 +133,7 @@ fn neighbours(budget: Budget) -> Cluster {
         (1, Mode::Cache, X),
     ];
     let mut bounds = bounds(&[
-        (0, &[Call::Put(Mode::Upload, Z)]),
+        (0, &[upload(Z)]),
         (1, &[Call::Drop, Call::Return]),
         (2, &[Call::Refuse(Failing::Put)]),
     ]);
@@ -164,7 +149,7 @@ fn neighbours(budget: Budget) -> Cluster {
 /// one that is. A node crashes and gets an older copy of its store back: what it was given at the start.
 fn stores(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, BAD)];
-    let uploads = [RESTAMPED, Z].map(|chunk| Call::Put(Mode::Upload, chunk));
+    let uploads = [RESTAMPED, Z].map(upload);
     let mut bounds = bounds(&[(0, &uploads)]);
     bounds.replicas = 2;
     bounds.faults.crashes = 1;
@@ -183,7 +168,7 @@ fn stores(budget: Budget) -> Cluster {
 /// Pages of two chunks. A server sends something else than it should, once.
 fn forgeries(_: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
-    let mut bounds = bounds(&[(0, &[Call::Put(Mode::Upload, Z)])]);
+    let mut bounds = bounds(&[(0, &[upload(Z)])]);
     bounds.faults.damages = 1;
     let mut chain = chain(3, 2, &held, &variants::forgeries());
     chain.forgeries = FORGERIES;

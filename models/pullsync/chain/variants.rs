@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use concord_systems::pullsync::Mode;
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::strategy::{
     Again, BinCheck, CancelDeadline, Collected, Content, Cursor, EarlyCancel, Epochs, Eviction,
@@ -9,7 +10,6 @@ use concord_systems::pullsync::strategy::{
     Presence, RangeCheck, Ranges, Repeats, Restamped, Returning, Sealing, SecondClose, Solicited,
     Stamps, Strategies, Syncing, Topmost, Unopened, Unregister, WrongLength, ZeroAddress,
 };
-use concord_systems::pullsync::{Mode, Worker};
 
 use crate::cluster::{ClientProgram, Faults, Timers};
 use crate::registry::{Status, VariantOf};
@@ -17,7 +17,7 @@ use crate::registry::{Status, VariantOf};
 use super::Forgery;
 use super::properties::Cluster;
 use super::protocol::Call;
-use super::{BAD, FORGERIES, RESTAMPED, W, X, Y, Z};
+use super::{BAD, EXPIRE, FORGERIES, RESTAMPED, W, X, Y, Z, upload};
 
 use Status::{Fixed, Present};
 
@@ -44,11 +44,7 @@ fn unfair() -> Variant {
             cluster.protocol.fair = false;
             cluster.bounds.timers = Timers::Anytime;
             cluster.protocol.held.clear();
-            let upload = Call::Put(Mode::Upload, Z);
-            only(
-                cluster,
-                &[(0, &[upload]), (1, &[Call::Expire(Worker::Live)])],
-            );
+            only(cluster, &[(0, &[upload(Z)]), (1, &[EXPIRE])]);
         },
     )
 }
@@ -66,9 +62,7 @@ pub(super) fn cancels() -> Vec<Variant> {
                 choose(cluster, |how| how.keys = Keys::Shared);
                 // That of the first live exchange of the last node.
                 let ask = ask(0, 0x803, 1, 4, u64::MAX);
-                cluster.bounds.faults = Faults::default();
-                cluster.bounds.clients =
-                    ClientProgram::of(&[(0, &[ask]), (2, &[Call::Expire(Worker::Live)])]);
+                only(cluster, &[(0, &[ask]), (2, &[EXPIRE])]);
             },
         ),
         Variant::upstream(
@@ -91,7 +85,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             "A cancel that comes before the registration is forgotten.",
             |cluster| {
                 choose(cluster, |how| how.early_cancel = EarlyCancel::Forgotten);
-                only(cluster, &[(1, &[Call::Expire(Worker::Live)])]);
+                only(cluster, &[(1, &[EXPIRE])]);
             },
         ),
         Variant::upstream(
@@ -104,7 +98,7 @@ pub(super) fn cancels() -> Vec<Variant> {
                 choose(cluster, |how| {
                     how.cancel_deadline = CancelDeadline::OfExchange
                 });
-                only(cluster, &[(1, &[Call::Expire(Worker::Live)])]);
+                only(cluster, &[(1, &[EXPIRE])]);
             },
         ),
         Variant::upstream(
@@ -159,7 +153,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             "A worker adds to the set as it was when its exchange began.",
             |cluster| {
                 choose(cluster, |how| how.sealing = Sealing::ReadEarly);
-                only(cluster, &[(0, &[Call::Put(Mode::Upload, Z)])]);
+                only(cluster, &[(0, &[upload(Z)])]);
             },
         ),
         Variant::upstream(
@@ -182,7 +176,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             "After a failure live asks from 1 on.",
             |cluster| {
                 choose(cluster, |how| how.live_retry = LiveRetry::One);
-                only(cluster, &[(1, &[Call::Expire(Worker::Live)])]);
+                only(cluster, &[(1, &[EXPIRE])]);
             },
         ),
         Variant::mutant(
@@ -217,10 +211,7 @@ pub(super) fn restarts() -> Vec<Variant> {
                 choose(cluster, |how| *how = Strategies::UPSTREAM);
                 only(
                     cluster,
-                    &[
-                        (0, &[Call::Put(Mode::Upload, Z), Call::Delete(Z.address)]),
-                        (1, &[Call::Expire(Worker::Live)]),
-                    ],
+                    &[(0, &[upload(Z), Call::Delete(Z.address)]), (1, &[EXPIRE])],
                 );
             },
         ),
@@ -235,11 +226,8 @@ pub(super) fn restarts() -> Vec<Variant> {
                 choose(cluster, |how| how.intervals.inside = Inside::Kept);
                 choose(cluster, |how| how.ranges = Ranges::ByCursor);
                 // Live gets beyond the cursor, and starts again from there.
-                let uploads = [Y, Z, W].map(|chunk| Call::Put(Mode::Upload, chunk));
-                only(
-                    cluster,
-                    &[(0, &uploads), (1, &[Call::Expire(Worker::Live)])],
-                );
+                let uploads = [Y, Z, W].map(upload);
+                only(cluster, &[(0, &uploads), (1, &[EXPIRE])]);
                 cluster.protocol.held.truncate(1);
                 cluster.bounds.replicas = 2;
                 limit(cluster, 1);
@@ -253,10 +241,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             "The cursor is the highest number that survives.",
             |cluster| {
                 choose(cluster, |how| how.cursor = Cursor::Surviving);
-                only(
-                    cluster,
-                    &[(0, &[Call::Put(Mode::Upload, Z), Call::Delete(Z.address)])],
-                );
+                only(cluster, &[(0, &[upload(Z), Call::Delete(Z.address)])]);
             },
         ),
         Variant::upstream(
@@ -302,12 +287,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             |cluster| {
                 choose(cluster, |how| how.lost_database = LostDatabase::Kept);
                 cluster.protocol.held.clear();
-                let calls = [
-                    Call::Put(Mode::Upload, X),
-                    Call::Put(Mode::Upload, Y),
-                    Call::Put(Mode::Upload, Z),
-                ];
-                only(cluster, &[(0, &calls)]);
+                only(cluster, &[(0, &[upload(X), upload(Y), upload(Z)])]);
                 cluster.bounds.faults.crashes = 1;
                 cluster.bounds.faults.data_losses = 1;
             },
@@ -320,13 +300,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             "Hist asks up to the cursor and live from the cursor on, whatever is sealed.",
             |cluster| {
                 choose(cluster, |how| how.ranges = Ranges::ByCursor);
-                only(
-                    cluster,
-                    &[
-                        (0, &[Call::Put(Mode::Upload, Z)]),
-                        (1, &[Call::Expire(Worker::Live)]),
-                    ],
-                );
+                only(cluster, &[(0, &[upload(Z)]), (1, &[EXPIRE])]);
             },
         ),
         Variant::mutant(
@@ -341,8 +315,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             "A chunk that is put again gets another number beside the one it has.",
             |cluster| {
                 choose(cluster, |how| how.again = Again::Numbered);
-                let puts = [Call::Put(Mode::Upload, Z), Call::Put(Mode::Upload, Z)];
-                only(cluster, &[(0, &puts)]);
+                only(cluster, &[(0, &[upload(Z), upload(Z)])]);
             },
         ),
         Variant::mutant(
@@ -351,10 +324,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             "The next number is the one after the highest that survives.",
             |cluster| {
                 choose(cluster, |how| how.numbers = Numbers::AfterSurviving);
-                only(
-                    cluster,
-                    &[(0, &[Call::Delete(Y.address), Call::Put(Mode::Upload, Z)])],
-                );
+                only(cluster, &[(0, &[Call::Delete(Y.address), upload(Z)])]);
             },
         ),
         Variant::mutant(
@@ -363,7 +333,7 @@ pub(super) fn restarts() -> Vec<Variant> {
             "An offer has one hash more than the page limit.",
             |cluster| {
                 choose(cluster, |how| how.pages = Pages::OneMore);
-                only(cluster, &[(0, &[Call::Put(Mode::Upload, Z)])]);
+                only(cluster, &[(0, &[upload(Z)])]);
             },
         ),
         unfair(),
@@ -459,7 +429,7 @@ pub(super) fn stores() -> Vec<Variant> {
             |cluster| {
                 choose(cluster, |how| how.epochs = Epochs::Ignored);
                 cluster.protocol.held = vec![(0, Mode::Upload, X)];
-                let uploads = [Y, Z].map(|chunk| Call::Put(Mode::Upload, chunk));
+                let uploads = [Y, Z].map(upload);
                 cluster.bounds.clients = ClientProgram::of(&[(0, &uploads)]);
             },
         ),
@@ -469,7 +439,7 @@ pub(super) fn stores() -> Vec<Variant> {
             "A chunk that is uploaded again keeps the stamp that it had.",
             |cluster| {
                 choose(cluster, |how| how.restamped = Restamped::Ignored);
-                only(cluster, &[(0, &[Call::Put(Mode::Upload, RESTAMPED)])]);
+                only(cluster, &[(0, &[upload(RESTAMPED)])]);
             },
         ),
         Variant::mutant(
@@ -478,7 +448,7 @@ pub(super) fn stores() -> Vec<Variant> {
             "A chunk that is uploaded again takes the new stamp under the number that it had.",
             |cluster| {
                 choose(cluster, |how| how.restamped = Restamped::InPlace);
-                only(cluster, &[(0, &[Call::Put(Mode::Upload, RESTAMPED)])]);
+                only(cluster, &[(0, &[upload(RESTAMPED)])]);
             },
         ),
         unfair(),
