@@ -1,7 +1,7 @@
 //! Predicates that the models of several systems share.
 
 use crate::checker::{Claim, Predicate, Stated};
-use crate::cluster::{Cluster, Protocol};
+use crate::cluster::{Cluster, Protocol, State};
 
 /// Returns a `sometimes` property for each of these crash points that the bounds allow.
 pub(crate) fn crashes_reached<P: Protocol>(
@@ -37,4 +37,14 @@ pub(crate) use crashed;
 pub(crate) fn all_equal<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
     let first = items.next();
     first.is_none_or(|first| items.all(|item| item == first))
+}
+
+/// No client awaits a reply.
+pub(crate) fn all_returned<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> bool {
+    !cluster.some_client_waits(state)
+}
+
+/// Returns the machines of the running nodes.
+pub(crate) fn machines<P: Protocol>(state: &State<P>) -> impl Iterator<Item = &P::Machine> {
+    state.machines().map(|(_, machine)| machine)
 }

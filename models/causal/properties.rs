@@ -1,11 +1,11 @@
 //! What causal claims on a cluster (section 8).
 
 use concord_systems::causal::strategy::Stamping;
-use concord_systems::causal::{Disk, Halt, Profile, Record, State};
+use concord_systems::causal::{Disk, Halt, Profile, Record};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
-use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
+use crate::predicates::{Crashed, all_equal, crashed, crashes_reached, machines};
 
 use super::history::{Id, is_actionable};
 use super::protocol::Causal;
@@ -204,10 +204,6 @@ const CRASHED: &[Crashed<Causal>] = crashed!(
     "apply_after_state",
     "ack_before_truncate",
 );
-
-fn machines(state: &GlobalState) -> impl Iterator<Item = &State> {
-    state.machines().map(|(_, machine)| machine)
-}
 
 /// The state records of all nodes that run.
 fn records(state: &GlobalState) -> impl Iterator<Item = (usize, &Record)> {

@@ -5,8 +5,8 @@ use concord_systems::merkle::Disk;
 
 use crate::checker::{Fairness, Predicate, Stated};
 use crate::cluster::{self, Faults, Publications};
-use crate::merkle;
-use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
+use crate::merkle::{self, Replicated, agree};
+use crate::predicates::{Crashed, all_equal, all_returned, crashed, crashes_reached, machines};
 
 use super::grouped;
 use super::oracle;
@@ -56,13 +56,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let awaits = cluster.bounds.publications == Publications::Awaited;
     let returns_late = awaits || contract == Commit::Grouped(Acknowledged::Flushed);
     let mut properties = vec![
-        Claim::always("merge_function", merge_function)
-            .stated(
-                "Every entry is the greatest write, by height and then by value, among the blocks \
-                 that its replica merged.",
-            )
-            .id("CTR-S1")
-            .witness("concurrent_heads"),
+        merkle::merge_function().id("CTR-S1"),
         Claim::always("own_heights_rise", |_, state| !state.ghost().height_fell)
             .stated("The heights of one generation's successive writes strictly increase.")
             .id("CTR-S2")
@@ -153,19 +147,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             )
             .id("CTR-S15")
             .witness("rest_after_work"),
-        Claim::always("agreement_at_rest", agreement_at_rest)
-            .stated(
-                "Running replicas with equal heads, no hole and nothing in flight have equal \
-                 entries.",
-            )
-            .id("CTR-L1")
-            .witness("rest_after_work"),
+        merkle::agreement_at_rest().id("CTR-L1"),
         Claim::always("own_publication_only", own_publication_only)
             .stated("No bump waits for the publication of another.")
             .id("CTR-L4")
             .witness("rest_after_work")
             .when(awaits),
-        leads_to("convergence", anywhere, converged)
+        leads_to("convergence", |_, _| true, Counter::converged)
             .stated("Eventually all replicas run, have equal entries and equal reads.")
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
@@ -182,13 +170,9 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .id("CTR-L4")
             .witness("rest_after_work")
             .when(returns_late),
-        Claim::sometimes("concurrent_heads", concurrent_heads)
-            .stated("Some replica has two heads at once."),
-        Claim::sometimes("rest_after_work", rest_after_work)
-            .stated("All clients are done, nothing is in flight, and replicas have equal heads."),
-        Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
-            "Every budgeted fault struck, all clients are done, and the replicas converged.",
-        ),
+        merkle::concurrent_heads(),
+        merkle::rest_after_work(),
+        merkle::converged_after_every_fault(),
         Claim::sometimes("loss_healed_by_peer", loss_healed)
             .stated("A replica that lost its data holds again all that its peer held.")
             .when(loses_data),
@@ -233,20 +217,6 @@ const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>); 3] = [
 const CRASHED: &[Crashed<Counter>] = crashed!(
     "after_", "block", "merge", "mark", "head", "dirty", "attach"
 );
-
-fn anywhere(_: &Cluster, _: &GlobalState) -> bool {
-    true
-}
-
-fn machines(state: &GlobalState) -> impl Iterator<Item = &State<Small>> {
-    state.machines().map(|(_, machine)| machine)
-}
-
-fn merge_function(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster
-        .images(state)
-        .all(merkle::entries_follow_from_blocks)
-}
 
 fn no_invention(cluster: &Cluster, state: &GlobalState) -> bool {
     let attempts = |direction, key| {
@@ -373,34 +343,25 @@ fn bounded_keys(cluster: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// Nothing is in flight and every running replica knows of no hole and has the same heads.
-fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.all_running(state)
-        && cluster.quiet(state)
-        && machines(state).all(|machine| !machine.store().disk().dirty)
-        && all_equal(machines(state).map(|machine| &machine.store().disk().heads))
-}
-
-fn agree(state: &GlobalState) -> bool {
-    all_equal(machines(state).map(|machine| &machine.store().disk().entries))
-}
-
-fn agreement_at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
-    !at_rest(cluster, state) || agree(state)
-}
-
 fn own_publication_only(_: &Cluster, state: &GlobalState) -> bool {
     machines(state).all(|machine| !machine.has_waiting_writers())
 }
 
-fn converged(cluster: &Cluster, state: &GlobalState) -> bool {
-    let read = |machine: &State<Small>| KEYS.map(|key| machine.value(&key));
-    let is_flushed = machines(state).all(|machine| !machine.has_unflushed());
-    cluster.all_running(state) && is_flushed && agree(state) && all_equal(machines(state).map(read))
-}
+impl Replicated for Counter {
+    type Ids = Small;
 
-fn all_returned(cluster: &Cluster, state: &GlobalState) -> bool {
-    !cluster.some_client_waits(state)
+    fn store(disk: &Disk<Small>) -> &Disk<Small> {
+        disk
+    }
+
+    fn converged(cluster: &Cluster, state: &GlobalState) -> bool {
+        let read = |machine: &State<Small>| KEYS.map(|key| machine.value(&key));
+        let is_flushed = machines(state).all(|machine| !machine.has_unflushed());
+        cluster.all_running(state)
+            && is_flushed
+            && agree(cluster, state)
+            && all_equal(machines(state).map(read))
+    }
 }
 
 fn fetching_at<const NODE: usize>(_: &Cluster, state: &GlobalState) -> bool {
@@ -410,21 +371,6 @@ fn fetching_at<const NODE: usize>(_: &Cluster, state: &GlobalState) -> bool {
 
 fn free_at<const NODE: usize>(cluster: &Cluster, state: &GlobalState) -> bool {
     !fetching_at::<NODE>(cluster, state)
-}
-
-fn concurrent_heads(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).any(|disk| disk.heads.len() > 1)
-}
-
-fn rest_after_work(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.clients_done(state) && at_rest(cluster, state)
-}
-
-fn converged_after_every_fault(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.spent(state) == cluster.bounds.faults
-        && cluster.clients_done(state)
-        && cluster.all_connected(state)
-        && converged(cluster, state)
 }
 
 fn hole_known(cluster: &Cluster, state: &GlobalState) -> bool {

@@ -338,14 +338,7 @@ impl Protocol for Counter {
     }
 
     fn write_name(&self, write: &Write<Small>) -> &'static str {
-        match write {
-            Write::Block(..) => "crash_block",
-            Write::Entry(..) => "crash_merge",
-            Write::Processed(_) => "crash_mark",
-            Write::Heads { .. } => "crash_head",
-            Write::Dirty(_) => "crash_dirty",
-            Write::Batch(_) => "crash_attach",
-        }
+        crate::merkle::crash_point(write)
     }
 
     fn call_name(&self, call: &Call) -> &'static str {
@@ -368,7 +361,7 @@ impl Protocol for Counter {
     }
 
     fn crash_points(&self) -> Vec<&'static str> {
-        CRASH_POINTS.to_vec()
+        crate::merkle::CRASH_POINTS.to_vec()
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
@@ -462,16 +455,6 @@ fn kept_generation(disk: &Disk<Small>, node: u8) -> Option<u8> {
     let record = blocks.find(|block| block.key.key == RECORD && block.key.node == node)?;
     Some(record.key.generation)
 }
-
-/// Every name that a crash in the midst of a step can have.
-pub(super) const CRASH_POINTS: &[&str] = &[
-    "crash_block",
-    "crash_merge",
-    "crash_mark",
-    "crash_head",
-    "crash_dirty",
-    "crash_attach",
-];
 
 impl History {
     fn note(&mut self, protocol: &Counter, seen: &Seen<'_, Counter>) {

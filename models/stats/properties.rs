@@ -1,11 +1,12 @@
 //! What the statistics claim on a cluster.
 
+use concord_systems::merkle::Disk as Store;
 use concord_systems::stats::{Disk, Op, Small, SmallKey, Stat, State};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
-use crate::merkle;
-use crate::predicates::{Crashed, all_equal, crashed, crashes_reached};
+use crate::merkle::{self, Replicated, agree, at_rest};
+use crate::predicates::{Crashed, all_returned, crashed, crashes_reached, machines};
 
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, oracle};
@@ -94,26 +95,14 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             .stated("No local counter wraps below 0.")
             .id("STA-S8")
             .witness("rest_after_work"),
-        Claim::always("merge_function", merge_function)
-            .stated(
-                "Every entry is the greatest write, by height and then by value, among the blocks \
-                 that its replica merged.",
-            )
-            .id("STA-S9")
-            .witness("concurrent_heads"),
+        merkle::merge_function().id("STA-S9"),
         Claim::always("key_isolation", key_isolation)
             .stated("A sum takes in the entries of its own tweet and statistic, and no other.")
             .id("STA-S10")
             .witness("rest_after_work")
             .when(is_documented),
-        Claim::always("agreement_at_rest", agreement_at_rest)
-            .stated(
-                "Running replicas with equal heads, no hole and nothing in flight have equal \
-                 entries.",
-            )
-            .id("STA-L1")
-            .witness("rest_after_work"),
-        leads_to("convergence", anywhere, converged)
+        merkle::agreement_at_rest().id("STA-L1"),
+        leads_to("convergence", |_, _| true, Stats::converged)
             .stated("Eventually all replicas run and have equal entries.")
             .id("STA-L1")
             .witness("converged_after_every_fault"),
@@ -131,15 +120,11 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         leads_to("call_returns", Cluster::some_client_waits, all_returned)
             .stated("Every call returns.")
             .witness("calls_queue"),
-        Claim::sometimes("concurrent_heads", concurrent_heads)
-            .stated("Some replica has two heads at once."),
+        merkle::concurrent_heads(),
         Claim::sometimes("calls_queue", calls_queue)
             .stated("Two calls of one node are in progress."),
-        Claim::sometimes("rest_after_work", rest_after_work)
-            .stated("All clients are done, nothing is in flight, and replicas have equal heads."),
-        Claim::sometimes("converged_after_every_fault", converged_after_every_fault).stated(
-            "Every budgeted fault struck, all clients are done, and the replicas converged.",
-        ),
+        merkle::rest_after_work(),
+        merkle::converged_after_every_fault(),
         Claim::sometimes("healed_after_failed_put", |_, state| state.ghost().healed).stated(
             "A put failed, and the next one of its counter brought the own entry up to date.",
         ),
@@ -159,14 +144,6 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
 const CRASHED: &[Crashed<Stats>] = crashed!(
     "after_", "commit", "block", "merge", "mark", "head", "dirty", "attach"
 );
-
-fn anywhere(_: &Cluster, _: &GlobalState) -> bool {
-    true
-}
-
-fn machines(state: &GlobalState) -> impl Iterator<Item = &State<Small>> {
-    state.machines().map(|(_, machine)| machine)
-}
 
 fn per_user_once(cluster: &Cluster, state: &GlobalState) -> bool {
     cluster.images(state).enumerate().all(|(node, disk)| {
@@ -211,12 +188,6 @@ pub(super) fn never_negative<S: concord_systems::stats::Space>(disk: &Disk<S>) -
     disk.local.counters.values().all(|count| *count < 1 << 63)
 }
 
-fn merge_function(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster
-        .images(state)
-        .all(|disk| merkle::entries_follow_from_blocks(&disk.store))
-}
-
 fn key_isolation(_: &Cluster, state: &GlobalState) -> bool {
     machines(state).all(|machine| {
         COUNTERS.iter().all(|(stat, id)| {
@@ -224,22 +195,6 @@ fn key_isolation(_: &Cluster, state: &GlobalState) -> bool {
             machine.aggregate(*stat, id, false) == Ok(sum)
         })
     })
-}
-
-/// Nothing is in flight and every running replica knows of no hole and has the same heads.
-fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.all_running(state)
-        && cluster.quiet(state)
-        && machines(state).all(|machine| !machine.disk().store.dirty)
-        && all_equal(machines(state).map(|machine| &machine.disk().store.heads))
-}
-
-fn agree(state: &GlobalState) -> bool {
-    all_equal(machines(state).map(|machine| &machine.disk().store.entries))
-}
-
-fn agreement_at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
-    !at_rest(cluster, state) || agree(state)
 }
 
 fn sum_of_nodes(cluster: &Cluster, state: &GlobalState) -> bool {
@@ -254,16 +209,16 @@ fn sum_of_nodes(cluster: &Cluster, state: &GlobalState) -> bool {
         })
 }
 
-fn converged(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.all_running(state) && agree(state)
-}
+impl Replicated for Stats {
+    type Ids = Small;
 
-fn all_returned(cluster: &Cluster, state: &GlobalState) -> bool {
-    !cluster.some_client_waits(state)
-}
+    fn store(disk: &Disk<Small>) -> &Store<Small> {
+        &disk.store
+    }
 
-fn concurrent_heads(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).any(|disk| disk.store.heads.len() > 1)
+    fn converged(cluster: &Cluster, state: &GlobalState) -> bool {
+        cluster.all_running(state) && agree(cluster, state)
+    }
 }
 
 fn calls_queue(cluster: &Cluster, state: &GlobalState) -> bool {
@@ -272,17 +227,6 @@ fn calls_queue(cluster: &Cluster, state: &GlobalState) -> bool {
     let mut nodes: Vec<usize> = waiting.map(|(program, _)| program.node).collect();
     nodes.sort_unstable();
     nodes.windows(2).any(|pair| pair[0] == pair[1])
-}
-
-fn rest_after_work(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.clients_done(state) && at_rest(cluster, state)
-}
-
-fn converged_after_every_fault(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.spent(state) == cluster.bounds.faults
-        && cluster.clients_done(state)
-        && cluster.all_connected(state)
-        && converged(cluster, state)
 }
 
 fn taken_back(_: &Cluster, state: &GlobalState) -> bool {

@@ -286,12 +286,7 @@ impl Protocol for Stats {
     fn write_name(&self, write: &Write<Small>) -> &'static str {
         match write {
             Write::Local(_) => "crash_commit",
-            Write::Store(merkle::Write::Block(..)) => "crash_block",
-            Write::Store(merkle::Write::Entry(..)) => "crash_merge",
-            Write::Store(merkle::Write::Processed(_)) => "crash_mark",
-            Write::Store(merkle::Write::Heads { .. }) => "crash_head",
-            Write::Store(merkle::Write::Dirty(_)) => "crash_dirty",
-            Write::Store(merkle::Write::Batch(_)) => "crash_attach",
+            Write::Store(write) => crate::merkle::crash_point(write),
         }
     }
 
@@ -312,7 +307,7 @@ impl Protocol for Stats {
     }
 
     fn crash_points(&self) -> Vec<&'static str> {
-        CRASH_POINTS.to_vec()
+        [&["crash_commit"], crate::merkle::CRASH_POINTS].concat()
     }
 
     fn tick_names(&self) -> Vec<&'static str> {
@@ -366,17 +361,6 @@ impl Protocol for Stats {
         format!("#{}.{}", client + 1, call + 1)
     }
 }
-
-/// Every name that a crash in the midst of a step can have.
-pub(super) const CRASH_POINTS: &[&str] = &[
-    "crash_commit",
-    "crash_block",
-    "crash_merge",
-    "crash_mark",
-    "crash_head",
-    "crash_dirty",
-    "crash_attach",
-];
 
 /// Name of the kind of action by which a user acts.
 pub(super) fn op_name<I>(op: &Op<I>) -> &'static str {
