@@ -2,7 +2,7 @@
 
 use concord_systems::map::SortedMap;
 use concord_systems::pullsync::{
-    Disk, Handler, HandlerState, Message, Mode, Protocol as Streams, Server, SmallData,
+    Chunk, Disk, Handler, HandlerState, Message, Mode, Protocol as Streams, Server, SmallData,
     Storage as _, Worker, WorkerState, Write,
 };
 use serde::Serialize;
@@ -107,7 +107,14 @@ impl History {
         if let (Some(before), Some(after), Cause::Event(event)) =
             (seen.before, seen.after, seen.cause)
         {
-            Step::of(self, seen, before, after, event).note(chain);
+            let mut step = Step {
+                history: self,
+                seen,
+                before,
+                after,
+                event,
+            };
+            step.note(chain);
         }
         if let Cause::Start = seen.cause {
             self.note_requests(seen);
@@ -179,35 +186,9 @@ struct Step<'a, 'b> {
     before: &'a Member,
     after: &'a Member,
     event: &'a Event<Chain>,
-    /// What arrived on a stream, if that is what happened.
-    part: Option<&'a Part>,
 }
 
 impl<'a, 'b> Step<'a, 'b> {
-    fn of(
-        history: &'a mut History,
-        seen: &'a Seen<'b, Chain>,
-        before: &'a Member,
-        after: &'a Member,
-        event: &'a Event<Chain>,
-    ) -> Self {
-        let part = match event {
-            Event::Deliver { message, .. } => match &message.body {
-                Body::Part(part) => Some(part),
-                Body::Connected => None,
-            },
-            _ => None,
-        };
-        Self {
-            history,
-            seen,
-            before,
-            after,
-            event,
-            part,
-        }
-    }
-
     fn note(&mut self, chain: &Chain) {
         self.note_deletions();
         self.note_sets();
@@ -231,8 +212,32 @@ impl<'a, 'b> Step<'a, 'b> {
         })
     }
 
+    /// The chunks that the step stored by syncing.
+    fn synced_chunks(&self) -> impl Iterator<Item = &'a Chunk<Ids>> + use<'a, 'b> {
+        self.writes().flat_map(|write| match write {
+            Write::Put { mode, chunks } if *mode == Mode::Sync => chunks.as_slice(),
+            _ => &[],
+        })
+    }
+
+    /// The client's call, if that is what happened.
+    fn call(&self) -> Option<&'a Call> {
+        match self.event {
+            Event::Call { call, .. } => Some(call),
+            _ => None,
+        }
+    }
+
+    /// What arrived on a stream, if that is what happened.
+    fn part(&self) -> Option<&'a Part> {
+        match self.event {
+            Event::Deliver { message, .. } => message.part(),
+            _ => None,
+        }
+    }
+
     fn messages(&self) -> &'a [Message<Ids>] {
-        self.part.map_or(&[], |part| &part.messages)
+        self.part().map_or(&[], |part| &part.messages)
     }
 
     fn deliveries(&self) -> impl Iterator<Item = (Option<u8>, SmallData, bool)> {
@@ -247,11 +252,7 @@ impl<'a, 'b> Step<'a, 'b> {
         for write in self.writes() {
             if let Write::Delete { address } = write {
                 self.history.owed[node].retain(|_, owed| owed != address);
-                let call = match self.event {
-                    Event::Call { call, .. } => Some(call),
-                    _ => None,
-                };
-                if matches!(call, Some(Call::Delete(_))) {
+                if matches!(self.call(), Some(Call::Delete(_))) {
                     self.history.deleted[node].insert(*address, ());
                 }
             }
@@ -290,7 +291,7 @@ impl<'a, 'b> Step<'a, 'b> {
     fn note_seal(&mut self, number: u64) {
         let node = self.seen.node;
         self.history.sealed[node].insert(number, ());
-        let Some(part) = self.part else {
+        let Some(part) = self.part() else {
             return;
         };
         let mut exchanges = self.before.core.node().exchanges();
@@ -319,13 +320,13 @@ impl<'a, 'b> Step<'a, 'b> {
             .writes()
             .any(|write| matches!(write, Write::Put { .. }));
         for (stream, running) in node.exchanges() {
-            let arrived = self.part.is_some_and(|part| part.stream == *stream);
+            let arrived = self.part().is_some_and(|part| part.stream == *stream);
             let deliveries = match arrived {
                 true => self.deliveries().count(),
                 false => 0,
             };
             let outstanding = running.exchange.outstanding();
-            let ended = self.part.is_some_and(|part| part.end != End::Open);
+            let ended = self.part().is_some_and(|part| part.end != End::Open);
             let short = arrived && ended && deliveries < outstanding.len();
             let worker = self
                 .after
@@ -348,34 +349,18 @@ impl<'a, 'b> Step<'a, 'b> {
             if !arrived {
                 continue;
             }
-            for write in self.writes() {
-                if let Write::Put {
-                    mode: Mode::Sync,
-                    chunks,
-                } = write
-                {
-                    let wanted = chunks
-                        .iter()
-                        .all(|chunk| outstanding.contains(&chunk.address));
-                    self.history.broken.deliveries_subset_wanted |= !wanted;
-                }
+            for chunk in self.synced_chunks() {
+                let wanted = outstanding.contains(&chunk.address);
+                self.history.broken.deliveries_subset_wanted |= !wanted;
             }
         }
     }
 
     /// `only_valid_stored`.
     fn note_puts(&mut self) {
-        for write in self.writes() {
-            if let Write::Put {
-                mode: Mode::Sync,
-                chunks,
-            } = write
-            {
-                let valid = chunks
-                    .iter()
-                    .all(|chunk| chunk.stamp && chunk.data == SmallData::Valid);
-                self.history.broken.only_valid_stored |= !valid;
-            }
+        for chunk in self.synced_chunks() {
+            let valid = chunk.stamp && chunk.data == SmallData::Valid;
+            self.history.broken.only_valid_stored |= !valid;
         }
     }
 
@@ -388,7 +373,7 @@ impl<'a, 'b> Step<'a, 'b> {
                 && (!(0..32).contains(bin) || *to == 0 || from > to)
             {
                 self.history.happened.absurd = true;
-                let stream = self.part.map(|part| part.stream);
+                let stream = self.part().map(|part| part.stream);
                 let served = stream.is_some_and(|stream| {
                     sent(self.seen).any(|(part, message)| {
                         part.stream == stream && matches!(message, Message::Offer { .. })
@@ -425,7 +410,7 @@ impl<'a, 'b> Step<'a, 'b> {
 
     /// The range that a stream asks for.
     fn asked(&self, stream: Stream) -> Option<(u64, u64)> {
-        if let Some(part) = self.part.filter(|part| part.stream == stream) {
+        if let Some(part) = self.part().filter(|part| part.stream == stream) {
             for message in &part.messages {
                 if let Message::GetRange { from, to, .. } = message {
                     return Some((*from, *to));
@@ -467,7 +452,7 @@ impl<'a, 'b> Step<'a, 'b> {
 
     /// `delivers_the_rest`.
     fn note_deliveries(&mut self) {
-        let Some(part) = self.part else {
+        let Some(part) = self.part() else {
             return;
         };
         let Some(handler) = self.before.core.node().server().handler(&part.stream) else {
@@ -501,7 +486,7 @@ impl<'a, 'b> Step<'a, 'b> {
     /// `cancel_scoped`, `no_leaked_handler`, `cancels_own_failures`.
     fn note_cancels(&mut self) {
         let (before, after) = (self.before.core.node(), self.after.core.node());
-        if let (Event::Deliver { from, .. }, Some(part)) = (self.event, self.part)
+        if let (Event::Deliver { from, .. }, Some(part)) = (self.event, self.part())
             && part.opens == Some(Streams::Cancel)
         {
             for (stream, handler) in before.server().handlers() {
@@ -522,13 +507,7 @@ impl<'a, 'b> Step<'a, 'b> {
             }
             _ => None,
         };
-        let closed = matches!(
-            self.event,
-            Event::Call {
-                call: Call::Close,
-                ..
-            } | Event::Close
-        );
+        let closed = self.call() == Some(&Call::Close) || matches!(self.event, Event::Close);
         let stale = self.seen.effects.is_empty() && self.before == self.after;
         for (stream, handler) in after.server().handlers() {
             let ends = closed || gone == Some(handler.peer) && !stale;
@@ -557,19 +536,13 @@ impl<'a, 'b> Step<'a, 'b> {
 
     /// `cursors_asked_anew`, and what was uploaded again.
     fn note_calls(&mut self) {
-        if let Event::Call {
-            call: Call::Put(Mode::Upload, chunk),
-            ..
-        } = self.event
+        if let Some(Call::Put(Mode::Upload, chunk)) = self.call()
             && chunk.stamp
             && !is_stamped(chunk.address)
         {
             self.history.restamped.insert(chunk.address, ());
         }
-        if let Event::Call {
-            call: Call::Return, ..
-        } = self.event
-        {
+        if let Some(Call::Return) = self.call() {
             let asked = sent(self.seen).any(|(_, message)| *message == Message::Syn);
             let open = !self.after.core.node().server().is_closed();
             self.history.broken.cursors_asked_anew |= open && !asked;
@@ -580,10 +553,7 @@ impl<'a, 'b> Step<'a, 'b> {
 /// What was sent in a step, with the part it belongs to.
 fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Message<Ids>)> {
     let parts = seen.effects.iter().filter_map(|effect| match effect {
-        Effect::Send { message, .. } => match &message.body {
-            Body::Part(part) => Some(part),
-            Body::Connected => None,
-        },
+        Effect::Send { message, .. } => message.part(),
         _ => None,
     });
     parts.flat_map(|part| part.messages.iter().map(move |message| (part, message)))

@@ -25,6 +25,8 @@ pub type Ids = Small<2>;
 /// A stream: who opened it, and a number.
 pub type Stream = (u8, u32);
 
+type Effects = Vec<Effect<Chain>>;
+
 /// The bin that is synced.
 pub(super) const BIN: u8 = 1;
 /// Numbers from here on are those of streams that a client opens at another node.
@@ -77,6 +79,15 @@ pub struct Packet {
     to: Option<u8>,
     /// What it is.
     pub body: Body,
+}
+
+impl Packet {
+    pub(super) fn part(&self) -> Option<&Part> {
+        match &self.body {
+            Body::Part(part) => Some(part),
+            Body::Connected => None,
+        }
+    }
 }
 
 /// What a packet is.
@@ -170,7 +181,7 @@ pub enum Tick {
 
 /// What a step sends, by stream, in order of the first message of each.
 struct Batch<'a> {
-    effects: &'a mut Vec<Effect<Chain>>,
+    effects: &'a mut Effects,
     parts: Vec<Part>,
 }
 
@@ -405,10 +416,15 @@ impl Member {
         }
     }
 
-    /// Sends what was collected.
-    fn flush(&self, parts: Vec<Part>, effects: &mut Vec<Effect<Chain>>) {
+    /// Runs `act`, then sends the parts that it collected.
+    fn batched(&mut self, effects: &mut Effects, act: impl FnOnce(&mut Self, &mut Batch<'_>)) {
+        let mut batch = Batch {
+            effects,
+            parts: Vec::new(),
+        };
+        act(self, &mut batch);
         let me = self.me();
-        for part in parts {
+        for part in batch.parts {
             let (opener, _) = part.stream;
             // Who opened a stream and has all it wanted is not waited for, nor is anybody who cancelled.
             let ends = part.messages.is_empty() && part.end != End::Reset;
@@ -419,7 +435,7 @@ impl Member {
                 false => Some(opener),
             };
             if let Some(to) = to.filter(|_| !done) {
-                effects.push(self.send(to, Body::Part(part)));
+                batch.effects.push(self.send(to, Body::Part(part)));
             }
         }
     }
@@ -455,13 +471,7 @@ impl Protocol for Chain {
         disk
     }
 
-    fn start(
-        &self,
-        node: usize,
-        life: u8,
-        disk: &Disk<Ids>,
-        effects: &mut Vec<Effect<Self>>,
-    ) -> Member {
+    fn start(&self, node: usize, life: u8, disk: &Disk<Ids>, effects: &mut Effects) -> Member {
         let settings = Arc::clone(&self.settings[node]);
         let known = (life == 0).then_some(0);
         let mut disk = disk.clone();
@@ -487,7 +497,7 @@ impl Protocol for Chain {
                 effects.push(member.send(to as u8, Body::Connected));
             }
         }
-        self.collected(&mut member, effects, |member, batch| {
+        member.batched(effects, |member, batch| {
             member.drive(member.topology(), batch);
         });
         member
@@ -501,32 +511,30 @@ impl Protocol for Chain {
         disk.apply(write);
     }
 
-    fn step(&self, member: &mut Member, event: Event<Self>, effects: &mut Vec<Effect<Self>>) {
+    fn step(&self, member: &mut Member, event: Event<Self>, effects: &mut Effects) {
         match event {
             Event::Call { token, call } => {
-                self.collected(member, effects, |member, batch| member.call(call, batch));
+                member.batched(effects, |member, batch| member.call(call, batch));
                 effects.push(Effect::Reply { token, reply: () });
             }
             Event::Deliver { from, message } if member.is_stale(from, &message) => {}
             Event::Deliver { from, message } => {
                 member.lives[from] = Some(message.from.1);
-                self.collected(member, effects, |member, batch| match message.body {
+                member.batched(effects, |member, batch| match message.body {
                     Body::Connected => member.reconnect(from as u8, batch),
                     Body::Part(part) => member.take(from as u8, part, batch),
                 });
             }
-            Event::Tick(tick) => self.collected(member, effects, |member, batch| {
+            Event::Tick(tick) => member.batched(effects, |member, batch| {
                 let input = match tick {
                     Tick::Retry => member.topology(),
                     Tick::Idle(stream) => Input::Idle { stream },
                 };
                 member.drive(input, batch);
             }),
-            Event::Close => {
-                self.collected(member, effects, |member, batch| {
-                    member.drive(Input::Close, batch);
-                });
-            }
+            Event::Close => member.batched(effects, |member, batch| {
+                member.drive(Input::Close, batch);
+            }),
             Event::Answered { .. } | Event::Published { .. } => {
                 unreachable!("nothing is asked or published")
             }
@@ -548,13 +556,7 @@ impl Protocol for Chain {
     }
 
     fn may_lose(&self, packet: &Packet) -> bool {
-        matches!(
-            &packet.body,
-            Body::Part(Part {
-                opens: Some(Streams::Cancel),
-                ..
-            })
-        )
+        packet.part().and_then(|part| part.opens) == Some(Streams::Cancel)
     }
 
     fn damages(&self, packet: &Packet) -> Vec<Packet> {
@@ -714,23 +716,5 @@ impl Protocol for Chain {
             ("chunks_at_start", self.held.len().into()),
             ("may_arrive_instead", kinds.collect::<Vec<_>>().into()),
         ]
-    }
-}
-
-impl Chain {
-    /// Lets a member do something, and sends what it wants sent.
-    fn collected(
-        &self,
-        member: &mut Member,
-        effects: &mut Vec<Effect<Self>>,
-        act: impl FnOnce(&mut Member, &mut Batch<'_>),
-    ) {
-        let mut batch = Batch {
-            effects,
-            parts: Vec::new(),
-        };
-        act(member, &mut batch);
-        let parts = batch.parts;
-        member.flush(parts, effects);
     }
 }
