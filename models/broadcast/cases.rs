@@ -12,7 +12,8 @@ use concord_systems::broadcast::{Abort, Choice, Receipt, Stop, Strategies, Taken
 use stateright::Model as _;
 
 pub use super::threads::{Call, Returned};
-use super::threads::{Process, Program, Publications, Threads};
+use super::threads::{Process, Publications, Threads};
+use super::{ONE, TWO, program};
 
 /// Threads that each make a few calls on one broadcaster.
 #[derive(Clone, Copy, Debug)]
@@ -56,9 +57,6 @@ pub struct Outcomes {
     /// With threads that wait for ever, or with an abort.
     pub stuck: BTreeSet<Outcome>,
 }
-
-const ONE: NonZeroU64 = NonZeroU64::MIN;
-const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
 
 use Call::{Broadcast, Cancel, Next, Receive, Signal};
 
@@ -139,15 +137,11 @@ pub fn outcomes(case: &Case, strategies: Strategies, order: &[Choice]) -> Outcom
 
 impl Threads {
     fn of(case: &Case, strategies: Strategies, order: &[Choice]) -> Self {
-        let program = |calls: &&[Call]| Program {
-            name: "",
-            calls: calls.to_vec(),
-            repeats: false,
-        };
+        let programs = case.threads.iter().map(|calls| program("", calls, false));
         Self {
             capacity: case.capacity,
             strategies,
-            programs: case.threads.iter().map(program).collect(),
+            programs: programs.collect(),
             pending: case.pending.to_vec(),
             cancelled: case.cancelled,
             publications: Publications::Last,

@@ -71,8 +71,7 @@ impl Promises {
 
     fn forget_life(&mut self, node: u8) {
         for totals in [&mut self.counted, &mut self.durable] {
-            let others = totals.iter().filter(|((of, ..), _)| *of != node);
-            *totals = others.map(|(own, total)| (*own, *total)).collect();
+            totals.retain(|(of, ..), _| *of != node);
         }
     }
 
@@ -141,7 +140,7 @@ pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
 }
 
 /// The entry of a sub-counter.
-fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): Own) -> u64 {
+pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): Own) -> u64 {
     let own = SmallKey {
         direction,
         key,
@@ -205,7 +204,8 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     ]
 }
 
-fn owns(node: usize) -> impl Iterator<Item = Own> {
+/// Every sub-counter that a life of `node` may write.
+pub(super) fn owns(node: usize) -> impl Iterator<Item = Own> {
     let pairs = DIRECTIONS.iter().flat_map(|direction| {
         let keys = KEYS.iter();
         keys.map(move |key| (*direction, *key))
@@ -246,11 +246,8 @@ fn live_value_is_current(_: &Cluster, state: &GlobalState) -> bool {
             let live = DIRECTIONS.map(|direction| {
                 let own = (node as u8, direction, *key);
                 let disk = machine.store().disk();
-                let others = oracle::sum(disk, direction, *key).wrapping_sub(stored(
-                    disk,
-                    machine.generation(),
-                    own,
-                ));
+                let flushed = stored(disk, machine.generation(), own);
+                let others = oracle::sum(disk, direction, *key).wrapping_sub(flushed);
                 others.wrapping_add(state.ghost().promises.counted(own))
             });
             machine.live_value(key) == Ok(live[0].saturating_sub(live[1]))

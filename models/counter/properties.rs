@@ -1,6 +1,6 @@
 //! What the counter claims on a cluster.
 
-use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallKey, State};
+use concord_systems::counter::{Acknowledged, Commit, Direction, Small, State};
 use concord_systems::merkle::Disk;
 
 use crate::checker::{Fairness, Predicate, Stated};
@@ -8,7 +8,7 @@ use crate::cluster::{self, Faults, Publications};
 use crate::merkle::{self, Replicated, agree};
 use crate::predicates::{Crashed, all_equal, all_returned, crashed, crashes_reached, machines};
 
-use super::grouped;
+use super::grouped::{self, owns, stored};
 use super::oracle;
 use super::protocol::{Call, Counter};
 
@@ -245,23 +245,10 @@ fn in_doubt_one(cluster: &Cluster, state: &GlobalState) -> bool {
         let in_progress = clients
             .filter(|(program, client)| program.node == node && client.waiting)
             .count() as u64;
-        DIRECTIONS.iter().all(|&direction| {
-            KEYS.iter().all(|&key| {
-                let own = SmallKey {
-                    direction,
-                    key,
-                    node: node as u8,
-                    generation: machine.generation(),
-                };
-                let stored = machine.store().disk().entries.get(&own);
-                let stored = stored.map_or(0, |entry| entry.value);
-                let bumps = state
-                    .ghost()
-                    .acknowledged
-                    .get(&(node as u8, direction, key));
-                let bumps = bumps.copied().unwrap_or(0);
-                (bumps..=bumps + in_progress).contains(&stored)
-            })
+        owns(node).all(|own| {
+            let stored = stored(machine.store().disk(), machine.generation(), own);
+            let bumps = state.ghost().acknowledged.get(&own).copied().unwrap_or(0);
+            (bumps..=bumps + in_progress).contains(&stored)
         })
     })
 }
@@ -301,22 +288,12 @@ fn heads_are_tips(cluster: &Cluster, state: &GlobalState) -> bool {
 
 /// Lower bounds only: a bump that a crash cut short may be there or not.
 fn acknowledged_kept(_: &Cluster, state: &GlobalState) -> bool {
-    let acknowledged = state.ghost().acknowledged.iter();
-    acknowledged
-        .into_iter()
-        .all(|((node, direction, key), bumps)| {
-            let Some(machine) = state.machine(usize::from(*node)) else {
-                return true;
-            };
-            let own = SmallKey {
-                direction: *direction,
-                key: *key,
-                node: *node,
-                generation: machine.generation(),
-            };
-            let stored = machine.store().disk().entries.get(&own);
-            stored.map_or(0, |entry| entry.value) >= *bumps
-        })
+    state.ghost().acknowledged.iter().all(|(own, bumps)| {
+        let Some(machine) = state.machine(usize::from(own.0)) else {
+            return true;
+        };
+        stored(machine.store().disk(), machine.generation(), *own) >= *bumps
+    })
 }
 
 fn processed_closed(cluster: &Cluster, state: &GlobalState) -> bool {
@@ -398,13 +375,8 @@ fn lost(_: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn recovered(_: &Cluster, state: &GlobalState) -> bool {
-    let losers = state
-        .ghost()
-        .owed
-        .iter()
-        .map(|owed| usize::from(owed.loser));
-    losers.into_iter().all(|loser| {
-        let Some(machine) = state.machine(loser) else {
+    state.ghost().owed.iter().all(|owed| {
+        let Some(machine) = state.machine(usize::from(owed.loser)) else {
             return false;
         };
         let own = &machine.store().disk().processed;

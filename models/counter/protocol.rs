@@ -483,11 +483,7 @@ impl History {
     }
 
     fn forget_life(&mut self, node: u8) {
-        let lives = self.acknowledged.iter();
-        self.acknowledged = lives
-            .filter(|((of, ..), _)| *of != node)
-            .map(|(key, bumps)| (*key, *bumps))
-            .collect();
+        self.acknowledged.retain(|(of, ..), _| *of != node);
     }
 
     fn note_loss(&mut self, seen: &Seen<'_, Counter>) {

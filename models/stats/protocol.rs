@@ -407,8 +407,7 @@ impl History {
     fn note(&mut self, seen: &Seen<'_, Stats>) {
         let node = seen.node as u8;
         if matches!(seen.cause, Cause::DataLoss) {
-            let kept = self.failed.iter().filter(|((of, ..), ())| *of != node);
-            self.failed = kept.map(|(key, ())| (*key, ())).collect();
+            self.failed.retain(|(of, ..), ()| *of != node);
             return;
         }
         self.note_raised(node, seen);

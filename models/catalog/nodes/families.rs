@@ -9,7 +9,8 @@ use super::properties::properties;
 use super::workload::{Client, Edit, Write};
 use super::{Nodes, variants};
 
-pub(super) fn models() -> Vec<Named> {
+/// The models.
+pub(crate) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Nodes, variants| {
         let check = move |budget| Check::declared(build(budget)).documented(properties);
         model_with(name, check, variants)

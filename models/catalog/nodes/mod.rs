@@ -20,17 +20,13 @@ use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
-use crate::check::Named;
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
 
 use history::{History, Intent, Met, Wrong};
 use oracle::{Op, Ret};
 use workload::{Client, Edit, Write};
 
-/// The models.
-pub(super) fn models() -> Vec<Named> {
-    families::models()
-}
+pub(super) use families::models;
 
 /// Nodes, their clients, and what else may happen.
 #[derive(Clone, Debug)]

@@ -3,6 +3,7 @@
 use concord_systems::catalog::{Admission, Level};
 
 use crate::checker::{Bounds, Mark, MarkKind};
+use crate::cluster::letter;
 
 use super::workload::{Client, Edit};
 use super::{Action, CLIENTS, Nodes, Stage};
@@ -10,13 +11,13 @@ use super::{Action, CLIENTS, Nodes, Stage};
 impl Nodes {
     pub(super) fn text(&self, action: &Action) -> String {
         match *action {
-            Action::Start(at) => format!("node {} starts", name(at)),
-            Action::Crash(at) => format!("node {} crashes", name(at)),
+            Action::Start(at) => format!("node {} starts", letter(at)),
+            Action::Crash(at) => format!("node {} crashes", letter(at)),
             Action::Bootstrap(at) => format!(
                 "node {} begins to bootstrap: it reads the version",
-                name(at)
+                letter(at)
             ),
-            Action::Tick(at) => format!("the watcher of {} begins to sync", name(at)),
+            Action::Tick(at) => format!("the watcher of {} begins to sync", letter(at)),
             Action::Read(client) => format!("{} reads the version", self.client(client)),
             Action::Edit(client, at) => {
                 let edit = self.clients.get(usize::from(client));
@@ -28,9 +29,9 @@ impl Nodes {
                 )
             }
             Action::Step(at, _, Stage::Bootstrap) => {
-                format!("the bootstrap of {} goes on", name(at))
+                format!("the bootstrap of {} goes on", letter(at))
             }
-            Action::Step(at, _, Stage::Sync) => format!("the sync of {} goes on", name(at)),
+            Action::Step(at, _, Stage::Sync) => format!("the sync of {} goes on", letter(at)),
             Action::Step(_, task, stage) => {
                 let does = match stage {
                     Stage::Commit => "writes",
@@ -45,13 +46,13 @@ impl Nodes {
             },
             Action::Checkpoint => "a checkpoint of the store is taken".to_owned(),
             Action::Rollback => "the store goes back to the checkpoint".to_owned(),
-            Action::Register => format!("a route is registered on {}", name(0)),
+            Action::Register => format!("a route is registered on {}", letter(0)),
         }
     }
 
     /// Nodes have lanes, and so has their store. What a client does is done on its node.
     pub(super) fn shown(&self, action: &Action) -> Mark {
-        let node = |at: u8| name(at).to_string();
+        let node = |at: u8| letter(at).to_string();
         let of = |client: u8| {
             let client = self.clients.get(usize::from(client));
             client.map_or_else(|| "store".to_owned(), |client| node(client.node))
@@ -77,7 +78,7 @@ impl Nodes {
 
     fn client(&self, client: u8) -> String {
         match self.clients.get(usize::from(client)) {
-            Some(Client { node, .. }) => format!("client {client} of {}", name(*node)),
+            Some(Client { node, .. }) => format!("client {client} of {}", letter(*node)),
             None => format!("client {client}"),
         }
     }
@@ -107,10 +108,6 @@ impl Nodes {
         bounds.insert("admission".to_owned(), admission.into());
         bounds
     }
-}
-
-fn name(node: u8) -> char {
-    char::from(b'a' + node)
 }
 
 fn text(edit: Edit) -> String {

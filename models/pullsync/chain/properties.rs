@@ -4,6 +4,7 @@ use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
+use crate::predicates::machines;
 
 use super::Forgery;
 use super::Ids;
@@ -180,7 +181,7 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .stated("A peer that returns is asked for its cursors again (9.1).")
             .witness("replicated_everywhere"),
         Claim::always("never_halts", |_, state| {
-            members(state).all(|(_, member)| !member.core.node().halted())
+            machines(state).all(|member| !member.core.node().halted())
         })
         .stated("No input ends a node.")
         .witness("replicated_everywhere"),
@@ -199,12 +200,10 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let forges = chain.forgeries.iter().any(|kind| *kind != Forgery::Cut);
     let has_pages = chain.settings[0].max_page > 1;
     vec![
-        Claim::sometimes("replicated_everywhere", |cluster, state| {
-            at_rest(cluster, state) && replicated(cluster, state) && chained(cluster, state)
-        })
+        Claim::sometimes("replicated_everywhere", converged)
         .stated("Nothing is left to do, and every chunk is everywhere."),
         Claim::sometimes("handler_waits", |_, state| {
-            members(state).any(|(_, member)| {
+            machines(state).any(|member| {
                 let server = member.core.node().server();
                 server.handlers().any(|(stream, _)| runs(server, stream))
             })
@@ -299,12 +298,9 @@ impl Chain {
     }
 }
 
-fn members(state: &GlobalState) -> impl Iterator<Item = (usize, &Member)> {
-    state.machines()
-}
-
 fn disks(state: &GlobalState) -> impl Iterator<Item = (usize, &Disk<Ids>)> {
-    members(state).map(|(node, member)| (node, member.core.disk()))
+    let members = state.machines();
+    members.map(|(node, member)| (node, member.core.disk()))
 }
 
 fn sealed_implies_present(_: &Cluster, state: &GlobalState) -> bool {
@@ -340,7 +336,7 @@ fn no_lost_seal(_: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn registry_exact(_: &Cluster, state: &GlobalState) -> bool {
-    members(state).all(|(_, member)| {
+    machines(state).all(|member| {
         let server = member.core.node().server();
         let owned = server.registered().all(|(key, stream)| {
             runs(server, stream)
@@ -364,7 +360,7 @@ fn orphaned(cluster: &Cluster, state: &GlobalState) -> bool {
     if state.left().losses < cluster.bounds.faults.losses {
         return false;
     }
-    members(state).any(|(_, member)| {
+    machines(state).any(|member| {
         let server = member.core.node().server();
         server.handlers().any(|(stream, handler)| {
             let puller = state.machine(usize::from(handler.peer));
@@ -386,7 +382,7 @@ fn hist_runs(cluster: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn hist_rests(_: &Cluster, state: &GlobalState) -> bool {
-    members(state).all(|(_, member)| worker(member, Worker::Hist) != Some(WorkerState::Running))
+    machines(state).all(|member| worker(member, Worker::Hist) != Some(WorkerState::Running))
 }
 
 /// The pairs of a puller and its server that both run, are listed and not closed; none if some node is
@@ -456,7 +452,7 @@ fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
     use crate::cluster::Protocol as _;
     cluster.all_running(state)
         && cluster.nothing_in_flight(state)
-        && members(state).all(|(_, member)| {
+        && machines(state).all(|member| {
             let ticks = cluster.protocol.ticks(member);
             ticks.iter().all(|tick| *tick == Tick::Retry) && !member.core.node().has_retries()
         })

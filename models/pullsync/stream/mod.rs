@@ -105,6 +105,16 @@ pub(super) enum To {
     Puller,
 }
 
+impl To {
+    /// Returns the pipe that this side reads, and the one that it writes.
+    fn pipes<'a>(self, up: &'a mut Pipe, down: &'a mut Pipe) -> (&'a mut Pipe, &'a mut Pipe) {
+        match self {
+            To::Server => (up, down),
+            To::Puller => (down, up),
+        }
+    }
+}
+
 const DIRECTIONS: [To; 2] = [To::Server, To::Puller];
 
 impl Stream {
@@ -147,6 +157,7 @@ impl Stream {
             serving,
             up,
             down,
+            seen,
             ..
         } = state;
         match action {
@@ -161,60 +172,28 @@ impl Stream {
             Action::Request => client.request(false, up, self)?,
             Action::RequestAndWant => client.request(true, up, self)?,
             Action::Deliver(to, bytes) => {
-                let (piece, whole) = pipe(state, to).take(bytes)?;
-                state.seen.together |= whole > 1;
-                self.deliver(state, to, &piece);
+                let (input, output) = to.pipes(up, down);
+                let (piece, whole) = input.take(bytes)?;
+                seen.together |= whole > 1;
+                match to {
+                    To::Server => serving.receive(&piece, (input, output), self, seen),
+                    To::Puller => client.receive(&piece, (input, output), self, seen),
+                }
             }
-            Action::End(to) => self.end(state, to)?,
-            Action::Cut(to) => {
-                state.cuts = state.cuts.checked_sub(1)?;
-                pipe(state, to).cut()?;
-            }
-        }
-        Some(())
-    }
-
-    fn deliver(&self, state: &mut State, to: To, piece: &[u8]) {
-        let State {
-            client,
-            serving,
-            up,
-            down,
-            seen,
-            ..
-        } = state;
-        match to {
-            To::Server => serving.receive(piece, (up, down), self, seen),
-            To::Puller => client.receive(piece, (down, up), self, seen),
-        }
-    }
-
-    fn end(&self, state: &mut State, to: To) -> Option<()> {
-        let State {
-            client,
-            serving,
-            up,
-            down,
-            seen,
-            ..
-        } = state;
-        match to {
-            To::Server if !serving.line.has_ended() => {
+            Action::End(To::Server) if !serving.line.has_ended() => {
                 serving.end(up.seen_end()?, (up, down), self, seen);
             }
-            To::Puller if !client.line.has_ended() => {
+            Action::End(To::Puller) if !client.line.has_ended() => {
                 client.end(down.seen_end()?, (down, up), self, seen);
             }
-            To::Server | To::Puller => return None,
+            Action::End(_) => return None,
+            Action::Cut(to) => {
+                state.cuts = state.cuts.checked_sub(1)?;
+                let (input, _) = to.pipes(up, down);
+                input.cut()?;
+            }
         }
         Some(())
-    }
-}
-
-fn pipe(state: &mut State, to: To) -> &mut Pipe {
-    match to {
-        To::Server => &mut state.up,
-        To::Puller => &mut state.down,
     }
 }
 
