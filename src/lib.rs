@@ -32,11 +32,11 @@ pub use concord_checker as models;
 pub use concord_checker::checker::Process;
 #[cfg(feature = "logs")]
 pub use concord_checker::conformance::{Log, Mapping};
-#[cfg(feature = "registry")]
-pub use concord_checker::model;
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
 pub use concord_checker::{Check, Checked, Disk, Verdict, stateright};
+#[cfg(feature = "registry")]
+pub use concord_checker::{model, model_with};
 #[cfg(feature = "systems")]
 pub use concord_models as models;
 #[cfg(feature = "systems")]

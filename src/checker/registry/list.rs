@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::names::{DECLARED, Models};
 use super::{Budget, Claimed, NotExpressible, Property, Subject, System, Variant};
-use crate::checker::{Bounds, FairKinds, Kind};
+use crate::model::{Bounds, FairKinds, Kind};
 
 /// Systems with their models, properties and variants.
 #[derive(Clone, Debug, Serialize)]

@@ -67,7 +67,7 @@ pub struct System {
     pub summary: &'static str,
     /// Its models, built anew at each call.
     pub models: fn() -> Vec<Box<dyn Subject>>,
-    /// Replays a trace on the system that [`System::judge`] names.
+    /// Replays a trace on the system.
     pub replay: fn(&mut dyn Source) -> io::Result<Replayed>,
     /// Defect ids of the spec that no variant stands for, each with the reason.
     pub not_expressible: &'static [NotExpressible],
@@ -76,6 +76,7 @@ pub struct System {
 impl System {
     /// Which system judges a trace: `upstream`, as it was built, known defects included, or `correct`.
     #[must_use]
+    #[deprecated(note = "`replay --format json` reports it")]
     pub fn judge(&self) -> &'static str {
         match self.name {
             "counter" | "stats" | "broadcast" => "upstream",

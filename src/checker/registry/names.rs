@@ -1,7 +1,7 @@
 //! Systems, models and variants by name.
 
 use super::{Subject, System};
-use crate::checker::CORRECT;
+use crate::counterexample::format::CORRECT;
 
 /// One model with the variants that a name selects.
 pub struct Target {
