@@ -76,7 +76,7 @@ pub struct System {
 impl System {
     /// Which system judges a trace: `upstream`, as it was built, known defects included, or `correct`.
     #[must_use]
-    #[deprecated(note = "`replay --format json` reports it")]
+    #[deprecated(note = "use `judged_by` of `replay --format json`")]
     pub fn judge(&self) -> &'static str {
         match self.name {
             "counter" | "stats" | "broadcast" => "upstream",
