@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use stateright::Model;
 
-use super::declared::json;
+use super::declared::SERIALIZABLE;
 use super::mark::mark_of;
 use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
 use crate::readable;
@@ -72,7 +72,8 @@ pub trait Checkable:
 
     /// The kind and the arguments of an action, likewise: as a rule, its JSON form without the name of its variant.
     fn logged_action(&self, action: &Self::Action) -> (String, Value) {
-        (self.kind_of(action).to_owned(), arguments(json(action)))
+        let json = serde_json::to_value(action).expect(SERIALIZABLE);
+        (self.kind_of(action).to_owned(), arguments(json))
     }
 
     /// Whether [`Checkable::logged_action`] may give this kind.

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use serde::{Deserialize as _, Serialize};
+use serde::Deserialize as _;
 use serde_json::Value;
 use stateright::Model;
 
@@ -66,7 +66,7 @@ pub(crate) trait Declared {
     fn knows(&self, kind: &str) -> bool;
     fn may_log(&self, kind: &str) -> bool;
     fn describe(&self, action: &dyn AnyValue) -> String;
-    fn encode(&self, action: &dyn AnyValue) -> Value;
+    fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value>;
     fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>>;
     fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>);
     fn digest(&self, state: &dyn AnyValue) -> String;
@@ -101,8 +101,8 @@ impl<M: Checkable> Declared for M {
         Checkable::describe(self, action.get())
     }
 
-    fn encode(&self, action: &dyn AnyValue) -> Value {
-        json(action.get::<M::Action>())
+    fn encode(&self, action: &dyn AnyValue) -> serde_json::Result<Value> {
+        serde_json::to_value(action.get::<M::Action>())
     }
 
     fn decode(&self, action: &Value) -> serde_json::Result<Rc<dyn AnyValue>> {
@@ -143,8 +143,4 @@ fn cloned<T: Clone + 'static>(values: &[&dyn AnyValue]) -> Vec<T> {
     values.iter().map(|any| any.get::<T>().clone()).collect()
 }
 
-const SERIALIZABLE: &str = "a model's actions have a JSON form";
-
-pub(super) fn json(action: &impl Serialize) -> Value {
-    serde_json::to_value(action).expect(SERIALIZABLE)
-}
+pub(super) const SERIALIZABLE: &str = "a model's actions have a JSON form";

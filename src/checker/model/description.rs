@@ -99,7 +99,7 @@ impl<'a> Description<'a> {
             expectations.push(Expectation::Always(bit));
             properties.len() - 1
         });
-        let kinds = Kinds::new(model.declared(), &properties);
+        let kinds = Kinds::new(&*model, &properties);
         let compiled = CompiledProperties::new(expectations, usize::from(kinds.pseudo()) + 1);
         Description {
             has_liveness: compiled.has_liveness(),

@@ -7,7 +7,7 @@ use std::mem::Discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::declared::Declared;
-use super::{Description, PropertyInfo};
+use super::{Description, DynModel, PropertyInfo};
 use crate::search::notes::UNNAMED;
 
 /// The action kinds of a model, by index.
@@ -20,9 +20,9 @@ pub(crate) struct Kinds {
 }
 
 impl Kinds {
-    pub(super) fn new(model: Option<&dyn Declared>, properties: &[PropertyInfo]) -> Self {
-        let declared = model.map_or_else(Vec::new, Declared::kinds);
-        let mut fair = vec![false; declared.len()];
+    pub(super) fn new(model: &dyn DynModel, properties: &[PropertyInfo]) -> Self {
+        let (is_strict, model) = (model.schema().is_strict, model.declared());
+        let (mut declared, mut fair) = (model.map_or_else(Vec::new, Declared::kinds), Vec::new());
         for property in properties {
             let fairness = property.fairness.unwrap_or_default();
             for name in fairness.weak.iter().chain(fairness.strong) {
@@ -31,11 +31,14 @@ impl Kinds {
                     "claim {} is fair to {name}, which is no kind of action",
                     property.doc.name
                 );
-                if let Some(kind) = declared.iter().position(|kind| kind == name) {
-                    fair[kind] |= property.kind.is_liveness();
+                fair.extend(property.kind.is_liveness().then_some(name));
+                // An undeclared kind is tolerated then, and must not lose its fairness.
+                if !is_strict && !declared.contains(name) {
+                    declared.push(name);
                 }
             }
         }
+        let fair = declared.iter().map(|kind| fair.contains(&kind)).collect();
         let inferred = (0..=u8::MAX).filter(|_| model.is_none());
         Kinds {
             declared,
@@ -44,7 +47,7 @@ impl Kinds {
         }
     }
 
-    /// Returns the kind of pseudo-actions such as stuttering. It comes last, and reports omit it.
+    /// Returns the kind of stuttering and undeclared actions. It comes last, and reports omit it.
     #[inline]
     pub(super) fn pseudo(&self) -> u16 {
         (self.declared.len() + self.named.len()) as u16
@@ -62,8 +65,11 @@ impl Description<'_> {
         let kinds = || self.kinds.declared.iter();
         // Most models name a kind by one literal, so comparing addresses suffices.
         let kind = kinds().position(|kind| std::ptr::eq(*kind, name));
-        let kind = kind.or_else(|| kinds().position(|kind| *kind == name));
-        kind.unwrap_or_else(|| panic!("{action:?} is of kind {name}, which is not declared")) as u16
+        match kind.or_else(|| kinds().position(|kind| *kind == name)) {
+            Some(kind) => kind as u16,
+            None if !self.schema().is_strict => self.kinds.pseudo(),
+            None => panic!("{action:?} is of kind {name}, which is not declared"),
+        }
     }
 
     #[inline]

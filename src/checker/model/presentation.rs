@@ -5,7 +5,7 @@ use std::rc::Rc;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::declared::Diagram;
+use super::declared::{Diagram, SERIALIZABLE};
 use super::erased::AnyValue;
 use super::mark::mark_of;
 use super::{Action, Description, State};
@@ -43,7 +43,12 @@ impl Description<'_> {
     /// Returns the action's JSON form, or its position if it has none or `by_position` is set.
     pub(crate) fn encode(&self, action: &Action, by_position: bool) -> Value {
         match (action, self.model.declared().filter(|_| !by_position)) {
-            (Action::Listed(action, _), Some(model)) => model.encode(&**action),
+            (Action::Listed(value, position), Some(model)) => match model.encode(&**value) {
+                json if self.schema().is_strict => json.expect(SERIALIZABLE),
+                Ok(json) if model.decode(&json).is_ok_and(|back| value.equals(&*back)) => json,
+                // A map with tuple keys, for example, has no JSON form.
+                _ => (*position).into(),
+            },
             (Action::Stutter, Some(_)) => STUTTER.into(),
             _ => action.position().into(),
         }
@@ -58,7 +63,7 @@ impl Description<'_> {
         let decoded = match self.model.declared().filter(|_| !by_position) {
             None => position(),
             Some(_) if value == STUTTER => Ok(RecordedAction::Position(Action::Stutter.position())),
-            // Files of earlier releases name the actions of a user's cluster by position.
+            // A cluster's actions are never numbers in JSON. Earlier releases stored only positions.
             Some(_) if value.is_number() && !self.schema().is_strict => position(),
             Some(model) => model.decode(value).map(RecordedAction::Value),
         };

@@ -245,3 +245,55 @@ fn logs_use_debug_names_unless_the_model_is_declared() {
         ["call", "deliver"]
     );
 }
+
+/// A lone node declares no `deliver`, and a map with tuple keys has no JSON form.
+#[test]
+fn undeclared_kinds_and_messages_without_json_are_tolerated() {
+    #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+    struct Echo(bool);
+
+    impl Replica for Echo {
+        type Call = ();
+        type Message = std::collections::BTreeMap<(u8, u8), u8>;
+
+        fn new(_: usize) -> Self {
+            Echo(false)
+        }
+
+        fn call(&mut self, (): (), outbox: &mut Outbox<Self::Message>) {
+            outbox.send(0, [((1, 2), 3)].into());
+        }
+
+        fn receive(&mut self, _: usize, _: Self::Message, _: &mut Outbox<Self::Message>) {
+            self.0 = true;
+        }
+    }
+
+    let cluster = || {
+        replicas::<Echo>(ClusterBounds {
+            replicas: 1,
+            clients: ClientProgram::of(&[(0, &[()])]),
+            ..ClusterBounds::default()
+        })
+    };
+    let silent = Check::new(cluster()).always("silent", |c, s| c.images(s).all(|echo| !echo.0));
+    let named = model("echo", silent);
+    let found = &outcome(&named).counterexamples[0];
+    assert_eq!((&*found.property, found.steps.len()), ("silent", 3));
+    assert_eq!(named.reproduce(found, None), Reproduction::Confirmed);
+
+    let mut fair = cluster();
+    fair.claims = |_| {
+        let fairness = Fairness {
+            weak: &["deliver"],
+            strong: &[],
+        };
+        vec![Claim::leads_to(
+            "drains",
+            |_, _| true,
+            Cluster::quiet,
+            fairness,
+        )]
+    };
+    Check::new(fair).may_stop().run().assert_holds();
+}
