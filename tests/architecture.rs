@@ -170,6 +170,49 @@ fn only_sync_names_primitives_of_concurrency() {
     }
 }
 
+#[test]
+fn checker_folders_import_only_from_lower_layers() {
+    const LAYERS: [&str; 9] = [
+        "readable",
+        "search",
+        "model",
+        "counterexample",
+        "cluster",
+        "conformance",
+        "graph",
+        "engine",
+        "registry",
+    ];
+    for (at, layer) in LAYERS.iter().enumerate() {
+        let folder = root("src/checker").join(layer);
+        for (path, text) in sources(&folder) {
+            let file = path.strip_prefix(&folder).expect("it is below");
+            if file.to_string_lossy().starts_with("tests") {
+                continue;
+            }
+            let code = text.lines().filter(|line| !line.trim().starts_with("//"));
+            for import in code.flat_map(|line| line.split("crate::").skip(1)) {
+                let mut allowed = LAYERS[..=at].iter().chain(&["digest"]);
+                assert!(
+                    allowed.any(|lower| import.starts_with(lower)),
+                    "{}: crate::{import}",
+                    path.display()
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn the_tool_depends_on_no_system() {
+    for package in ["src/trace", "src/checker", "src/cli"] {
+        let manifest = fs::read_to_string(root(package).join("Cargo.toml")).expect("it exists");
+        for system in ["concord-systems", "concord-models", "concord-adapters"] {
+            assert!(!manifest.contains(system), "{package} depends on {system}");
+        }
+    }
+}
+
 /// Fields and variants speak for themselves; everything else that others can call is described.
 #[test]
 fn every_public_item_is_described() {

@@ -4,8 +4,6 @@ pub mod cases;
 mod history;
 mod oracle;
 mod properties;
-#[cfg(test)]
-mod tests;
 mod text;
 mod threads;
 mod variants;

@@ -87,8 +87,9 @@ const DOWN: Call = Call::Decrement(0);
 
 type Bounds = ClusterBounds<Counter>;
 
-/// The correct counter in these bounds.
-pub(crate) fn cluster(commit: Commit, bounds: Bounds) -> Cluster {
+/// Returns the correct counter with all its properties, for a workload of your own.
+#[must_use]
+pub fn cluster(commit: Commit, bounds: Bounds) -> Cluster {
     let counter = Counter {
         strategies: Strategies {
             commit,

@@ -13,8 +13,6 @@ mod network;
 mod outcome;
 mod pullsync;
 mod scenario;
-#[cfg(test)]
-mod tests;
 mod topology;
 
 pub use outcome::{Faults, Outcome, Traffic, Verdict};

@@ -9,8 +9,6 @@ mod oracle;
 mod properties;
 mod protocol;
 mod repositories;
-#[cfg(test)]
-mod tests;
 mod variants;
 
 use concord_systems::replay::Replayed;

@@ -14,6 +14,7 @@ mod logs;
 mod names;
 mod output;
 mod own;
+mod parameters;
 mod process;
 mod report;
 mod rerun;

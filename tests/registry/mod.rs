@@ -4,6 +4,10 @@
 //!
 //! All runs at quick bounds are made once and shared by the tests below.
 
+mod broadcast_cases;
+mod scale;
+mod workloads;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;

@@ -9,13 +9,14 @@ use crate::counterexample::rerun::{Reproduction, RerunVerdict};
 use crate::counterexample::walk::explain_found;
 use crate::engine::check::Check;
 use crate::engine::findings::{Job, Outcome};
+use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::model::{
     Description, DynModel, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable, Settings,
 };
+use crate::readable;
 use crate::search::backend::{Backend, SearchError};
 use crate::search::limits::{Limits, Observer};
-use crate::{engine, readable};
 
 /// A model with a name, and with the variants that its properties must catch.
 #[derive(Clone)]
@@ -211,8 +212,7 @@ impl Named {
         recorded: &Counterexample,
         explanation: Option<&Explanation>,
     ) -> Reproduction {
-        let replay =
-            |model: &Description<'_>| engine::reproduce(&model.guarded(), recorded, explanation);
+        let replay = |model: &Description<'_>| reproduce(&model.guarded(), recorded, explanation);
         let best = self.candidates(recorded).and_then(|models| {
             let results = models.iter().map(replay);
             let best = results.min_by_key(|result| result.verdict() != RerunVerdict::Confirmed);

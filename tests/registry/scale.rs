@@ -1,6 +1,8 @@
-use concord_systems::{causal, counter, merkle, pullsync};
+//! Simulations of many replicas.
 
-use super::{Core, Faults, Outcome, Scenario, Verdict, simulate};
+use concord::systems::{causal, counter, merkle, pullsync};
+
+use concord::models::scale::{Core, Faults, Outcome, Scenario, Verdict, simulate};
 
 const ROUGH: Scenario = Scenario {
     replicas: 20,
@@ -18,7 +20,7 @@ const CALM: Scenario = Scenario {
 };
 
 fn run(core: Core, scenario: Scenario) -> Outcome {
-    simulate(core, &scenario, |_| false).unwrap()
+    simulate(core, &scenario, |_| false).expect("the scenario is valid")
 }
 
 fn converges(core: Core, scenario: Scenario) -> bool {

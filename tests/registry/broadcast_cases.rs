@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use concord_systems::broadcast::{
+use concord::systems::broadcast::{
     Abort, Choice, Close, Overflow, Publication, Receipt, Strategies, Waiting,
 };
 
-use super::cases::{
+use concord::models::broadcast::cases::{
     ALL, Case, Outcomes, Returned, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes,
 };
 

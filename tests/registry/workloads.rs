@@ -1,11 +1,11 @@
 //! The counter does not share the defects that generations were made for: the workloads of T-3 and
 //! T-4 violate nothing there.
 
-use concord_systems::counter::Commit;
+use concord::systems::counter::Commit;
 
-use crate::checker::{self, Job, Limits, Verdict};
-use crate::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
-use crate::counter::{self, Call, Counter};
+use concord::models::checker::{self, Job, Limits, Verdict};
+use concord::models::cluster::{ClientProgram, ClusterBounds, Faults, Publications, Timers};
+use concord::models::counter::{self, Call, Counter};
 
 /// Three increments for the three likes of T-3, in two lives of one node.
 #[test]
