@@ -54,7 +54,7 @@ struct Engine<D: Driver> {
 pub(super) fn run<D: Driver>(
     strategies: D::Strategies,
     scenario: &Scenario,
-    mut should_stop: impl FnMut(u64) -> bool,
+    should_stop: &mut dyn FnMut(u64) -> bool,
 ) -> Outcome {
     let mut rng = ChaCha8Rng::seed_from_u64(scenario.seed);
     let mut engine = Engine {

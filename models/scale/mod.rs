@@ -25,12 +25,17 @@ pub use scenario::{Core, DEADLINE_MS, OutOfRange, Scenario, WORKLOAD_MS};
 pub fn simulate(
     core: Core,
     scenario: &Scenario,
-    should_stop: impl FnMut(u64) -> bool,
+    mut should_stop: impl FnMut(u64) -> bool,
 ) -> Result<Outcome, OutOfRange> {
     scenario.validate(core)?;
-    Ok(match core {
+    Ok(run(core, scenario, &mut should_stop))
+}
+
+/// Not generic, so that callers do not compile the drivers again.
+fn run(core: Core, scenario: &Scenario, should_stop: &mut dyn FnMut(u64) -> bool) -> Outcome {
+    match core {
         Core::Counter(how) => engine::run::<counter::Counter>(how, scenario, should_stop),
         Core::Causal(how) => engine::run::<causal::Causal>(how, scenario, should_stop),
         Core::Pullsync(how) => engine::run::<pullsync::Pullsync>(how, scenario, should_stop),
-    })
+    }
 }
