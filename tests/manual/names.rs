@@ -122,6 +122,7 @@ fn every_dependency_has_its_line() {
     let mut used = BTreeSet::new();
     for package in [
         "",
+        "src/cli/",
         "src/systems/",
         "src/adapters/",
         "models/",
@@ -141,7 +142,7 @@ fn every_dependency_has_its_line() {
             }
         }
     }
-    used.retain(|name| !name.starts_with("concord-"));
+    used.retain(|name| !name.starts_with("concord"));
 
     let prose = Page::read("docs/internals/dependencies.md").prose();
     let (_, tables) = prose.split_once("\n## What ships\n").expect("the heading");
