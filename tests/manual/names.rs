@@ -122,6 +122,8 @@ fn every_dependency_has_its_line() {
     let mut used = BTreeSet::new();
     for package in [
         "",
+        "src/trace/",
+        "src/checker/",
         "src/cli/",
         "src/systems/",
         "src/adapters/",
