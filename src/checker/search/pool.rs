@@ -152,7 +152,7 @@ fn run(
 
 /// How often a thread without work looks for some before it rests between two looks: some milliseconds'
 /// worth, more than the leader's own part of a block takes.
-const LOOKS: usize = 100_000;
+const LOOKS: usize = 10_000;
 const REST: Duration = Duration::from_micros(50);
 
 /// Takes part in what is shared until the run has ended.
@@ -163,7 +163,8 @@ fn help(has_ended: &AtomicBool) {
             Some(Yield::Executed) => looks = 0,
             _ if looks < LOOKS => {
                 looks += 1;
-                std::hint::spin_loop();
+                // With more threads than free cores, spinning would take time from the leader.
+                thread::yield_now();
             }
             _ => thread::sleep(REST),
         }
