@@ -127,7 +127,7 @@ pub(crate) fn explore<'a>(
     let mut search = Search {
         note,
         setting,
-        max_states: setting.limits.max_states(),
+        max_states: setting.limits.state_limit(),
         reports: Reports::after(&explored),
         next: 0,
         explored,

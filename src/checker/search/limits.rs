@@ -40,7 +40,7 @@ impl Default for Limits {
 
 impl Limits {
     /// Most states that may be kept and can be numbered.
-    pub(crate) fn max_states(&self) -> usize {
+    pub(crate) fn state_limit(&self) -> usize {
         self.max_states.unwrap_or(MAX_STATES).min(MAX_STATES)
     }
 }

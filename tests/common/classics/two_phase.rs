@@ -13,7 +13,7 @@ pub struct TwoPhase {
     uses_symmetry: bool,
 }
 
-/// Four bits for each manager from the lowest on: its phase, [`SAID`] and [`HEARD`]. The decision of
+/// Four bits for each manager from the lowest on: its phase, `SAID` and `HEARD`. The decision of
 /// the coordinator stands above them; it is also the message that tells it, which stays in reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct State(u64);

@@ -37,7 +37,7 @@ pub(crate) fn explore(
     let mut explored = Explored::new(setting.compiled);
     explored
         .ancestry
-        .reserve(memory.min(setting.limits.max_states()));
+        .reserve(memory.min(setting.limits.state_limit()));
     let (store, standing) = Store::open(disk, identity, &mut explored, Ok)?;
     let mut search = Search {
         model,
@@ -188,7 +188,7 @@ impl Search<'_> {
         }
         let pool = self.setting.pool;
         let new = self.round.look_up(&mut self.store, pool)?;
-        if self.explored.states() + new > self.setting.limits.max_states() {
+        if self.explored.states() + new > self.setting.limits.state_limit() {
             return Err(End::Limit(Stop::States));
         }
         let sum = self.round.commit(&mut self.store, &mut self.explored, pool);

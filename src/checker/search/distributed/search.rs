@@ -304,7 +304,7 @@ impl Search<'_> {
             Err(Trouble::Panicked) => resume_unwind(Box::new(ModelPanicked)),
         };
         let new: usize = all.iter().map(|findings| findings.children.len()).sum();
-        if self.explored.states() + new > self.setting.limits.max_states() {
+        if self.explored.states() + new > self.setting.limits.state_limit() {
             return Err(End::Limit(Stop::States));
         }
         let mut owned = asked.new.into_iter();
