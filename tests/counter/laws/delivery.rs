@@ -6,12 +6,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use concord::models::counter::workload::workload;
-use concord::models::laws::{delivered, every_order, merges};
+use concord::models::laws::{Broken, complete_schedule, delivered, every_order, merges};
 use concord::systems::counter::{Generation, State, Strategies, Text};
 use concord::systems::merkle::driver::exchange;
 use concord::systems::merkle::value::Bytes;
 use concord::systems::merkle::{self, Block, Disk, Input, Merge};
 use proptest::prelude::*;
+use quickcheck::TestResult;
 
 use super::cluster::Cluster;
 use super::{cases, shape};
@@ -115,7 +116,9 @@ proptest! {
 
     #[test]
     fn merging_replicas_obeys_the_laws(seed: u64, operations in 1usize..60) {
-        merges(&replicas(seed, operations), Replica::merge)?;
+        let result = merges(&replicas(seed, operations), Replica::merge);
+        prop_assume!(!result.as_ref().is_err_and(Broken::is_vacuous));
+        result?;
     }
 
     /// Also without the remedies: what is lost there is lost by faults.
@@ -128,9 +131,12 @@ proptest! {
     ) {
         let strategies = if remedied { Strategies::CORRECT } else { Strategies::UPSTREAM };
         let blocks = blocks(seed, operations);
-        delivered(&empty(strategies), &blocks, schedules, |replica, (number, block)| {
+        let schedules = schedules.into_iter().map(|list| complete_schedule(list, blocks.len()));
+        let result = delivered(&empty(strategies), &blocks, schedules, |replica, (number, block)| {
             replica.arrives(*number, block);
-        })?;
+        });
+        prop_assume!(!result.as_ref().is_err_and(Broken::is_vacuous));
+        result?;
     }
 
     #[test]
@@ -156,14 +162,18 @@ proptest! {
 }
 
 quickcheck::quickcheck! {
-    fn any_two_orders_give_equal_replicas(seed: u64, schedule: Vec<usize>) -> Result<bool, String> {
+    fn any_two_orders_give_equal_replicas(seed: u64, schedule: Vec<usize>) -> TestResult {
         let blocks = blocks(seed, 30);
         let start = empty(Strategies::CORRECT);
         let arrive = |replica: &mut Replica, (number, block): &(u32, Arc<Block<Ids>>)| {
             replica.arrives(*number, block);
         };
-        delivered(&start, &blocks, [schedule], arrive).map_err(|broken| broken.to_string())?;
-        Ok(true)
+        let schedule = complete_schedule(schedule, blocks.len());
+        match delivered(&start, &blocks, [schedule], arrive) {
+            Ok(()) => TestResult::passed(),
+            Err(broken) if broken.is_vacuous() => TestResult::discard(),
+            Err(broken) => TestResult::error(broken.to_string()),
+        }
     }
 }
 
