@@ -38,9 +38,9 @@ pub(crate) struct ModelArgs {
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
-    /// Most memory that the process may have.
-    #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "4GiB")]
-    memory: usize,
+    /// Maximum memory of the process (by default 4GiB, or 3/4 of the cgroup limit if that is less).
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    memory: Option<usize>,
 }
 
 impl ModelArgs {
@@ -59,7 +59,9 @@ impl ModelArgs {
             .limits(Limits {
                 max_states: self.max_states.map(|states| states as usize),
                 timeout: self.timeout,
-                memory: Some(self.memory),
+                memory: self
+                    .memory
+                    .or_else(|| Some(Limits::default_memory(4 << 30))),
                 interrupt: Some(console.interrupt.clone()),
                 ..Limits::default()
             });

@@ -173,7 +173,8 @@ impl<'a> Search<'a> {
     ) -> Result<Findings, SearchError> {
         let mut limits = self.limits.clone();
         if let Backend::Disk(_) = backend {
-            limits.memory.get_or_insert(Disk::DEFAULT_MEMORY);
+            let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
+            limits.memory.get_or_insert_with(default);
         }
         let (clock, job, max_depth) = (&Clock::start(&limits), self.job, self.max_depth);
         let found = ThreadPool::run(limits.threads, self.observer, |pool, observer| {

@@ -1,11 +1,28 @@
-//! What the process has of the machine's memory.
+//! Chooses default memory limits and watches the process's memory use.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::limits::Stop;
+use super::cgroup;
+use super::limits::{Limits, Stop};
 
 /// Least time between two looks. A look takes some microseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
+
+impl Limits {
+    /// Returns a default for [`Limits::memory`]: `preferred` bytes, or three quarters of the process's cgroup
+    /// memory limit if that is less.
+    #[must_use]
+    pub fn default_memory(preferred: usize) -> usize {
+        capped(preferred, cgroup::memory_limit(Path::new("/")))
+    }
+}
+
+/// Leaves headroom, because a cgroup is also charged for dirty file pages and for its other processes.
+fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
+    let usable = cgroup_limit.and_then(|limit| usize::try_from(limit / 4 * 3).ok());
+    usable.map_or(preferred, |usable| usable.min(preferred))
+}
 
 /// Watches the memory of the process.
 pub(crate) struct Memory {
@@ -64,5 +81,19 @@ impl Memory {
         let next = bytes.saturating_add(2 * self.growth).saturating_add(more);
         let is_over = self.most.is_some_and(|most| next > most);
         is_over.then_some(Stop::Memory)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cgroup_limit_only_lowers_the_default() {
+        let limits = [None, Some(u64::MAX), Some(1000), Some(400)];
+        assert_eq!(
+            limits.map(|limit| capped(1000, limit)),
+            [1000, 1000, 750, 300]
+        );
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod ancestry;
 pub(crate) mod audit;
 pub(crate) mod backend;
 pub(crate) mod bfs;
+mod cgroup;
 pub(crate) mod components;
 pub(crate) mod cycle;
 pub(crate) mod defects;

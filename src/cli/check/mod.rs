@@ -104,7 +104,7 @@ pub struct Check {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
-    /// Keeps on disk what does not fit into --memory (by default 2GiB): at most so much for one run, in TMPDIR or
+    /// Keeps on disk what does not fit into --memory (by default up to 2GiB): at most so much for one run, in TMPDIR or
     /// the checkpoint.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
     disk: Option<usize>,

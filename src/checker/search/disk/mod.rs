@@ -34,7 +34,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Bytes that the process may have unless a limit of memory is given.
+    /// Default memory limit of a search on disk, in bytes. A cgroup memory limit can lower it.
     pub const DEFAULT_MEMORY: usize = 2 << 30;
 
     /// Files without names in the system's folder for temporary ones. They end with the search, however it ends.
