@@ -55,9 +55,7 @@ pub(super) const ALL_INCLUDED: &str =
 pub(super) const ALL_IN_ORDER: &str = "some schedule must reorder or repeat an update";
 pub(super) const NO_EFFECT: &str = "some update must make a replica differ from its initial value";
 
-const INVALID: [&str; 4] = [OUT_OF_RANGE, OMITTED, SHARED, NOT_FRESH];
-pub(super) const OUT_OF_RANGE: &str =
-    "schedule indices must be less than the number of updates (see `complete_schedule`)";
+const INVALID: [&str; 3] = [OMITTED, SHARED, NOT_FRESH];
 pub(super) const OMITTED: &str = "a schedule must contain every update (see `complete_schedule`)";
 pub(super) const SHARED: &str =
     "replicas must not share state (construct independent ones with `Replicas::new`)";

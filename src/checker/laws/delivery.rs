@@ -105,8 +105,8 @@ impl<T, V: Debug> Replicas<'_, T, V> {
         ensure(updates > 0, NO_UPDATE, &[])?;
         let mut schedules = schedules.into_iter().peekable();
         ensure(schedules.peek().is_some(), NO_SCHEDULE, &[])?;
-        schedules.try_for_each(|schedule| {
-            schedule::validate(&schedule, updates)?;
+        schedules.try_for_each(|mut schedule| {
+            schedule::validate(&mut schedule, updates)?;
             (0..self.count).try_for_each(|index| check(index, &schedule))
         })
     }

@@ -58,7 +58,7 @@
 //! - Vacuous input ([`Broken::is_vacuous`]): fewer than two distinct values; no replica, update or schedule; an
 //!   `includes` that is true from the start; and for [`delivered`], only in-order schedules or no update with an
 //!   effect. [`commutative`] and [`associative`] check a single instance and accept equal operands.
-//! - A schedule that omits an update or has an index out of range.
+//! - A schedule that omits an update.
 //! - Replicas that share state. Sharing between clones is detected through `Debug` and `==`, and can go unnoticed
 //!   if `Debug` omits the shared part.
 
@@ -153,8 +153,9 @@ pub fn merge_keeps<T: Clone + PartialEq + Debug>(
 /// Replicas that begin as `start` and to which the same updates are delivered end equal, whatever
 /// the order, the delay and the number of copies.
 ///
-/// A schedule is the order of arrival, as indices into `updates`. It contains every index at least once; a repeated
-/// index is a duplicate. Each result is compared with that of in-order delivery. [`every_order`], [`some_orders`]
+/// A schedule is the order of arrival, as indices into `updates`, modulo their number. It contains every index at
+/// least once; a repeated index is a duplicate.
+/// Each result is compared with that of in-order delivery. [`every_order`], [`some_orders`]
 /// and [`complete_schedule`] produce schedules.
 ///
 /// # Errors

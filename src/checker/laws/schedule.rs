@@ -4,7 +4,7 @@ use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use super::broken::{Broken, OMITTED, OUT_OF_RANGE, ensure};
+use super::broken::{Broken, OMITTED, ensure};
 
 /// Every order of `updates` updates, once as it is and once followed by itself: late duplicates of
 /// everything. Twice the factorial of `updates`; [`some_orders`] is for more than a few.
@@ -77,14 +77,9 @@ pub fn complete_schedule(mut numbers: Vec<usize>, updates: usize) -> Vec<usize> 
     numbers
 }
 
-/// Checks that `schedule` contains every index in `0..updates` and no other.
-pub(super) fn validate(schedule: &[usize], updates: usize) -> Result<(), Broken> {
-    let in_range = schedule.iter().all(|at| *at < updates);
-    ensure(
-        in_range,
-        OUT_OF_RANGE,
-        &[("schedule", &schedule), ("number of updates", &updates)],
-    )?;
+/// Reduces each number modulo `updates`, and checks that `schedule` then contains every index.
+pub(super) fn validate(schedule: &mut [usize], updates: usize) -> Result<(), Broken> {
+    schedule.iter_mut().for_each(|at| *at %= updates);
     let omitted = omitted(schedule, updates);
     ensure(
         omitted.is_empty(),

@@ -193,7 +193,8 @@ fn small_meaningful_input_is_accepted() {
 
 #[test]
 fn schedules_must_match_the_updates() {
-    for (count, requirement) in [(0, OMITTED), (2, OMITTED), (4, OUT_OF_RANGE)] {
+    delivered(&0, &[4, 5, 6], [vec![5, 4, 3]], max).unwrap();
+    for (count, requirement) in [(0, OMITTED), (2, OMITTED)] {
         let orders = || every_order(3).chain(every_order(count));
         assert_eq!(
             law(delivered(&0, &[4, 5, 6], orders(), max)),
