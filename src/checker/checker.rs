@@ -1,7 +1,7 @@
 //! Reports, counterexamples and limits, and functions on a borrowed [`Checkable`] model.
 //!
 //! The functions use the same engine as [`Check`](crate::Check), but trust the model: they do not audit its
-//! determinism, turn its panics into counterexamples, or doubt liveness verdicts that depend on its boundary.
+//! determinism, or turn its panics into counterexamples.
 //!
 //! `transitions` and `depth` of a [`Run`] leave out the initial states: stateright and TLC count
 //! those as generated, and print the states of a path where concord counts its steps.
@@ -9,7 +9,7 @@
 use serde_json::Value;
 
 use crate::counterexample::{rerun, walk};
-use crate::engine::run::{IN_MEMORY, Search};
+use crate::engine::run::Search;
 use crate::engine::{self, shape, simulation};
 use crate::model::Description;
 use crate::search::backend::Backend;
@@ -33,6 +33,7 @@ pub use crate::model::{
     Bound, Bounds, Checkable, Claim, FairKinds, Fairness, Goal, Kind, Lane, Mark, MarkKind,
     Predicate, Stated, Tabling, Verdict, Wanted, bounds, claims, safety, set_bound,
 };
+pub use crate::search::assurance::{Assurance, Comparison};
 pub use crate::search::backend::SearchError;
 pub use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
@@ -51,9 +52,7 @@ pub fn check<M: Checkable>(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Outcome {
-    let search = Search::new(job, limits, observer);
-    let outcome = search.outcome(&Description::of(model), &Backend::Memory);
-    outcome.expect(IN_MEMORY)
+    Search::new(job, limits, observer).outcome_in_memory(&Description::of(model))
 }
 
 /// As [`check()`], for a space beyond [`Limits::memory`] or a run that can resume. [`Limits::max_states`] ends the

@@ -62,6 +62,10 @@ impl Console<'_> {
         self.diagnose(format_args!("{YELLOW}note{YELLOW:#}: {message}"));
     }
 
+    pub(crate) fn warning(&mut self, message: impl Display) {
+        self.diagnose(format_args!("{YELLOW}warning{YELLOW:#}: {message}"));
+    }
+
     /// Tells what went wrong.
     pub fn error(&mut self, message: impl Display) {
         self.diagnose(format_args!("{RED}error{RED:#}: {message}"));

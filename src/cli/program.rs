@@ -7,10 +7,11 @@ use std::path::Path;
 
 use clap::{Command, FromArgMatches};
 use concord_checker::check::Named;
+use concord_checker::checker::SearchError;
 use concord_checker::registry::System;
 
 use crate::console::OutputError;
-use crate::registry::Registry;
+use crate::registry::{Registry, check_names};
 use crate::{Console, exit};
 
 /// Parses `arguments`, runs the subcommand and returns the exit code.
@@ -36,16 +37,20 @@ pub fn execute<C: FromArgMatches>(
         Err(error) => return console.usage(&error),
     };
     // After a panic, only the streams are used, to report it.
-    let (code, message) =
-        match catch_unwind(AssertUnwindSafe(|| dispatch(command, &registry, console))) {
-            Ok(Ok(code)) => return code,
-            Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, format!("{error:#}")),
-            Ok(Err(error)) => (exit::USAGE, format!("{error:#}")),
-            Err(_) => (
-                exit::INTERNAL,
-                format!("{program} itself failed, the panic is above; please report it"),
-            ),
-        };
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        check_names(registry.named.iter().map(|model| model as _))?;
+        dispatch(command, &registry, console)
+    }));
+    let (code, message) = match result.map_err(|panic| SearchError::of_panic(&*panic)) {
+        Ok(Ok(code)) => return code,
+        Ok(Err(error)) if error.is::<OutputError>() => (exit::INTERNAL, format!("{error:#}")),
+        Ok(Err(error)) => (exit::USAGE, format!("{error:#}")),
+        Err(Some(mistake)) => (exit::USAGE, mistake.to_string()),
+        Err(None) => (
+            exit::INTERNAL,
+            format!("{program} itself failed, the panic is above; please report it"),
+        ),
+    };
     console.error(message);
     code
 }

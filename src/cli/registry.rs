@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
 use concord_checker::checker::CORRECT;
-use concord_checker::registry::{Listing, Subject, System, Target};
+use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
@@ -97,6 +97,7 @@ impl Registry {
             // Nothing was checked, so nothing may be said to hold.
             bail!("nothing is selected: no model or variant meets the names and options");
         }
+        check_names(selected.iter().map(|selected| &*selected.subject))?;
         Ok(selected)
     }
 
@@ -155,6 +156,58 @@ impl Registry {
     fn list_hint(&self) -> String {
         format!("`{} list` shows every name", self.program)
     }
+}
+
+/// Fails if two models, or two variants of one, share a name: one would answer for the other.
+pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -> Result<()> {
+    let mut models = BTreeSet::new();
+    for subject in subjects {
+        let (model, mut variants) = (subject.name(), BTreeSet::from([CORRECT]));
+        ensure!(models.insert(model), "two models are named `{model}`");
+        for name in subject.faults().iter().map(|variant| variant.name) {
+            ensure!(variants.insert(name), "two runs are named `{model}@{name}`");
+        }
+    }
+    Ok(())
+}
+
+/// Sets the options of every model. Fails if none of the runs has one of the selected properties.
+pub(crate) fn set_options(
+    selected: &mut [Selected],
+    options: &CheckOptions,
+    budget: Budget,
+) -> Result<()> {
+    // A model that takes no options still supports --fail-fast between runs.
+    let mut optional = CheckOptions::default();
+    optional.fail_fast = options.fail_fast;
+    let mut known = BTreeSet::new();
+    for Selected { subject, variants } in selected {
+        let mut add_names = |subject: &dyn Subject| {
+            for variant in variants.iter().filter(|_| !options.only.is_empty()) {
+                known.extend(
+                    subject
+                        .claims(*variant, budget)
+                        .iter()
+                        .map(|claim| claim.name.to_owned()),
+                );
+            }
+        };
+        add_names(&**subject);
+        if let Err(why) = subject.set_options(options) {
+            ensure!(*options == optional, "{}: {why}", subject.name());
+        }
+        // --deadlock adds one.
+        add_names(&**subject);
+    }
+    if let Some(name) = options.only.iter().find(|name| !known.contains(*name)) {
+        ensure!(
+            !known.is_empty(),
+            "there is no property `{name}`, nor any other"
+        );
+        let nearest = nearest(name, Vec::from_iter(known)).join(", ");
+        bail!("there is no property `{name}`; did you mean {nearest}?");
+    }
+    Ok(())
 }
 
 /// The names most like `name`, best first.

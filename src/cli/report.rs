@@ -66,7 +66,7 @@ impl Page {
 pub fn check_quick<'a>(
     selected: &'a [Selected],
     console: &mut Console<'_>,
-    each: &mut OnOutcome<'_, 'a, ()>,
+    each: &mut OnOutcome<'_, 'a, Outcome, ()>,
 ) -> Result<bool> {
     console.catch_signals()?;
     let limits = Limits {
@@ -76,7 +76,7 @@ pub fn check_quick<'a>(
     };
     let runner = Runner::new(Budget::Quick, limits, Backend::Memory, selected);
     let mut is_complete = true;
-    runner.run(console, &mut |console, selected, variant, outcome| {
+    runner.run(console, &mut |console, selected, variant, (outcome, _)| {
         is_complete &= outcome.stop != Some(Stop::Interrupt);
         each(console, selected, variant, outcome);
         Ok(Next::Continue)

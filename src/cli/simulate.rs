@@ -1,17 +1,20 @@
 //! `concord simulate`: random walks through a model that is too large to search.
 
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::{Args, value_parser};
 use concord_checker::checker::{
-    Coverage, Kind, Limits, Observer, Progress, Report, Run, Simulated, Stop, Verdict, Walks,
+    Coverage, Kind, Limits, Notice, Observer, Progress, Report, Run, Simulated, Stop, Verdict,
+    Walks,
 };
+use concord_checker::registry::CheckOptions;
 
 use crate::check::{Bar, saved, summary, violation};
 use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
-use crate::registry::Registry;
+use crate::registry::{Registry, Selected, set_options};
 use crate::text::{self, BOLD, MAX_NAMES, counted, grouped};
 use crate::{Console, exit};
 
@@ -44,6 +47,14 @@ pub struct RandomWalks {
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
+    /// Check only this property. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    property: Vec<String>,
+
+    /// Also check that every state has an enabled action, unless the system has terminated.
+    #[arg(long)]
+    deadlock: bool,
+
     /// Threads, by default one for each core. The result does not depend on it.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
@@ -70,6 +81,13 @@ impl RandomWalks {
     pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
+        let mut options = CheckOptions::default();
+        options.only.clone_from(&self.property);
+        options.no_deadlock = self.deadlock;
+        let variants = vec![variant];
+        let mut selected = [Selected { subject, variants }];
+        set_options(&mut selected, &options, self.budget.budget())?;
+        let [Selected { subject, .. }] = selected;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }
@@ -81,13 +99,20 @@ impl RandomWalks {
             ..Limits::default()
         };
         let walks = Walks::new(self.seed, self.walks, self.depth as usize);
+        let notices = RefCell::default();
         let simulated = subject.simulate(
             variant,
             self.budget.budget(),
             walks,
             &limits,
-            &Watcher(Bar::start(console)),
+            &Watcher(Bar::start(console), &notices),
         );
+        for notice in notices.take() {
+            match notice {
+                Notice::Invalid(why) => bail!("{}: {why}", subject.name()),
+                notice => console.note(notice),
+            }
+        }
         let Simulated {
             mut outcome,
             coverage,
@@ -120,7 +145,7 @@ impl RandomWalks {
                     );
                     console.print(format_args!("\n{output}"))?;
                 }
-                console.print(format_args!("\n{}", summary::text(&report, 1, false)))?;
+                console.print(format_args!("\n{}", summary::text(&report, 1)))?;
             }
         }
         Ok(match outcome.stop {
@@ -169,11 +194,15 @@ impl RandomWalks {
     }
 }
 
-struct Watcher(Bar);
+struct Watcher<'a>(Bar, &'a RefCell<Vec<Notice>>);
 
-impl Observer for Watcher {
+impl Observer for Watcher<'_> {
+    fn notice(&self, notice: &Notice) {
+        self.1.borrow_mut().push(notice.clone());
+    }
+
     fn progress(&self, progress: &Progress) {
-        let Watcher(Bar(bar)) = self;
+        let Watcher(Bar(bar), _) = self;
         bar.set_message(format!(
             "{} steps, {} states, {} walks to go",
             grouped(progress.transitions),

@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use clap::{Args, value_parser};
 use concord_checker::checker::Limits;
 use concord_checker::conformance::{Coverage, Share, Specification};
@@ -65,6 +65,9 @@ impl ModelArgs {
                 interrupt: Some(console.interrupt.clone()),
                 ..Limits::default()
             });
+        if let Some(why) = specification.error() {
+            bail!("{}: {why}", subject.name());
+        }
         let done = catch_unwind(AssertUnwindSafe(|| work(&specification, console)));
         let code = done.map_err(|_| {
             anyhow!(

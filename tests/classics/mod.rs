@@ -143,10 +143,13 @@ fn symmetry_leaves_fewer_states_and_the_same_verdicts_and_lengths() {
 }
 
 #[test]
-#[should_panic = "symmetry cannot be used with claims about liveness"]
 fn symmetry_is_refused_with_liveness() {
-    let _ = Check::new(TwoPhase::new(3))
-        .symmetry()
-        .eventually("ends", |_, _| true)
-        .run();
+    let check = Check::new(TwoPhase::new(3)).symmetry();
+    let checked = check.eventually("ends", |_, _| true).run();
+    let is_refusal =
+        |why: &str| why.starts_with("symmetry cannot be used with claims about liveness");
+    assert!(
+        !checked.holds() && checked.error().is_some_and(is_refusal),
+        "{checked}"
+    );
 }

@@ -22,6 +22,7 @@ mod resume;
 mod saved;
 mod schemas;
 mod simulate;
+mod soundness;
 mod support;
 mod symmetry;
 mod together;

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
-use std::hash::{BuildHasher, Hash};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +10,8 @@ use super::bounds::{Faults, Timers};
 use super::protocol::Protocol;
 use super::state::State;
 use super::transition::Interruption;
+use crate::search::fingerprint::hash;
+use crate::search::identifier::Identifier;
 
 /// An action of a cluster running the protocol `P`.
 pub type Action<P> = ActionOf<
@@ -409,30 +410,30 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Identifies the obligation that an action discharges, together with its kind.
-    pub(super) fn instance(&self, action: &Action<P>) -> u64 {
+    pub(super) fn instance(&self, action: &Action<P>, keys: &Identifier) -> u64 {
         match action {
             ActionOf::Start { node }
             | ActionOf::Crash { node, .. }
             | ActionOf::LoseData { node }
             | ActionOf::Close { node }
             | ActionOf::Partition { node }
-            | ActionOf::Heal { node } => digest(node),
-            ActionOf::Call { client, .. } => digest(client),
+            | ActionOf::Heal { node } => hash(node),
+            ActionOf::Call { client, .. } => hash(client),
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
             | ActionOf::Lose { to, from, message }
             | ActionOf::Damage {
                 to, from, message, ..
-            } => digest(&(to, from, message)),
+            } => hash(&(to, from, keys.number(message))),
             ActionOf::Answer { node, query, .. }
             | ActionOf::CorruptAnswer { node, query, .. }
             | ActionOf::GiveUp { node, query }
-            | ActionOf::FailQuery { node, query } => digest(&(node, query)),
+            | ActionOf::FailQuery { node, query } => hash(&(node, keys.number(query))),
             ActionOf::Publish { node, ticket } | ActionOf::FailPublish { node, ticket } => {
-                digest(&(node, ticket))
+                hash(&(node, ticket))
             }
-            ActionOf::Tick { node, tick } => digest(&(node, tick)),
-            ActionOf::CrashDuring { action, .. } => self.instance(action),
+            ActionOf::Tick { node, tick } => hash(&(node, keys.number(tick))),
+            ActionOf::CrashDuring { action, .. } => self.instance(action, keys),
         }
     }
 }
@@ -474,9 +475,4 @@ pub(super) fn budget<'a, C, M, Q, T>(
         | ActionOf::Tick { .. }
         | ActionOf::Heal { .. } => None,
     }
-}
-
-/// The same for equal values in every run and on every thread.
-fn digest<T: Hash>(value: &T) -> u64 {
-    foldhash::fast::FixedState::with_seed(0).hash_one(value)
 }

@@ -21,6 +21,7 @@ use crate::model::{
     Bound, Bounds, Checkable, Claim, Lane, Mark, Restore, Tabling, Wanted, probe, safety,
 };
 use crate::readable;
+use crate::search::identifier::Identifier;
 use crate::search::memo::Machine;
 
 mod actions;
@@ -173,7 +174,15 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn instance_of(&self, action: &Action<P>) -> u64 {
-        self.instance(action)
+        self.instance(action, &Identifier::default())
+    }
+
+    fn exact_instance_of(&self, action: &Action<P>, keys: &Identifier) -> u64 {
+        self.instance(action, keys)
+    }
+
+    fn may_terminate(&self, state: &State<P>) -> bool {
+        self.clients_done(state)
     }
 
     fn describe(&self, action: &Action<P>) -> String {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{Cluster, Links, Protocol, State};
 use crate::model::NO_SYMMETRY;
-use crate::search::visited::fingerprint;
+use crate::search::fingerprint::hash;
 
 impl<P: Protocol> Cluster<P> {
     /// The listeners, or why they are not interchangeable.
@@ -59,7 +59,7 @@ impl<P: Protocol> Cluster<P> {
                 .iter()
                 .filter(|packet| packet.to == node || packet.from == node);
             let traffic = packets.map(|packet| {
-                fingerprint(&(
+                hash(&(
                     packet.to == node,
                     anonymous(packet.to),
                     anonymous(packet.from),
@@ -68,7 +68,7 @@ impl<P: Protocol> Cluster<P> {
             });
             let key = (
                 state.isolated >> node & 1,
-                fingerprint(&host),
+                hash(&host),
                 traffic.fold(0, u64::wrapping_add),
             );
             (key, node, host)

@@ -8,6 +8,7 @@ use super::graph::StateGraph;
 use super::model::{DETERMINISTIC, Numbers};
 use super::search::{Search, Ways};
 use super::{Log, LogError, Specification};
+use crate::search::identifier::restarting;
 use crate::search::properties::Expectation;
 
 /// Most things of one sort that are named as never visited.
@@ -95,7 +96,7 @@ impl Specification {
         for path in paths {
             let (mut state, mut last) = (model.initial().swap_remove(path[0] as usize), None);
             for at in 1.. {
-                if states.insert(state.fingerprint()) {
+                if states.insert(restarting(|| model.states.identify(&state))) {
                     reached.extend(
                         witnesses
                             .iter()

@@ -8,11 +8,13 @@ use indexmap::{IndexMap, IndexSet};
 
 use super::Specification;
 use super::model::{Labels, Numbers};
+use crate::search::fingerprint::Fingerprint;
+use crate::search::identifier::restarting;
 use crate::search::limits::Clock;
 
 pub(super) struct StateGraph {
     /// By fingerprint, nearest first.
-    pub(super) states: IndexMap<u64, Arrival, FixedState>,
+    pub(super) states: IndexMap<Fingerprint, Arrival, FixedState>,
     /// In the order of their sources.
     pub(super) steps: Vec<Step>,
     /// Where the steps of each state that was expanded begin, and where the last end.
@@ -39,11 +41,13 @@ pub(super) struct Step {
 
 impl StateGraph {
     pub(super) fn of(specification: &Specification) -> Self {
+        let clock = Clock::start(&specification.limits);
+        restarting(|| Self::search(specification, &clock))
+    }
+
+    fn search(specification: &Specification, clock: &Clock<'_>) -> Self {
         let (model, limits) = (&specification.model, &specification.limits);
-        let (clock, most) = (
-            Clock::start(limits),
-            limits.max_states.unwrap_or(Specification::DEFAULT_STATES),
-        );
+        let most = limits.max_states.unwrap_or(Specification::DEFAULT_STATES);
         let mut graph = StateGraph {
             states: IndexMap::default(),
             steps: Vec::new(),
@@ -53,10 +57,13 @@ impl StateGraph {
         };
         let mut queue = VecDeque::new();
         for (number, state) in (0..).zip(model.initial()) {
-            graph.states.entry(state.fingerprint()).or_insert_with(|| {
-                queue.push_back(state);
-                Arrival::Initial(number)
-            });
+            graph
+                .states
+                .entry(model.states.identify(&state))
+                .or_insert_with(|| {
+                    queue.push_back(state);
+                    Arrival::Initial(number)
+                });
         }
         while let Some(state) = queue.pop_front() {
             if graph.states.len() > most || clock.stop_growing().is_some() {
@@ -67,7 +74,7 @@ impl StateGraph {
                 let Some(next) = model.successor(&state, &action) else {
                     continue;
                 };
-                let entry = graph.states.entry(next.fingerprint());
+                let entry = graph.states.entry(model.states.identify(&next));
                 let target = entry.index() as u32;
                 entry.or_insert_with(|| {
                     queue.push_back(next);

@@ -69,6 +69,12 @@ impl Specification {
         self
     }
 
+    /// Returns why the model allows nothing or is misconfigured, if it is: it has no initial state, for example.
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        self.model.mistake()
+    }
+
     /// `model@variant`.
     #[must_use]
     pub fn name(&self) -> String {

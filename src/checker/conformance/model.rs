@@ -21,6 +21,7 @@ pub(super) struct Label {
     pub(super) kind: String,
     pub(super) args: Value,
     pub(super) text: String,
+    action: Action,
 }
 
 /// Numbers the actions seen so far.
@@ -39,16 +40,25 @@ impl Labels {
             Some(declared) => declared.write_identity(value, identity),
             None => write!(identity, "{value:?}").expect("writing to a vector does not fail"),
         }
-        let number = self.all.get_index_of(identity).unwrap_or_else(|| {
-            let (kind, args) = match vocabulary {
-                Some(declared) => declared.logged_action(value),
-                None => split_variant(readable::data(&value)),
-            };
-            let text = model.describe(action);
-            let label = Label { kind, args, text };
-            self.all.insert_full(identity.clone(), label).0
-        });
-        number as u32
+        // Unequal actions may have one text, and coverage must count each.
+        while let Some((number, _, known)) = self.all.get_full(identity) {
+            if known.action == *action {
+                return number as u32;
+            }
+            identity.push(0);
+        }
+        let (kind, args) = match vocabulary {
+            Some(declared) => declared.logged_action(value),
+            None => split_variant(readable::data(&value)),
+        };
+        let text = model.describe(action);
+        let label = Label {
+            kind,
+            args,
+            text,
+            action: action.clone(),
+        };
+        self.all.insert_full(identity.clone(), label).0 as u32
     }
 }
 

@@ -11,7 +11,7 @@ use super::log::{Line, Log, LogError, Place, Read, Reader};
 use super::pattern::text;
 use crate::model::Description;
 use crate::readable::compact;
-use crate::search::visited::fingerprint;
+use crate::search::fingerprint::hash;
 
 /// How many lines of each node have happened.
 pub(super) type Cut = Vec<usize>;
@@ -56,7 +56,7 @@ impl Message {
         let number = parts.last().and_then(|last| last.parse::<u64>().ok());
         parts.pop_if(|_| number.is_some());
         Message {
-            word: fingerprint(&(parts, number.map(|number| number / 64))),
+            word: hash(&(parts, number.map(|number| number / 64))),
             bit: 1 << (number.unwrap_or(0) % 64),
         }
     }

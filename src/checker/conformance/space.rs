@@ -13,7 +13,7 @@ const STEPS: usize = 1 << 20;
 
 pub(super) struct Space<'a> {
     pub(super) model: &'a Description<'a>,
-    nodes: IndexMap<u64, Node, FixedState>,
+    nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
 }
@@ -42,7 +42,7 @@ impl<'a> Space<'a> {
     }
 
     pub(super) fn add(&mut self, state: State) -> u32 {
-        let entry = self.nodes.entry(state.fingerprint());
+        let entry = self.nodes.entry(state.clone());
         let id = entry.index() as u32;
         entry.or_insert(Node {
             state,

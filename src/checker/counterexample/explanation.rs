@@ -36,6 +36,9 @@ pub struct Explained {
     pub change: Value,
     /// What a sequence diagram shows of it.
     pub marks: Vec<Mark>,
+    /// The text of the action that was executed, if the counterexample has another.
+    #[serde(skip)]
+    pub(crate) new_text: Option<String>,
 }
 
 impl Explanation {
@@ -44,6 +47,7 @@ impl Explanation {
         let steps = marks.into_iter().map(|marks| Explained {
             change: Value::Null,
             marks,
+            new_text: None,
         });
         Explanation {
             lanes,

@@ -91,6 +91,12 @@ impl Counterexample {
         self.property == COMPUTABLE
     }
 
+    /// Returns the index of its property among those of the model.
+    pub(super) fn property_in(&self, model: &Description<'_>) -> Option<usize> {
+        let mut properties = model.properties.iter();
+        properties.position(|known| known.doc.name == self.property)
+    }
+
     /// The name of its file: `counter-replicated-node_keyed-no_lost_increment.json`.
     pub fn file_name(&self) -> String {
         let model = self.model.replace('/', "-");

@@ -2,20 +2,23 @@
 
 use std::collections::HashSet;
 
+use indexmap::IndexMap;
+
 use super::format::Step;
 use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
-use crate::search::edges::{Constraint, Instance};
+use crate::search::fairness::Strength;
 use crate::search::properties::Expectation;
 
 /// An executed path. It has one more state than actions.
+#[derive(Clone)]
 pub(crate) struct Path {
     pub(crate) states: Vec<State>,
     pub(crate) actions: Vec<Action>,
 }
 
 impl Path {
-    fn new(initial: State) -> Self {
+    pub(super) fn new(initial: State) -> Self {
         Path {
             states: vec![initial],
             actions: Vec::new(),
@@ -27,11 +30,45 @@ impl Path {
     pub(crate) fn of_enabled(model: &Description<'_>, indices: &[u32]) -> Option<Self> {
         let mut path = Path::of_listed(model, &indices[..1])?;
         for index in &indices[1..] {
-            let (action, next) = model.enabled(path.last()).nth(*index as usize)?;
-            path.actions.push(action);
-            path.states.push(next);
+            path.take_enabled(model, *index)?;
         }
         Some(path)
+    }
+
+    /// Appends the action with this index among the enabled ones.
+    pub(crate) fn take_enabled(&mut self, model: &Description<'_>, index: u32) -> Option<()> {
+        let (action, next) = model.enabled(self.last()).nth(index as usize)?;
+        self.push(action, next);
+        Some(())
+    }
+
+    pub(super) fn push(&mut self, action: Action, next: State) {
+        self.actions.push(action);
+        self.states.push(next);
+    }
+
+    /// Appends the transition that violates a transition property, since a search finds only its source.
+    pub(crate) fn completed(mut self, model: &Description<'_>, property: usize) -> Self {
+        if model.properties[property].is_transition
+            && !self.violates_at(model, property, self.actions.len())
+        {
+            let violates = |(action, next): &_| {
+                model.violates_on_arrival(property, Some((self.last(), action)), next)
+            };
+            let step = model.enabled(self.last()).find(violates);
+            if let Some((action, next)) = step {
+                self.push(action, next);
+            }
+        }
+        self
+    }
+
+    /// Returns whether the state at this index, or the step into it, violates a safety property.
+    pub(super) fn violates_at(&self, model: &Description<'_>, property: usize, at: usize) -> bool {
+        let step = at
+            .checked_sub(1)
+            .map(|at| (&self.states[at], &self.actions[at]));
+        model.violates_on_arrival(property, step, &self.states[at])
     }
 
     /// As [`Path::of_enabled`], with indices that count disabled actions too.
@@ -69,8 +106,7 @@ impl Path {
         let Some(next) = model.successor(self.last(), &action) else {
             return false;
         };
-        self.actions.push(action);
-        self.states.push(next);
+        self.push(action, next);
         true
     }
 
@@ -86,7 +122,8 @@ impl Path {
     }
 
     /// Returns why this path does not violate a property, or `None` if it does. A liveness property must be violated
-    /// by the cycle from `cycle_start` or, without one, by ending in a terminal state.
+    /// by the cycle from `cycle_start` or, without one, by ending in a terminal state. An action that crosses the
+    /// boundary counts as enabled.
     pub(crate) fn objection(
         &self,
         model: &Description<'_>,
@@ -96,8 +133,10 @@ impl Path {
         let holds = |bit| move |state| model.holds(bit, state);
         let mut states = self.states.iter();
         let objection = match model.compiled.claims[property] {
-            Expectation::Always(p) => {
-                let holds = states.rev().all(holds(p));
+            Expectation::Always(_) => {
+                let holds = !(0..states.len())
+                    .rev()
+                    .any(|at| self.violates_at(model, property, at));
                 return holds.then(|| "the property holds after the last step".to_owned());
             }
             Expectation::Sometimes(_) => Some("no path violates a `sometimes`".to_owned()),
@@ -123,7 +162,7 @@ impl Path {
         };
         objection.or_else(|| match cycle_start {
             None => {
-                let enabled = model.enabled(self.last()).next();
+                let enabled = offered(model, self.last()).next();
                 enabled.map(|_| "an action is enabled after the last step".to_owned())
             }
             Some(start) if !self.closes(start) => {
@@ -143,24 +182,41 @@ impl Path {
 
     /// Returns an action to which the cycle from `start` is unfair.
     fn starved(&self, model: &Description<'_>, property: usize, start: usize) -> Option<Action> {
-        let liveness = model.liveness(property);
-        let cycle = self.actions[start..].iter();
-        let taken: HashSet<_> = cycle.filter_map(|action| model.instance(action)).collect();
-        let fair_actions = |state| {
-            let enabled = model.enabled(state);
-            let fair = enabled.filter_map(|(action, _)| Some((model.instance(&action)?, action)));
-            fair.collect::<Vec<_>>()
+        let by_kind = model.liveness(property).by_kind;
+        let constraints = |state: &State, action: &Action| {
+            let instance = model.instance(state, action);
+            instance.map_or_else(Vec::new, |it| it.constraints(&by_kind).collect())
         };
-        let enabled: Vec<_> = self.states[start..].iter().map(fair_actions).collect();
-        let is_due = |instance: Instance| match liveness.constraint(instance) {
-            Constraint::None => false,
-            Constraint::Weak => enabled
-                .iter()
-                .all(|here| here.iter().any(|(other, _)| *other == instance)),
-            Constraint::Strong => true,
-        };
-        let mut all = enabled.iter().flatten();
-        let starved = all.find(|(instance, _)| !taken.contains(instance) && is_due(*instance));
-        starved.map(|(_, action)| action.clone())
+        let cycle = self.states[start..].iter().zip(&self.actions[start..]);
+        let taken: HashSet<_> = cycle
+            .flat_map(|(state, action)| constraints(state, action))
+            .collect();
+        let mut states = HashSet::new();
+        // For each constraint that is not taken: one of its actions, and the number of states that enable it.
+        let mut untaken = IndexMap::new();
+        for state in self.states[start..]
+            .iter()
+            .filter(|state| states.insert(*state))
+        {
+            let mut here = HashSet::new();
+            for action in offered(model, state) {
+                for constraint in constraints(state, &action) {
+                    if !taken.contains(&constraint) && here.insert(constraint) {
+                        untaken.entry(constraint).or_insert((action.clone(), 0)).1 += 1;
+                    }
+                }
+            }
+        }
+        untaken
+            .into_iter()
+            .find_map(|(constraint, (action, count))| {
+                (constraint.strength == Strength::Strong || count == states.len()).then_some(action)
+            })
     }
+}
+
+/// Returns the actions that would be enabled without the boundary.
+fn offered(model: &Description<'_>, state: &State) -> impl Iterator<Item = Action> {
+    let listed = model.listed(state).into_iter();
+    listed.filter(|action| model.target(state, action).is_some())
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::explanation::Explanation;
 use super::format::{Counterexample, SCHEMA};
+use super::matching::{Matcher, Reading};
 use super::path::Path;
 use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
@@ -218,8 +219,10 @@ pub(crate) fn reproduce(
         let schema = readable::visible(&recorded.schema);
         return Reproduction::unusable(format!("schema is `{schema}`, not `{SCHEMA}`"));
     }
-    let mut properties = model.properties.iter();
-    let property = properties.position(|known| known.doc.name == recorded.property);
+    if let Some(why) = &model.schema().mistake {
+        return Reproduction::unusable(why);
+    }
+    let property = recorded.property_in(model);
     if property.is_none() && (recorded.property != EXPLAINED || explains.is_none()) {
         let property = readable::visible(&recorded.property);
         return Reproduction::unusable(format!("the model claims no property `{property}`"));
@@ -236,50 +239,57 @@ pub(crate) fn reproduce(
         None => explains?(model, path.last(), explanation?.unexplained.as_ref()?)
             .then(|| "the model explains the next line of the log".to_owned()),
     };
-    let replay = |initial| match Path::replay(model, initial, actions) {
-        Err(prefix) => failed(model, &prefix).unwrap_or_else(|| {
-            let step = prefix.actions.len();
-            let text = readable::visible(&recorded.steps[step].text);
-            Reproduction::NotPossible { step, text }
-        }),
-        Ok(path) => match (objection(&path), actions.len().checked_sub(1)) {
-            (Some(why), step) => {
-                failed(model, &path).unwrap_or(Reproduction::NotViolated { step, why })
-            }
-            (None, _) => compare(model, &path, recorded, explanation),
-        },
+    let is_whole = |path: &Path| path.actions.len() == actions.len();
+    let violates =
+        |path: &Path| (property.is_some() || is_whole(path)) && objection(path).is_none();
+    let matcher = Matcher {
+        model,
+        recorded,
+        actions,
     };
-    let mut initial = model.initial();
-    let is_recorded = |state: &State| model.has_digest(state, &recorded.init);
-    if let Some(known) = initial.iter().position(is_recorded) {
-        initial = vec![initial.swap_remove(known)];
+    let path = match matcher.read(&violates) {
+        None => return Reproduction::unusable("the model has no initial state"),
+        Some(Reading::Ambiguous) => {
+            return Reproduction::unusable(
+                "too many actions have the texts of its steps; check the model instead",
+            );
+        }
+        Some(Reading::Violating(path)) => return compare(&matcher, &path, explanation),
+        Some(Reading::Harmless(path)) => path,
+    };
+    let step = path.actions.len();
+    match (
+        failure(model, &path, is_whole(&path)),
+        recorded.steps.get(step),
+    ) {
+        (Some(why), _) => Reproduction::unusable(format!("the model fails: {why}")),
+        (None, Some(stuck)) => Reproduction::NotPossible {
+            step,
+            text: readable::visible(&stuck.text),
+        },
+        (None, None) => Reproduction::NotViolated {
+            step: step.checked_sub(1),
+            why: objection(&path).unwrap_or_default(),
+        },
     }
-    let reproductions = initial.into_iter().map(replay);
-    let best = reproductions.min_by_key(|reproduction| match reproduction {
-        Reproduction::Confirmed => (0, 0),
-        Reproduction::StatesDiffer { .. } => (1, 0),
-        Reproduction::NotPossible { step, .. } => (3, usize::MAX - step),
-        _ => (2, 0),
-    });
-    best.unwrap_or_else(|| Reproduction::unusable("the model has no initial state"))
 }
 
-/// Reports a failure of the model's code on the path, which must not pass for a repair.
-fn failed(model: &Description<'_>, path: &Path) -> Option<Reproduction> {
-    let why = match model.listed(path.last()).first() {
-        Some(Action::Fail(why)) => why.clone(),
-        _ => path.states.iter().find_map(|state| model.failure(state))?,
-    };
-    Some(Reproduction::unusable(format!("the model fails: {why}")))
+/// Returns a failure of the model's code on the path or where it is stuck, which must not pass for a repair.
+fn failure(model: &Description<'_>, path: &Path, is_whole: bool) -> Option<String> {
+    let mut next = model.listed(path.last());
+    next.retain(|action| !is_whole || matches!(action, Action::Fail(_)));
+    let next = next
+        .iter()
+        .filter_map(|action| model.successor(path.last(), action));
+    let mut states = path.states.iter().cloned().chain(next);
+    states.find_map(|state| model.failure(&state))
 }
 
 /// Compares the states of a violating path with the recorded ones.
-fn compare(
-    model: &Description<'_>,
-    path: &Path,
-    recorded: &Counterexample,
-    explanation: Option<&Explanation>,
-) -> Reproduction {
+fn compare(matcher: &Matcher<'_>, path: &Path, explanation: Option<&Explanation>) -> Reproduction {
+    let Matcher {
+        model, recorded, ..
+    } = matcher;
     let digests = recorded.steps.iter().map(|step| &step.state);
     let digests = [&recorded.init].into_iter().chain(digests);
     let mut states = path.states.iter().zip(digests);

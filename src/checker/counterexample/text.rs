@@ -115,9 +115,10 @@ pub fn tell_path(
             lines.push(Line::Then(again));
         }
         let is_last = at + 1 == found.steps.len() && !found.kind.is_liveness();
+        let executed = explanation.and_then(|it| it.steps.get(at)?.new_text.as_ref());
         lines.push(Line::Step {
             number: at + 1,
-            text: readable::visible(&step.text),
+            text: readable::visible(executed.unwrap_or(&step.text)),
             violates: violates.filter(|_| is_last).map(str::to_owned),
         });
         lines.extend(told(at + 1));

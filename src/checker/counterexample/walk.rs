@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::explanation::{Explained, Explanation};
 use super::format::{Counterexample, Step};
+use super::matching::{Matcher, Reading};
 use super::path::Path;
 use super::rerun::decode;
 use crate::model::{Description, Lane, MarkKind};
@@ -51,13 +52,16 @@ pub(crate) fn walk(
         action: model.encode(&action, false),
         text: readable::visible(&model.describe(&action)),
     });
-    let violated = model.violated_in(&[path.last()]).into_iter();
+    let violated =
+        (0..model.properties.len()).filter(|at| path.violates_at(model, *at, values.len()));
     Ok(Walk {
         beginnings: initial.len(),
         steps: path.steps(model, false),
         explanation: explain(model, &path),
         enabled: enabled.collect(),
-        violated: violated.map(str::to_owned).collect(),
+        violated: violated
+            .map(|at| model.properties[at].doc.name.to_owned())
+            .collect(),
     })
 }
 
@@ -81,6 +85,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     let steps = pairs.map(|(pair, marks)| Explained {
         change: readable::patch(&pair[0], &pair[1]),
         marks,
+        new_text: None,
     });
     Explanation {
         lanes,
@@ -96,14 +101,23 @@ pub(crate) fn explain_found(
     found: &Counterexample,
 ) -> Option<Explanation> {
     let (model, actions) = &decode(model, &found.actions(), found.is_failure()).ok()?;
-    let mut initial = model.initial();
-    // The recorded initial state comes first; it is missing if states have changed since.
-    if let Some(known) = initial
-        .iter()
-        .position(|state| model.has_digest(state, &found.init))
-    {
-        initial[..=known].rotate_right(1);
+    let is_whole = |path: &Path| path.actions.len() == actions.len();
+    let violates = |path: &Path| match found.property_in(model) {
+        Some(property) => path.objection(model, property, found.cycle_start).is_none(),
+        None => is_whole(path),
+    };
+    let matcher = Matcher {
+        model,
+        recorded: found,
+        actions,
+    };
+    let path = match matcher.read(&violates)? {
+        Reading::Violating(path) | Reading::Harmless(path) if is_whole(&path) => path,
+        _ => return None,
+    };
+    let mut explanation = explain(model, &path);
+    for (at, step) in explanation.steps.iter_mut().enumerate() {
+        step.new_text = matcher.new_text(&path.actions[at], at);
     }
-    let replay = |first| Path::replay(model, first, actions).ok();
-    Some(explain(model, &initial.into_iter().find_map(replay)?))
+    Some(explanation)
 }

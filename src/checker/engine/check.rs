@@ -1,26 +1,28 @@
 //! The builder through which every model reaches the engine.
 
-use std::fmt::Display;
+use std::fmt::{Debug, Display};
+use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
 use stateright::{Model, Representative};
 
 use super::checked::Checked;
-use super::findings::Job;
-use super::run::{IN_MEMORY, Search};
+use super::findings::{Findings, Job};
+use super::run::Search;
 #[cfg(feature = "logs")]
 use crate::conformance::{Log, LogError, Specification, Validated};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
     Checkable, Definition, Description, DynModel, Kind, Mode, Options, Parameter, Property,
-    PropertyInfo, SYMMETRY_WITH_LIVENESS, Searchable, Stated, Typed,
+    PropertyInfo, Searchable, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
 use crate::search::distributed::Process;
+use crate::search::fairness::Strength;
 use crate::search::limits::{Limits, Observer, Progress};
 
 /// A model with its properties, fairness and search limits.
@@ -30,7 +32,6 @@ pub struct Check<M: Model> {
     pub(crate) model: M,
     definition: Definition<M>,
     options: Options,
-    name: String,
     limits: Limits,
     max_depth: Option<usize>,
     observer: Box<dyn Observer + Send + Sync>,
@@ -59,8 +60,6 @@ impl<M: Model + 'static> Check<M> {
     }
 
     fn with(definition: Definition<M>, model: M) -> Self {
-        let name = std::any::type_name::<M>();
-        let name = name.split('<').next().unwrap_or(name);
         Check {
             model,
             definition,
@@ -68,17 +67,17 @@ impl<M: Model + 'static> Check<M> {
                 mode: Mode::Audited,
                 ..Options::default()
             },
-            name: name.rsplit("::").next().unwrap_or(name).to_owned(),
             limits: Limits::default(),
             max_depth: None,
             observer: Box::new(()),
         }
     }
 
-    /// The name that reports and counterexamples have for the model; else it is that of its type.
+    /// The name that reports and counterexamples have for the model; else it is that of its type. Checkpoints
+    /// and other processes must have it too.
     #[must_use]
     pub fn named(mut self, name: impl Into<String>) -> Self {
-        self.name = name.into();
+        self.definition.name = name.into();
         self
     }
 
@@ -157,6 +156,79 @@ impl<M: Model + 'static> Check<M> {
         self.property(PropertyInfo::new(name, Kind::LeadsTo), to)
     }
 
+    /// Adds an action property: `p(model, state, action, next)` holds for every transition within the boundary.
+    ///
+    /// Reports list it as an `always`. Its counterexample ends with the violating transition.
+    #[must_use]
+    pub fn always_step(
+        self,
+        name: &'static str,
+        p: impl Fn(&M, &M::State, &M::Action, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.transition_property(name, |_, _| true, p)
+    }
+
+    /// Adds the property that the model implements `specification` under a refinement mapping.
+    ///
+    /// Initial states must map to initial states, and each transition must map to a transition or leave the mapped state
+    /// unchanged. The specification's boundary, properties and fairness play no part.
+    #[must_use]
+    pub fn refines<S>(
+        self,
+        name: &'static str,
+        specification: S,
+        mapping: impl Fn(&M, &M::State) -> S::State + Send + Sync + 'static,
+    ) -> Self
+    where
+        S: Model<State: PartialEq> + Send + Sync + 'static,
+    {
+        let for_starts = Arc::new((specification, mapping));
+        let for_steps = Arc::clone(&for_starts);
+        self.transition_property(
+            name,
+            move |model, state| {
+                let (specification, mapping) = &*for_starts;
+                specification.init_states().contains(&mapping(model, state))
+            },
+            move |model, state, _, next| {
+                let (specification, mapping) = &*for_steps;
+                let (state, next) = (mapping(model, state), mapping(model, next));
+                state == next || specification.next_states(&state).contains(&next)
+            },
+        )
+    }
+
+    fn transition_property(
+        mut self,
+        name: &'static str,
+        start: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
+        step: impl Fn(&M, &M::State, &M::Action, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let mut property = PropertyInfo::new(name, Kind::Always);
+        property.is_transition = true;
+        self.definition.transitions.push((name, Arc::new(step)));
+        self.property(property, start)
+    }
+
+    /// Adds the property `no_deadlock`: every state has an enabled action, unless it is marked by
+    /// [`Check::terminates_when`]. An action counts even if it changes nothing or crosses the boundary.
+    #[must_use]
+    pub fn no_deadlock(mut self) -> Self {
+        self.definition.deadlock = true;
+        self
+    }
+
+    /// Marks the states in which the system may end, for [`Check::no_deadlock`] and `--deadlock`. Replaces
+    /// [`Checkable::may_terminate`], by which a cluster may end once its clients are done.
+    #[must_use]
+    pub fn terminates_when(
+        mut self,
+        p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.definition.termination.push(Arc::new(p));
+        self
+    }
+
     /// Describes the last property in one sentence.
     #[must_use]
     pub fn stated(self, statement: &'static str) -> Self {
@@ -232,9 +304,51 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Each of these actions is taken at some time if it stays possible. Actions differ as their
-    /// `Debug` text does: delivering one message does not make up for another. Where a property of the model is
-    /// already fair to an action's kind, [`Checkable::instance_of`] tells actions apart instead.
+    /// Checks only this property, and those of other calls to this method.
+    #[must_use]
+    pub fn only(mut self, name: impl Into<String>) -> Self {
+        self.definition.only.push(name.into());
+        self
+    }
+
+    /// Ends the search at the depth of the first safety violation.
+    #[must_use]
+    pub fn fail_fast(mut self) -> Self {
+        self.options.fails_fast = true;
+        self
+    }
+
+    /// Fails the check if it has [warnings](crate::checker::Assurance::warnings).
+    #[must_use]
+    pub fn strict(mut self) -> Self {
+        self.options.denies_warnings = true;
+        self
+    }
+
+    /// Keeps every state in memory, and compares by `==` on every fingerprint hit. Without this, spaces of more than
+    /// 10,000 states are compared by sample.
+    #[must_use]
+    pub fn exact(mut self) -> Self {
+        self.options.is_exact = true;
+        self
+    }
+
+    /// Sets the seed of the fingerprint function. Chance collisions differ from seed to seed.
+    #[must_use]
+    pub fn fingerprint_seed(mut self, seed: u64) -> Self {
+        self.options.hashing.seed = seed;
+        self
+    }
+
+    /// Uses 128-bit instead of 64-bit fingerprints, which takes eight more bytes for each state.
+    #[must_use]
+    pub fn wide_fingerprints(mut self) -> Self {
+        self.options.hashing.is_wide = true;
+        self
+    }
+
+    /// Assumes weak fairness for each selected action: it is taken if it stays enabled. Actions are told apart by `==`,
+    /// so delivering one message does not make up for another.
     #[must_use]
     pub fn weakly_fair(
         mut self,
@@ -244,13 +358,57 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Each of these actions is taken at some time if it is possible again and again.
+    /// Assumes strong fairness for each selected action: it is taken if it is enabled infinitely often.
     #[must_use]
     pub fn strongly_fair(
         mut self,
         selects: impl Fn(&M::Action) -> bool + Send + Sync + 'static,
     ) -> Self {
         self.definition.strong.push(Box::new(selects));
+        self
+    }
+
+    /// Assumes weak fairness for each group of actions with one key, such as a process: if some action of the group is
+    /// always enabled, one of them is taken. An action with the key `None` is in no group.
+    ///
+    /// Each call adds its own groups, so groups may overlap.
+    #[must_use]
+    pub fn weakly_fair_by<K>(
+        self,
+        key: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static,
+    ) -> Self
+    where
+        K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
+    {
+        self.fair_by(Strength::Weak, key)
+    }
+
+    /// Assumes strong fairness for each [group](Check::weakly_fair_by): if some action of the group is enabled
+    /// infinitely often, one of them is taken.
+    #[must_use]
+    pub fn strongly_fair_by<K>(
+        self,
+        key: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static,
+    ) -> Self
+    where
+        K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
+    {
+        self.fair_by(Strength::Strong, key)
+    }
+
+    fn fair_by<K>(
+        mut self,
+        strength: Strength,
+        key: impl Fn(&M::Action) -> Option<K> + Send + Sync + 'static,
+    ) -> Self
+    where
+        K: Clone + Eq + Hash + Debug + Send + Sync + 'static,
+    {
+        let groups = &mut self.definition.groups;
+        groups.push((
+            strength,
+            Box::new(move |action, keys| Some(keys.number(&key(action)?))),
+        ));
         self
     }
 
@@ -274,10 +432,10 @@ impl<M: Model + 'static> Check<M> {
     }
 
     /// Enables symmetry reduction: states with the same [`Representative`] count as one. Transitions and properties
-    /// must treat such states alike.
+    /// must treat such states alike, which is checked on a sample.
     ///
-    /// The reduction is unsound for liveness. With a liveness property, [`Check::run`] panics, and the command reduces
-    /// only under `--safety-only`.
+    /// The reduction is unsound for liveness. With a liveness property, [`Check::run`] reports an error, and the
+    /// command reduces only under `--safety-only`.
     #[must_use]
     pub fn symmetry(self) -> Self
     where
@@ -343,7 +501,8 @@ impl<M: Model + 'static> Check<M> {
     }
 
     /// The reachable states, initial ones first, and the steps between them, for algorithms of [`petgraph`]. Of
-    /// the limits, [`Check::max_states`] applies: of more states, the nearest are given.
+    /// the limits, [`Check::max_states`] applies: of more states, the nearest are given. States need not be
+    /// `PartialEq` here, so only `Hash` tells them apart.
     ///
     /// ```
     /// use concord_checker::check::Check;
@@ -369,11 +528,11 @@ impl<M: Model + 'static> Check<M> {
     #[must_use]
     pub fn graph(self) -> petgraph::graph::DiGraph<M::State, M::Action>
     where
-        M::State: Clone + std::hash::Hash,
+        M::State: Clone + Hash,
         M::Action: Clone,
     {
         let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-        crate::graph::reachable::reached(&self.model, max_states).graph
+        crate::graph::reachable::reached(&self.model, max_states, |_, _| true).graph
     }
 }
 
@@ -381,13 +540,14 @@ impl<M: Searchable> Check<M> {
     /// Searches every reachable state, unless a limit or a panic of the model comes first.
     #[must_use = "a check that nobody looks at proves nothing"]
     pub fn run(self) -> Checked<M> {
-        self.run_on(&Backend::Memory).expect(IN_MEMORY)
+        let checked = self.search(&|search, model| Ok(search.run_in_memory(model)));
+        checked.expect("errors of a search in memory are part of its result")
     }
 
     /// Runs the check on disk, for a space beyond [`Check::memory`] or a run that can resume.
     ///
-    /// A checkpoint records the program, the model's name and its bounds. Declare values that the program reads at run
-    /// time with [`Check::parameter`].
+    /// A checkpoint records the program, the model's name and bounds, and a sample of its behavior. Declare values that
+    /// the program reads at run time with [`Check::parameter`] or in [`Check::named`].
     ///
     /// # Errors
     ///
@@ -407,17 +567,22 @@ impl<M: Searchable> Check<M> {
     }
 
     fn run_on(self, backend: &Backend) -> Result<Checked<M>, SearchError> {
+        self.search(&|search, model| search.run(model, backend))
+    }
+
+    fn search(
+        self,
+        run: &dyn Fn(&Search<'_>, &Description<'_>) -> Result<Findings, SearchError>,
+    ) -> Result<Checked<M>, SearchError> {
         let model = Description::new(Typed::owned(self.model, self.definition), self.options);
-        let is_sound = !(self.options.symmetry && model.has_liveness);
-        assert!(is_sound, "{SYMMETRY_WITH_LIVENESS}");
         let job = Job {
-            model: &self.name,
+            model: &model.schema().name,
             variant: None,
         };
         let mut search = Search::new(job, &self.limits, &*self.observer);
         search.max_depth = self.max_depth;
         search.wants_examples = true;
-        Ok(Checked::new(&model, job, search.run(&model, backend)?))
+        Ok(Checked::new(&model, job, run(&search, &model)?))
     }
 
     /// Checks whether a log of a real system is a behaviour of the model. Properties are not checked.
@@ -434,8 +599,9 @@ impl<M: Searchable> Check<M> {
     #[cfg(feature = "logs")]
     #[must_use]
     pub fn specification(self) -> Specification {
+        let name = self.definition.name.clone();
         let model = Typed::owned(self.model, self.definition);
-        Specification::of(model, &self.name, None).limits(self.limits)
+        Specification::of(model, &name, None).limits(self.limits)
     }
 
     /// Replays a counterexample on the model as it is configured here.
@@ -445,7 +611,7 @@ impl<M: Searchable> Check<M> {
         super::reproduce(&Description::new(model, options).guarded(), recorded, None).into()
     }
 
-    /// Returns the model without its name and limits.
+    /// Returns the model without its limits.
     pub(crate) fn erase(self) -> (Arc<dyn DynModel>, Options) {
         (Typed::owned(self.model, self.definition), self.options)
     }

@@ -10,7 +10,8 @@ use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::text::{States, tell_path};
 use crate::counterexample::walk::explain;
-use crate::model::{COMPUTABLE, Description, Property, Searchable, Verdict};
+use crate::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
+use crate::search::assurance::Assurance;
 use crate::search::limits::{Notice, Stop};
 
 /// The result of a check.
@@ -25,6 +26,8 @@ struct Summary {
     run: Run,
     stop: Option<Stop>,
     notices: Vec<Notice>,
+    assurance: Option<Assurance>,
+    options: Options,
     properties: Vec<PropertyResult>,
     /// The assumption behind liveness verdicts if no action is fair.
     assumption: Option<&'static str>,
@@ -69,6 +72,19 @@ impl<M: Model> Checked<M> {
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.run.complete
+    }
+
+    /// Returns why the model could not be checked, such as a missing initial state. All verdicts are then unknown.
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        self.summary.error()
+    }
+
+    /// Returns how states were compared, whether the space was reduced or cut, and any warnings. Returns `None` after
+    /// an [error](Checked::error).
+    #[must_use]
+    pub fn assurance(&self) -> Option<&Assurance> {
+        self.summary.assurance.as_ref()
     }
 
     /// The verdict on a claim.
@@ -174,12 +190,25 @@ impl Summary {
             run: findings.run,
             stop: findings.stop,
             notices: findings.notices,
+            assurance: findings.assurance,
+            options: model.options,
             properties: properties.collect(),
             assumption: (model.has_liveness && is_unfair).then_some(match model.options.may_stop {
                 true => "nothing is fair, and a path may end anywhere",
                 false => "nothing is fair, but a path goes on while anything is possible",
             }),
         }
+    }
+
+    fn error(&self) -> Option<&str> {
+        match self.notices.last()? {
+            Notice::Invalid(why) => Some(why),
+            _ => None,
+        }
+    }
+
+    fn has(&self, verdict: Verdict) -> bool {
+        self.properties.iter().any(|p| p.verdict == verdict)
     }
 
     #[track_caller]
@@ -205,6 +234,9 @@ impl Display for Summary {
             depth,
             ..
         } = &self.run;
+        if let Some(why) = self.error() {
+            return writeln!(f, "{model}: error: {why}");
+        }
         writeln!(
             f,
             "{model}: {states} states, {transitions} transitions, depth {depth}"
@@ -223,6 +255,9 @@ impl Display for Summary {
             Some(Stop::Memory) => Some("the most memory that it may have"),
             Some(Stop::Interrupt) => Some("an interrupt"),
             None if has_failed => Some("what cannot be computed"),
+            None if self.options.fails_fast && self.has(Verdict::Violated) => {
+                Some("the first violation")
+            }
             None => Some("the most steps that it may go"),
         };
         if let Some(end) = end {
@@ -234,7 +269,16 @@ impl Display for Summary {
         if let Some(assumption) = self.assumption {
             writeln!(f, "liveness: {assumption}")?;
         }
-        Ok(())
+        let Some(assurance) = &self.assurance else {
+            return Ok(());
+        };
+        // A verdict with a path does not depend on how states were compared.
+        let has_proof = self.has(Verdict::Holds) || self.has(Verdict::Unreached);
+        if has_proof || assurance.symmetry || self.options.is_exact {
+            writeln!(f, "{assurance}")?;
+        }
+        let mut warnings = assurance.warnings.iter();
+        warnings.try_for_each(|warning| writeln!(f, "warning: {warning}"))
     }
 }
 

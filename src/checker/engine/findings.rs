@@ -4,6 +4,8 @@ use super::report::{PropertyVerdict, Reference, Run};
 use crate::counterexample::format::{CORRECT, Counterexample, Origin};
 use crate::counterexample::path::Path;
 use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo, Verdict};
+use crate::search::assurance::Assurance;
+use crate::search::backend::SearchError;
 use crate::search::limits::{Notice, Observer, Stop};
 
 /// What a run gave.
@@ -51,6 +53,8 @@ pub(crate) struct Findings {
     pub(super) run: Run,
     pub(super) stop: Option<Stop>,
     pub(super) notices: Vec<Notice>,
+    /// `None` unless there was a search.
+    pub(super) assurance: Option<Assurance>,
     pub(super) properties: Vec<Finding>,
 }
 
@@ -81,11 +85,11 @@ impl Finding {
         self
     }
 
-    pub(super) fn with_path(mut self, model: &Description<'_>, path: Path) -> Self {
-        if self.property.doc.name == COMPUTABLE {
+    pub(super) fn with_path(mut self, model: &Description<'_>, path: Option<Path>) -> Self {
+        if let (COMPUTABLE, Some(path)) = (self.property.doc.name, &path) {
             self.why = model.failure(path.last());
         }
-        self.path = Some(path);
+        self.path = path;
         self
     }
 
@@ -99,6 +103,38 @@ impl Finding {
 }
 
 impl Findings {
+    /// Returns the result for a model that cannot be checked, where the caller has no way to return an error.
+    pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
+        let actions = vec![0; model.compiled.kinds];
+        let properties = model.schema().properties.iter();
+        Findings {
+            run: Run::counted(model, &job.origin(), 1, 0, &actions, 0.0),
+            stop: None,
+            notices: vec![Notice::Invalid(error.to_string())],
+            assurance: None,
+            properties: properties
+                .map(|p| Finding::new(*p, Verdict::Unknown))
+                .collect(),
+        }
+    }
+
+    /// Records a failure of the model's code, after which nothing counts as proved.
+    pub(super) fn fail(&mut self, why: String) {
+        let guard = self
+            .properties
+            .pop_if(|p| p.property.doc.name == COMPUTABLE);
+        for finding in &mut self.properties {
+            if matches!(finding.verdict, Verdict::Holds | Verdict::Unreached) {
+                finding.verdict = Verdict::Unknown;
+            }
+        }
+        let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
+        let unlocated = Finding::new(property, Verdict::Violated).because(why);
+        let located = guard.filter(|guard| guard.verdict == Verdict::Violated);
+        self.properties.push(located.unwrap_or(unlocated));
+        self.run.complete = false;
+    }
+
     /// Builds the report. Reasons that it has no place for go to the observer.
     pub(crate) fn outcome(
         mut self,
@@ -132,6 +168,25 @@ impl Findings {
             });
             counterexamples.extend(found);
         }
+        if let Some(notice @ Notice::Invalid(why)) = self.notices.last() {
+            observer.notice(notice);
+            // A caller without an observer must see the reason too.
+            self.run.properties.push(PropertyVerdict {
+                name: format!("validity ({why})"),
+                kind: Kind::Always,
+                fairness: None,
+                verdict: Verdict::Violated,
+                expected: Some(Verdict::Holds),
+                counterexample: None,
+            });
+        }
+        if let Some(assurance) = &self.assurance {
+            observer.finished(assurance);
+        }
+        // A kind with a count of zero fails the run, which only a model that declares its kinds asks for.
+        self.run
+            .actions
+            .retain(|_, count| *count > 0 || model.schema().is_strict);
         Outcome {
             run: self.run,
             counterexamples,

@@ -7,8 +7,10 @@ pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod simulation;
+mod symmetry;
 #[cfg(test)]
 mod tests;
+mod vacuity;
 
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::Counterexample;

@@ -1,27 +1,30 @@
 //! One check: the search, any follow-up searches, and the verdicts.
 
-use std::collections::HashSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
+use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
 use crate::digest::digest;
-use crate::model::{
-    COMPUTABLE, Description, Kind, Mode, PropertyInfo, State, Verdict, panic_message,
-};
+use crate::model::{Beyond, Description, Kind, Mode, PropertyInfo, State, Verdict};
+use crate::readable;
+use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{Disk, Identity};
 use crate::search::frontier::{Detail, StateSpace as _};
+use crate::search::identifier::{SMALL_SPACE, restarting};
+use crate::search::invalid::{panic_message, refusal};
 use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
-use crate::search::liveness::Answer;
-use crate::search::notes::Notes;
+use crate::search::liveness::{Answer, Lasso};
 use crate::search::pool::ThreadPool;
+use crate::search::signature::Sampler;
 use crate::search::{bfs, disk, liveness};
 
-/// Why a search in memory is expected to give a result.
-pub(crate) const IN_MEMORY: &str = "a search in the memory of one process does not fail";
+/// Why a liveness violation is withdrawn.
+const STARVES_CUT_ACTION: &str =
+    "this path is fair only without a transition that leads beyond the boundary";
 
 /// Why a path that was found has no counterexample.
 pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
@@ -59,22 +62,38 @@ impl<'a> Search<'a> {
         Ok(findings.outcome(model, self.job, self.observer))
     }
 
+    /// Searches in memory. A mistake in the model becomes part of the outcome.
+    pub(crate) fn outcome_in_memory(&self, model: &Description<'_>) -> Outcome {
+        self.run_in_memory(model)
+            .outcome(model, self.job, self.observer)
+    }
+
+    pub(super) fn run_in_memory(&self, model: &Description<'_>) -> Findings {
+        let findings = self.run(model, &Backend::Memory);
+        findings.unwrap_or_else(|error| Findings::invalid(model, self.job, &error))
+    }
+
     /// Checks every property.
     pub(super) fn run(
         &self,
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<Findings, SearchError> {
-        let enough = self.awaited(model);
-        let search = || self.search(model, backend, &enough);
-        if model.options.mode == Mode::Trusted {
-            return search();
+        let model = &model.with(|options| options.is_shared = backend.shares_fingerprints());
+        let mut limits = self.limits.clone();
+        if let Backend::Disk(_) = backend {
+            let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
+            limits.memory.get_or_insert_with(default);
         }
-        // The search loop does not catch panics, which keeps it fast. A slower search finds the path to one.
-        let mut findings = match catch_unwind(AssertUnwindSafe(search)) {
-            Ok(findings) => self.check_boundary(model, backend, findings?)?,
-            Err(panic) => self.diagnose(model, backend, panic_message(&*panic))?,
+        let phases = Phases {
+            search: Search {
+                limits: &limits,
+                ..*self
+            },
+            clock: Clock::start(&limits),
+            backend,
         };
+        let mut findings = phases.run(model)?;
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
             let why =
@@ -82,128 +101,169 @@ impl<'a> Search<'a> {
             let finding = Finding::new(*property, Verdict::Unknown).because(why);
             findings.properties.push(finding);
         }
-        if !model.schema().is_strict {
-            self.excuse_untaken_kinds(&mut findings);
+        if let Some(states) = model.states.collision() {
+            let notice = Notice::Collision(states.to_owned());
+            self.observer.notice(&notice);
+            findings.notices.insert(0, notice);
+        }
+        let has_warnings = findings.assurance.iter().any(|it| !it.warnings.is_empty());
+        if has_warnings && model.options.denies_warnings {
+            let property = PropertyInfo::new(vacuity::NO_WARNINGS, Kind::Always);
+            findings
+                .properties
+                .push(Finding::new(property, Verdict::Violated));
         }
         Ok(findings)
     }
 
-    /// Returns the invariants whose violation ends the search of a variant. A liveness violation needs the whole graph.
-    fn awaited(&self, model: &Description<'_>) -> Vec<usize> {
-        let Some((variant, violates)) = self.job.variant.filter(|_| self.stops_early) else {
-            return Vec::new();
+    /// Returns the invariants whose violation ends the search, and whether one of them suffices.
+    fn awaited(&self, model: &Description<'_>) -> (Vec<usize>, bool) {
+        let select = |is_awaited: &dyn Fn(&PropertyInfo) -> bool| {
+            let indices = 0..model.properties.len();
+            Vec::from_iter(indices.filter(|at| is_awaited(&model.properties[*at])))
         };
-        for name in violates {
-            let mut properties = model.schema().properties.iter();
-            match properties.find(|p| p.doc.name == *name).map(|p| p.kind) {
-                None => panic!("{variant} must violate {name}, which it does not claim"),
-                Some(Kind::Sometimes) => {
-                    panic!("{variant} must violate {name}, a `sometimes`: no path can")
-                }
-                Some(kind) if kind.is_liveness() && model.has_liveness => return Vec::new(),
-                Some(_) => {}
+        let fails_fast = model.options.fails_fast;
+        match (model.guard, self.job.variant) {
+            (Some(guard), _) => (vec![guard], false),
+            (None, None) => (
+                select(&|p| fails_fast && p.kind == Kind::Always),
+                fails_fast,
+            ),
+            (None, Some((_, violates))) => {
+                let is_expected = |p: &PropertyInfo| violates.contains(&p.doc.name);
+                // A liveness violation needs the whole graph.
+                let is_safety = select(&|p| is_expected(p) && p.kind.is_liveness()).is_empty();
+                let stops = is_safety && (self.stops_early || fails_fast);
+                (select(&|p| stops && is_expected(p)), false)
             }
         }
-        let is_awaited = |at: &usize| violates.contains(&model.properties[*at].doc.name);
-        (0..model.properties.len()).filter(is_awaited).collect()
+    }
+}
+
+/// The searches of one check, which share its limits.
+struct Phases<'a> {
+    search: Search<'a>,
+    clock: Clock<'a>,
+    backend: &'a Backend,
+}
+
+impl Phases<'_> {
+    fn run(&self, model: &Description<'_>) -> Result<Findings, SearchError> {
+        // The search loop does not catch panics, which keeps it fast. A slower search finds the path to one.
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            vacuity::validate(model, self.search.job);
+            let (mut findings, cut) = self.search(model, self.backend)?;
+            if cut > 0 {
+                self.check_boundary(model, &mut findings)?;
+            }
+            Ok(findings)
+        }));
+        result.unwrap_or_else(|panic| {
+            let message = panic_message(&*panic);
+            match refusal(&message) {
+                Some(why) => Err(SearchError::invalid(why)),
+                None if model.options.mode == Mode::Trusted => resume_unwind(panic),
+                None => self.diagnose(model, message),
+            }
+        })
     }
 
     /// Searches for the path to a failure of the model's code. The failure is reported even if it does not recur.
-    fn diagnose(
-        &self,
-        model: &Description<'_>,
-        backend: &Backend,
-        message: String,
-    ) -> Result<Findings, SearchError> {
+    fn diagnose(&self, model: &Description<'_>, message: String) -> Result<Findings, SearchError> {
         let model = model.with(|options| options.mode = Mode::Diagnosing);
-        let mut findings = self.search(&model, &backend.below("panic"), model.guard.as_slice())?;
+        let search = || self.search(&model, &self.backend.below("panic"));
+        let (mut findings, _) = catch_unwind(AssertUnwindSafe(search)).map_err(|panic| {
+            let unattributed = || SearchError::invalid(format!("the search panicked: {message}"));
+            SearchError::of_panic(&*panic).unwrap_or_else(unattributed)
+        })??;
         findings.fail(message);
         Ok(findings)
     }
 
-    /// Withdraws liveness verdicts that depend on transitions across the boundary.
+    /// Revises the liveness verdicts that may depend on transitions across the boundary.
     fn check_boundary(
         &self,
         model: &Description<'_>,
-        backend: &Backend,
-        mut findings: Findings,
-    ) -> Result<Findings, SearchError> {
-        let may_depend = |finding: &Finding| {
-            let is_decided = finding.verdict != Verdict::Unknown;
-            finding.property.kind.is_liveness() && is_decided && finding.cycle_start.is_none()
-        };
-        let has_cut = model.notes.lock().flags & Notes::CUT != 0;
-        if !has_cut || !findings.properties.iter().any(may_depend) {
-            return Ok(findings);
-        }
-        let model = model.with(|options| options.shows_beyond = true);
-        let wider = self.search(&model, &backend.below("beyond"), &[])?;
-        let pairs = findings.properties.iter_mut().zip(wider.properties);
-        for (finding, wider) in pairs.filter(|(finding, _)| may_depend(finding)) {
-            if wider.path.as_ref().map(Path::last) == Some(&State::Beyond) {
-                let why =
-                    "the last of these steps leads beyond the boundary, where nothing is known";
-                *finding = wider.because(why);
-                finding.verdict = Verdict::Unknown;
-            } else if wider.verdict == Verdict::Unknown {
-                *finding = wider;
+        findings: &mut Findings,
+    ) -> Result<(), SearchError> {
+        for (beyond, name) in [
+            (Beyond::Optimistic, "within"),
+            (Beyond::Pessimistic, "beyond"),
+        ] {
+            let is_in_doubt = |finding: &Finding| match beyond {
+                Beyond::Optimistic => finding.why.as_deref() == Some(STARVES_CUT_ACTION),
+                _ => finding.property.kind.is_liveness() && finding.verdict == Verdict::Holds,
+            };
+            if !self
+                .backend
+                .any(findings.properties.iter().any(is_in_doubt))?
+            {
+                continue;
+            }
+            let model = model.with(|options| options.beyond = beyond);
+            let (wider, _) = self.search(&model, &self.backend.below(name))?;
+            findings.stop = findings.stop.or(wider.stop);
+            findings.run.complete &= wider.stop.is_none();
+            let pairs = findings.properties.iter_mut().zip(wider.properties);
+            for (finding, wider) in pairs.filter(|(finding, _)| is_in_doubt(finding)) {
+                if wider.path.as_ref().map(Path::last) == Some(&State::Beyond) {
+                    let why =
+                        "the last of these steps leads beyond the boundary, where nothing is known";
+                    *finding = wider.because(why);
+                    finding.verdict = Verdict::Unknown;
+                } else if wider.verdict != Verdict::Holds {
+                    *finding = wider;
+                }
             }
         }
-        Ok(findings)
+        Ok(())
     }
 
-    /// Moves kinds that were never taken from the run, which they would fail, into a notice.
-    fn excuse_untaken_kinds(&self, findings: &mut Findings) {
-        let run = &mut findings.run;
-        let untaken = run.actions.extract_if(.., |_, count| *count == 0);
-        let untaken: Vec<_> = untaken.map(|(kind, _)| kind).collect();
-        if run.complete && run.is_correct() && !untaken.is_empty() {
-            let notice = Notice::NeverTaken(untaken);
-            self.observer.notice(&notice);
-            findings.notices.push(notice);
-        }
-    }
-
-    /// Searches until the space is covered, the invariants in `enough` are violated, or a limit is reached.
+    /// Searches until the space is covered, the awaited invariants are violated, or a limit is reached. Also returns the
+    /// number of transitions that the boundary cut off.
     fn search(
         &self,
         model: &Description<'_>,
         backend: &Backend,
-        enough: &[usize],
-    ) -> Result<Findings, SearchError> {
-        let mut limits = self.limits.clone();
-        if let Backend::Disk(_) = backend {
-            let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
-            limits.memory.get_or_insert_with(default);
+    ) -> Result<(Findings, u64), SearchError> {
+        let (answers, mut explored) = restarting(|| self.explore(model, backend))?;
+        let has_symmetry = model.guard.is_none()
+            && model
+                .initial()
+                .iter()
+                .any(|it| model.representative(it).is_some());
+        if has_symmetry && explored.complete {
+            explored.stop = symmetry::audit(model, &explored, &self.clock).err();
+            explored.complete = explored.stop.is_none();
         }
-        let (clock, job, max_depth) = (&Clock::start(&limits), self.job, self.max_depth);
-        let found = ThreadPool::run(limits.threads, self.observer, |pool, observer| {
-            let setting = Setting {
-                compiled: &model.compiled,
-                enough,
-                max_depth,
-                limits: &limits,
-                notes: &model.notes,
-                clock,
-                observer,
-                pool,
-            };
-            explore(model, job, backend, &setting)
-        });
-        let (answers, explored) = found?;
-        let stop = answers.iter().find_map(|answer| answer.as_ref().err());
-        let stop = stop.copied().or(explored.stop);
-        let (origin, seconds) = (job.origin(), clock.elapsed().as_secs_f64());
-        let (states, actions) = (explored.states(), &explored.actions);
+        let (mut answers, mut stop) = (answers.into_iter(), explored.stop);
+        let finding = |index| {
+            self.finding(model, &explored, index, &mut answers)
+                .unwrap_or_else(|limit| {
+                    stop = Some(limit);
+                    Finding::new(model.properties[index], Verdict::Unknown)
+                })
+        };
+        let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
+        let (origin, threads) = (self.search.job.origin(), self.search.limits.threads);
+        let (states, seconds) = (explored.states(), self.clock.elapsed().as_secs_f64());
         let run = Run {
             depth: explored.depth(),
             complete: explored.complete && stop.is_none(),
-            peak_bytes: clock.memory().peak_bytes,
-            ..Run::counted(model, &origin, limits.threads, states, actions, seconds)
+            peak_bytes: self.clock.memory().peak_bytes,
+            ..Run::counted(model, &origin, threads, states, &explored.actions, seconds)
         };
-        let mut answers = answers.into_iter();
-        let finding = |property| self.finding(model, &explored, property, &mut answers);
-        let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
+        let assurance = Assurance {
+            comparison: match states <= SMALL_SPACE || model.states.is_exact() {
+                true => Comparison::Exact,
+                false => Comparison::Sampled,
+            },
+            fingerprint_bits: model.options.hashing.bits(),
+            fingerprint_seed: model.options.hashing.seed,
+            symmetry: has_symmetry,
+            cut_transitions: explored.complete.then_some(explored.cut),
+            warnings: vacuity::warnings(model, &explored, &run),
+        };
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));
@@ -211,12 +271,48 @@ impl<'a> Search<'a> {
             run,
             stop,
             notices: explored.notices,
+            assurance: Some(assurance),
             properties,
         };
         if has_diverged && model.guard.is_none() {
             findings.fail(DIVERGED.to_owned());
         }
-        Ok(findings)
+        Ok((findings, explored.cut))
+    }
+
+    fn explore(
+        &self,
+        model: &Description<'_>,
+        backend: &Backend,
+    ) -> Result<(Vec<Answer>, Explored), SearchError> {
+        let Search {
+            job,
+            limits,
+            observer,
+            max_depth,
+            ..
+        } = self.search;
+        let (enough, fails_fast) = self.search.awaited(model);
+        let (clock, goes_on) = (&self.clock, job.variant.is_none() && enough.is_empty());
+        ThreadPool::run(limits.threads, observer, |pool, observer| {
+            let setting = Setting {
+                compiled: &model.compiled,
+                enough: &enough,
+                fails_fast,
+                on_found: &|explored, index| {
+                    if goes_on && model.options.beyond == Beyond::Cut {
+                        announce(model, explored, index, observer);
+                    }
+                },
+                max_depth,
+                limits,
+                notes: &model.notes,
+                clock,
+                observer,
+                pool,
+            };
+            explore(model, job, backend, &setting)
+        })
     }
 
     /// Returns the result for one property. A liveness property takes the next of `answers`.
@@ -226,7 +322,7 @@ impl<'a> Search<'a> {
         explored: &Explored,
         index: usize,
         answers: &mut impl Iterator<Item = Answer>,
-    ) -> Finding {
+    ) -> Result<Finding, Stop> {
         let property = model.properties[index];
         let finding = |verdict| Finding::new(property, verdict);
         let (if_found, otherwise) = match property.kind {
@@ -234,56 +330,62 @@ impl<'a> Search<'a> {
             _ => (Verdict::Violated, Verdict::Holds),
         };
         let found = match property.kind.is_liveness().then(|| answers.next()) {
-            None => explored.found[index].map(|id| (explored.ancestry.path_to(id), Vec::new())),
-            Some(_) if splits_instance(model, explored) => {
-                let why =
-                    "a fairness closure selects only part of an instance that the model declares";
-                return finding(Verdict::Unknown).because(why);
-            }
-            Some(Some(Ok(lasso))) => lasso.map(|lasso| (lasso.stem, lasso.cycle)),
-            Some(_) => return finding(Verdict::Unknown),
+            None => explored.found[index].map(|id| Lasso {
+                stem: explored.ancestry.path_to(id),
+                cycle: Vec::new(),
+            }),
+            Some(Some(answer)) => answer?,
+            Some(None) => return Ok(finding(Verdict::Unknown)),
         };
-        let (stem, cycle) = match found {
-            None if explored.complete => return finding(otherwise),
-            None => return finding(Verdict::Unknown),
-            Some(_) if if_found == Verdict::Reached && !self.wants_examples => {
-                return finding(if_found);
+        let Lasso { stem, cycle } = match found {
+            None if explored.complete => return Ok(finding(otherwise)),
+            None => return Ok(finding(Verdict::Unknown)),
+            Some(_) if if_found == Verdict::Reached && !self.search.wants_examples => {
+                return Ok(finding(if_found));
             }
             Some(found) => found,
         };
-        let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
-        let steps: Vec<_> = stem.iter().map(|(step, _)| *step).chain(cycle).collect();
         // A fresh description repeats its first calls most often, so a nondeterministic step fails again.
         let model = &model.with(|_| ());
-        let is_trusted = model.options.mode == Mode::Trusted || if_found == Verdict::Reached;
-        match Path::of_enabled(model, &steps) {
-            Some(path) if is_trusted || path.objection(model, index, cycle_start).is_none() => {
-                Finding {
-                    cycle_start,
-                    ..finding(if_found).with_path(model, path)
-                }
-            }
-            _ => finding(Verdict::Unknown).because(DIVERGED),
+        let mut path = execute(model, index, &stem);
+        // A cycle can revisit states, so it can cost more than the search did.
+        for step in &cycle {
+            self.clock.check()?;
+            path.take_if(|path| path.take_enabled(model, *step).is_none());
         }
+        let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
+        let finding = match &path {
+            Some(_) if if_found == Verdict::Reached => finding(if_found),
+            Some(path) if path.objection(model, index, cycle_start).is_none() => finding(if_found),
+            Some(_) if property.kind.is_liveness() && explored.cut > 0 => {
+                finding(Verdict::Unknown).because(STARVES_CUT_ACTION)
+            }
+            _ => return Ok(finding(Verdict::Unknown).because(DIVERGED)),
+        };
+        Ok(Finding {
+            cycle_start,
+            ..finding.with_path(model, path)
+        })
     }
 }
 
-impl Findings {
-    /// Records a failure of the model's code, after which nothing counts as proved.
-    fn fail(&mut self, why: String) {
-        let guard = self
-            .properties
-            .pop_if(|p| p.property.doc.name == COMPUTABLE);
-        for finding in &mut self.properties {
-            if matches!(finding.verdict, Verdict::Holds | Verdict::Unreached) {
-                finding.verdict = Verdict::Unknown;
-            }
-        }
-        let property = PropertyInfo::new(COMPUTABLE, Kind::Always);
-        let unlocated = Finding::new(property, Verdict::Violated).because(why);
-        let located = guard.filter(|guard| guard.verdict == Verdict::Violated);
-        self.properties.push(located.unwrap_or(unlocated));
-        self.run.complete = false;
+/// Executes a path of the spanning tree that decides the property at this index.
+fn execute(model: &Description<'_>, index: usize, stem: &[(u32, u32)]) -> Option<Path> {
+    let steps: Vec<_> = stem.iter().map(|(step, _)| *step).collect();
+    Some(Path::of_enabled(model, &steps)?.completed(model, index))
+}
+
+/// Reports the violation of an invariant while the search is still running.
+fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer: &dyn Observer) {
+    let property = &model.properties[index];
+    if let (Kind::Always, Some(id)) = (property.kind, explored.found[index])
+        && let Some(path) = execute(model, index, &explored.ancestry.path_to(id))
+    {
+        let text = |action| readable::visible(&model.describe(action));
+        observer.violated(
+            property.doc.name,
+            &Vec::from_iter(path.actions.iter().map(text)),
+        );
     }
 }
 
@@ -302,16 +404,26 @@ fn explore(
         false => Detail::NewStates,
     };
     let values = || model.values(setting.pool, detail);
+    let signer = &mut Sampler::new(model, &model.compiled, model.options.is_exact);
     let explored = match backend {
         Backend::Memory => model.with_frontier(setting.pool, detail, |frontier| {
             bfs::explore(frontier, setting, None)
         }),
-        Backend::Disk(disk) => disk::explore(&mut *values(), setting, disk, &identity(model, job))?,
+        Backend::Disk(disk) => {
+            disk::explore(&mut *values(), signer, setting, disk, &identity(model, job))?
+        }
         #[cfg(feature = "distributed")]
         Backend::Distributed(process) => {
             use crate::search::distributed::search;
             let identity = identity(model, job);
-            return search(&mut *values(), setting, &questions, process, identity);
+            return search(
+                &mut *values(),
+                signer,
+                setting,
+                &questions,
+                process,
+                identity,
+            );
         }
     };
     // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
@@ -327,29 +439,22 @@ fn explore(
 fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
     let mut first = Vec::new();
     for state in model.initial() {
-        let value = state.value();
-        first.extend(value.and_then(|value| model.model.representative(model, value)));
-        first.push(state.fingerprint());
+        first.extend([state.cached_hash(), model.fingerprint(&state).low]);
         first.extend(
             model
                 .enabled(&state)
-                .map(|(_, next)| model.fingerprint(&next)),
+                .map(|(_, next)| model.fingerprint(&next).low),
         );
     }
     let properties = model.properties.iter();
-    let properties = properties.map(|p| (p.doc.name, p.kind, model.fair_kinds(p)));
+    let properties = properties.map(|p| (p.doc.name, p.kind, p.is_stable, model.fair_kinds(p)));
     Identity {
         model: format!("{}@{}", job.model, job.origin().variant),
         bounds: model.schema().bounds.clone().into(),
         digest: digest(&(Vec::from_iter(properties), &model.kinds.declared, first)),
+        name: model.schema().name.clone(),
+        hashing: model.options.hashing,
+        is_exact: model.options.is_exact,
         process: None,
     }
-}
-
-/// Returns whether closures gave one declared instance several labels. Fairness to each of them would assume more than
-/// the model declares.
-fn splits_instance(model: &Description<'_>, explored: &Explored) -> bool {
-    let mut seen = HashSet::new();
-    let mut instances = explored.instances.iter().flatten();
-    instances.any(|it| model.kinds.is_fair(it.kind) && !seen.insert((it.kind, it.number)))
 }

@@ -6,11 +6,16 @@ use crate::digest::first_digits;
 use crate::model::Description;
 use crate::search::bfs::{Setting, explore};
 use crate::search::frontier::{Detail, Steps};
+use crate::search::identifier::restarting;
 use crate::search::limits::{Clock, Limits};
 use crate::search::pool::ThreadPool;
 
 /// See [`crate::checker::shape`].
 pub(crate) fn shape(model: &Description<'_>) -> String {
+    restarting(|| search(model))
+}
+
+fn search(model: &Description<'_>) -> String {
     let limits = Limits::default();
     let clock = Clock::start(&limits);
     let mut sum = Sum::default();
@@ -19,6 +24,8 @@ pub(crate) fn shape(model: &Description<'_>) -> String {
         max_depth: None,
         notes: &model.notes,
         enough: &[],
+        fails_fast: false,
+        on_found: &|_, _| {},
         limits: &limits,
         clock: &clock,
         observer: &(),
@@ -31,7 +38,8 @@ pub(crate) fn shape(model: &Description<'_>) -> String {
     for kind in &model.kinds.declared {
         sum.0.update(kind);
     }
-    for found in &explored.found {
+    for (found, property) in explored.found.iter().zip(&model.properties) {
+        let found = found.filter(|_| !property.kind.is_liveness());
         sum.0.update(found.unwrap_or(u32::MAX).to_le_bytes());
     }
     first_digits(&sum.0.finalize())

@@ -1,14 +1,13 @@
 //! A state space as a graph.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::hash::Hash;
 
 use petgraph::graph::{DiGraph, NodeIndex};
 use stateright::Model;
 
 use crate::model::{Action, Description, State};
-use crate::search::visited::fingerprint;
+use crate::search::fingerprint::hash;
 
 /// The reachable states of a model, or the nearest of them.
 pub(crate) struct Reached<S = State, A = Action> {
@@ -21,26 +20,35 @@ pub(crate) struct Reached<S = State, A = Action> {
 }
 
 /// Searches `model` breadth first for at most so many states. All steps between these are in the graph.
-pub(crate) fn reached<M>(model: &M, max_states: usize) -> Reached<M::State, M::Action>
+/// `is_equal` compares states with one hash.
+pub(crate) fn reached<M>(
+    model: &M,
+    max_states: usize,
+    is_equal: fn(&M::State, &M::State) -> bool,
+) -> Reached<M::State, M::Action>
 where
     M: Model<State: Clone + Hash, Action: Clone>,
 {
-    let mut numbers: HashMap<u64, NodeIndex> = HashMap::new();
+    let mut numbers: HashMap<u64, Vec<NodeIndex>> = HashMap::new();
     let mut reached = Reached {
         graph: DiGraph::new(),
         initial: 0,
         is_cut: false,
     };
     let mut number = |reached: &mut Reached<_, _>, state: M::State| {
-        let node = match numbers.entry(fingerprint(&state)) {
-            Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(_) if reached.graph.node_count() >= max_states => {
-                reached.is_cut = true;
-                return None;
-            }
-            Entry::Vacant(new) => *new.insert(reached.graph.add_node(state)),
-        };
-        Some(node)
+        let alike = numbers.entry(hash(&state)).or_default();
+        if let Some(known) = alike
+            .iter()
+            .find(|node| is_equal(&reached.graph[**node], &state))
+        {
+            return Some(*known);
+        }
+        if reached.graph.node_count() >= max_states {
+            reached.is_cut = true;
+            return None;
+        }
+        alike.push(reached.graph.add_node(state));
+        alike.last().copied()
     };
     let is_within = |state: &M::State| model.within_boundary(state);
     for state in model.init_states().into_iter().filter(is_within) {

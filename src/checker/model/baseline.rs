@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use stateright::{Checker, Model, Path, Property};
 
-use super::{Checkable, Condition, Definition, Kind, Predicate, PropertyInfo, Searchable, Verdict};
+use super::{
+    Checkable, Condition, Definition, Kind, Predicate, PropertyInfo, Searchable, Settings, Verdict,
+};
 
 /// What stateright's own search found of a model.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,11 +56,11 @@ pub(crate) struct Baseline<M: Model> {
 
 impl<M: Searchable> Baseline<M> {
     pub(crate) fn of(model: Arc<M>, definition: &Definition<M>) -> Self {
-        let (schema, conditions) = definition.resolve(&model);
+        let (schema, conditions) = definition.resolve(&model, &Settings::default());
         let owners = schema.properties.into_iter();
         let owners = owners.flat_map(|p| (0..p.kind.predicates()).map(move |_| p));
         let mut properties: Vec<_> = owners.zip(conditions).collect();
-        properties.retain(|(property, _)| !property.kind.is_liveness());
+        properties.retain(|(property, _)| !property.kind.is_liveness() && !property.is_transition);
         Baseline {
             model,
             properties,

@@ -12,6 +12,7 @@ use super::declared::SERIALIZABLE;
 use super::mark::mark_of;
 use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
 use crate::readable;
+use crate::search::identifier::Identifier;
 
 /// Why a model without a symmetry refuses symmetry reduction.
 pub(crate) const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
@@ -52,6 +53,17 @@ pub trait Checkable:
     /// By default, all actions of a kind are one instance, so taking any of them satisfies fairness.
     fn instance_of(&self, _action: &Self::Action) -> u64 {
         0
+    }
+
+    /// As [`Checkable::instance_of`], with a table that numbers values by `==`.
+    #[doc(hidden)]
+    fn exact_instance_of(&self, action: &Self::Action, _keys: &Identifier) -> u64 {
+        self.instance_of(action)
+    }
+
+    /// Returns whether the system may end in this state, so that it is no deadlock if no action is enabled.
+    fn may_terminate(&self, _state: &Self::State) -> bool {
+        false
     }
 
     /// One line for people, for example `deliver {B1} a->b`.

@@ -9,7 +9,8 @@ use stateright::Model;
 use super::erased::AnyValue;
 use super::{Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
 use crate::digest::digest;
-use crate::search::edges::Instance;
+use crate::search::fairness::Instance;
+use crate::search::identifier::Identifier;
 use crate::search::memo::{Learner, Machine};
 
 /// Restores a model's bounds.
@@ -33,7 +34,8 @@ pub(super) struct Hooks<M: Model> {
     pub(super) claims: fn(&M) -> Vec<Claim<M>>,
     pub(super) is_for_good: fn(&M, usize) -> bool,
     pub(super) kind_of: fn(&M, &M::Action) -> &'static str,
-    pub(super) instance_of: fn(&M, &M::Action) -> u64,
+    pub(super) instance_of: fn(&M, &M::Action, &Identifier) -> u64,
+    pub(super) may_terminate: fn(&M, &M::State) -> bool,
     pub(super) representative: fn(&M, &M::State) -> Option<M::State>,
     pub(super) use_symmetry: fn(&mut M) -> Result<(), String>,
     pub(super) changeable: fn(&mut M) -> Vec<(&'static str, Bound<'_>)>,
@@ -48,7 +50,8 @@ impl<M: Checkable> Hooks<M> {
             claims: M::claims,
             is_for_good: M::is_for_good,
             kind_of: M::kind_of,
-            instance_of: M::instance_of,
+            instance_of: M::exact_instance_of,
+            may_terminate: M::may_terminate,
             representative: M::representative,
             use_symmetry: M::use_symmetry,
             changeable: M::changeable,

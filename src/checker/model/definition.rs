@@ -6,12 +6,20 @@ use stateright::{Expectation, Model};
 
 use super::bound::set_by_name;
 use super::declared::Hooks;
-use super::erased::Schema;
 use super::probe::probe;
+use super::schema::Schema;
 use super::{Bound, Checkable, Goal, Kind, Predicate, Property, PropertyInfo, Stated};
+use crate::search::fairness::Strength;
+use crate::search::identifier::Identifier;
+
+/// The name of the invariant that every state has an enabled action, unless the system has terminated.
+pub(crate) const NO_DEADLOCK: &str = "no_deadlock";
 
 type StateFn<M, T> = Arc<dyn Fn(&M, &<M as Model>::State) -> T + Send + Sync>;
 type Selector<M> = Box<dyn Fn(&<M as Model>::Action) -> bool + Send + Sync>;
+type Grouping<A> = Box<dyn Fn(&A, &Identifier) -> Option<u64> + Send + Sync>;
+pub(super) type TransitionFn<M, S = <M as Model>::State> =
+    Arc<dyn Fn(&M, &S, &<M as Model>::Action, &S) -> bool + Send + Sync>;
 type Representative<S> = fn(&S) -> S;
 type Documentation<M> = fn(&M) -> Vec<Stated<M>>;
 type Setter<M> = Box<dyn Fn(&mut M, u64) -> Result<(), String> + Send + Sync>;
@@ -46,20 +54,31 @@ pub(crate) struct Parameter<M> {
 pub(crate) struct Settings {
     pub(crate) bounds: Vec<(String, u64)>,
     pub(crate) symmetry: bool,
+    pub(crate) deadlock: bool,
+    /// The properties to check; all if empty.
+    pub(crate) only: Vec<String>,
 }
 
 /// Everything that the engine needs to know beyond [`Model`].
 pub(crate) struct Definition<M: Model> {
     pub(super) hooks: Option<Hooks<M>>,
     is_strict: bool,
+    pub(crate) name: String,
     /// Properties that follow the model's own, and their predicates in the same order.
     pub(crate) properties: Vec<PropertyInfo>,
     pub(crate) predicates: Vec<StateFn<M, bool>>,
+    /// The conditions of transition properties by name. Their predicates apply to initial states only.
+    pub(crate) transitions: Vec<(&'static str, TransitionFn<M>)>,
+    pub(crate) deadlock: bool,
+    pub(crate) termination: Vec<StateFn<M, bool>>,
+    /// The properties to check; all if empty.
+    pub(crate) only: Vec<String>,
     pub(crate) documentation: Option<Documentation<M>>,
     /// Documentation of the last of [`Model::properties`].
     pub(crate) last_own: Option<Property>,
     pub(crate) weak: Vec<Selector<M>>,
     pub(crate) strong: Vec<Selector<M>>,
+    pub(crate) groups: Vec<(Strength, Grouping<M::Action>)>,
     pub(crate) label: Option<StateFn<M, String>>,
     pub(crate) representative: Option<Representative<M::State>>,
     pub(crate) parameters: Vec<Parameter<M>>,
@@ -78,15 +97,23 @@ impl<M: Model + 'static> Definition<M> {
     }
 
     fn new(hooks: Option<Hooks<M>>, is_strict: bool) -> Self {
+        let name = std::any::type_name::<M>();
+        let name = name.split('<').next().unwrap_or(name);
         Definition {
+            name: name.rsplit("::").next().unwrap_or(name).to_owned(),
             hooks,
             is_strict,
             properties: Vec::new(),
             predicates: Vec::new(),
+            transitions: Vec::new(),
+            deadlock: false,
+            termination: Vec::new(),
+            only: Vec::new(),
             documentation: None,
             last_own: None,
             weak: Vec::new(),
             strong: Vec::new(),
+            groups: Vec::new(),
             label: None,
             representative: None,
             parameters: Vec::new(),
@@ -94,19 +121,42 @@ impl<M: Model + 'static> Definition<M> {
     }
 
     /// Returns the schema and the predicates of `model` under its current bounds.
-    pub(super) fn resolve(&self, model: &M) -> (Schema, Vec<Condition<M>>) {
+    pub(super) fn resolve(&self, model: &M, settings: &Settings) -> (Schema, Vec<Condition<M>>) {
         let (mut schema, own) = match &self.hooks {
             Some(hooks) => declared_schema(model, hooks),
             None => plain_schema(model),
         };
         schema.is_strict = self.is_strict;
-        schema.has_selectors = !(self.weak.is_empty() && self.strong.is_empty());
+        schema.has_selectors =
+            !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
+        schema.name.clone_from(&self.name);
         let stated = self.documentation.map(|stated| stated(model));
         let docs = stated.map(|stated| stated.iter().filter_map(Stated::doc).collect());
         schema.extend(&self.properties, docs, self.last_own);
         let own = own.into_iter().map(Condition::Own);
         let added = self.predicates.iter().cloned().map(Condition::Added);
-        (schema, own.chain(added).collect())
+        let mut conditions: Vec<_> = own.chain(added).collect();
+        if self.deadlock || settings.deadlock {
+            schema.add_no_deadlock();
+            conditions.push(self.no_deadlock());
+        }
+        let mut selected = schema.select(&self.only, &settings.only).into_iter();
+        conditions.retain(|_| selected.next() == Some(true));
+        (schema, conditions)
+    }
+
+    /// A transition that the boundary cuts off counts as enabled.
+    fn no_deadlock(&self) -> Condition<M> {
+        let mut termination = self.termination.clone();
+        if let (Some(hooks), []) = (&self.hooks, &*termination) {
+            termination.push(Arc::new(hooks.may_terminate));
+        }
+        Condition::Added(Arc::new(move |model, state| {
+            let mut actions = Vec::new();
+            model.actions(state, &mut actions);
+            let is_enabled = |action| model.next_state(state, action).is_some();
+            actions.into_iter().any(is_enabled) || termination.iter().any(|ends| ends(model, state))
+        }))
     }
 
     /// Sets a parameter, or else one of the model's own bounds.
@@ -126,6 +176,13 @@ impl<M: Model + 'static> Definition<M> {
 fn declared_schema<M: Model>(model: &M, hooks: &Hooks<M>) -> (Schema, Vec<Predicate<M>>) {
     let (mut schema, mut predicates) = (Schema::default(), Vec::new());
     for (index, claim) in (hooks.claims)(model).into_iter().enumerate() {
+        let mut fair = claim.fairness.weak.iter().chain(claim.fairness.strong);
+        if let Some(kind) = fair.find(|kind| !(hooks.declared)(model).knows(kind)) {
+            let name = claim.name;
+            schema.mistake = Some(format!(
+                "property `{name}` is fair to `{kind}`, which is no action kind"
+            ));
+        }
         schema.properties.push(PropertyInfo {
             is_stable: (hooks.is_for_good)(model, index),
             fairness: Some(claim.fairness),

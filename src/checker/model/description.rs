@@ -1,22 +1,22 @@
 //! The one form in which the engine takes a model.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::AtomicUsize;
 
-use super::erased::Schema;
+use super::action_numbers::ActionNumbers;
 use super::kinds::Kinds;
+use super::schema::{MAX_PREDICATES, Schema};
 use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Tabling, Typed};
 use crate::search::disk::{Reloading, Replayed};
-use crate::search::edges::Constraint;
+use crate::search::fairness::Strength;
+use crate::search::fingerprint::Hashing;
 use crate::search::frontier::{Detail, Frontier};
+use crate::search::identifier::Identifier;
 use crate::search::liveness::Liveness;
 use crate::search::memo::Memoized;
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
 use crate::search::properties::{CompiledProperties, Expectation};
-
-/// The values of all predicates in a state are the bits of one word.
-const MAX_PREDICATES: u32 = u64::BITS;
 
 /// The name of the invariant that the model neither panics nor is nondeterministic.
 pub(crate) const COMPUTABLE: &str = "every step can be computed";
@@ -47,8 +47,26 @@ pub(crate) struct Options {
     pub(crate) may_stop: bool,
     pub(crate) safety_only: bool,
     pub(crate) symmetry: bool,
-    /// Whether transitions across the boundary lead to a pseudo-state instead of being disabled.
-    pub(crate) shows_beyond: bool,
+    pub(crate) beyond: Beyond,
+    pub(crate) hashing: Hashing,
+    pub(crate) is_exact: bool,
+    /// Whether a checkpoint or another process relies on the fingerprints.
+    pub(crate) is_shared: bool,
+    pub(crate) fails_fast: bool,
+    /// Whether a warning fails the check.
+    pub(crate) denies_warnings: bool,
+}
+
+/// The treatment of transitions across the boundary.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Beyond {
+    /// They are disabled.
+    #[default]
+    Cut,
+    /// They lead to a pseudo-state that meets no goal, so a pass does not depend on them.
+    Pessimistic,
+    /// They lead to a pseudo-state that meets every goal, so a violation does not depend on them.
+    Optimistic,
 }
 
 /// A model with its compiled properties, ready for one search or replay.
@@ -63,8 +81,10 @@ pub(crate) struct Description<'a> {
     pub(crate) has_liveness: bool,
     pub(crate) kinds: Kinds,
     pub(crate) notes: SharedNotes,
-    /// Whether `notes` record a cut, which spares the search loop the lock.
-    pub(super) has_noted_cut: AtomicBool,
+    pub(crate) states: Identifier,
+    /// Numbers the keys of fairness constraints.
+    pub(super) keys: Identifier,
+    pub(super) action_numbers: ActionNumbers,
     /// Guarded calls into the model so far.
     pub(super) calls: AtomicUsize,
 }
@@ -76,7 +96,12 @@ impl<'a> Description<'a> {
 
     pub(crate) fn new(model: Arc<dyn DynModel + 'a>, options: Options) -> Self {
         let (mut properties, mut expectations, mut bit) = (Vec::new(), Vec::new(), 0);
-        for property in &model.schema().properties {
+        let schema = model.schema();
+        for property in schema
+            .properties
+            .iter()
+            .filter(|_| schema.mistake.is_none())
+        {
             if !(options.safety_only && property.kind.is_liveness()) {
                 properties.push(*property);
                 expectations.push(match property.kind {
@@ -89,10 +114,6 @@ impl<'a> Description<'a> {
             }
             bit += property.kind.predicates();
         }
-        assert!(
-            bit <= MAX_PREDICATES,
-            "a model has at most {MAX_PREDICATES} predicates, not {bit}"
-        );
         // Without a spare bit, panics propagate.
         let guard = (options.mode >= Mode::Guarded && bit < MAX_PREDICATES).then(|| {
             properties.push(PropertyInfo::new(COMPUTABLE, Kind::Always));
@@ -110,7 +131,9 @@ impl<'a> Description<'a> {
             guard,
             kinds,
             notes: SharedNotes::default(),
-            has_noted_cut: AtomicBool::new(false),
+            states: Identifier::new(options.hashing, options.is_exact, options.is_shared),
+            keys: Identifier::new(Hashing::default(), true, options.is_shared),
+            action_numbers: ActionNumbers::new(),
             calls: AtomicUsize::new(0),
         }
     }
@@ -124,6 +147,16 @@ impl<'a> Description<'a> {
 
     pub(crate) fn guarded(&self) -> Self {
         self.with(|options| options.mode = Mode::Guarded)
+    }
+
+    /// Returns why the model cannot be checked.
+    pub(crate) fn mistake(&self) -> Option<&str> {
+        let no_start = || {
+            self.initial()
+                .is_empty()
+                .then_some("the model has no initial state within its boundary")
+        };
+        self.schema().mistake.as_deref().or_else(no_start)
     }
 
     pub(crate) fn schema(&self) -> &Schema {
@@ -147,15 +180,14 @@ impl<'a> Description<'a> {
 
     pub(crate) fn liveness(&self, property: usize) -> Liveness {
         let fairness = self.properties[property].fairness.unwrap_or_default();
-        let constraint = |kind| match (fairness.strong.contains(kind), fairness.weak.contains(kind))
-        {
-            (true, _) => Constraint::Strong,
-            (_, true) => Constraint::Weak,
-            _ => Constraint::None,
+        let strength = |kind| match (fairness.strong.contains(kind), fairness.weak.contains(kind)) {
+            (true, _) => Some(Strength::Strong),
+            (_, true) => Some(Strength::Weak),
+            _ => None,
         };
         Liveness {
             compiled: self.compiled.claims[property],
-            by_kind: self.kinds.declared.iter().map(constraint).collect(),
+            by_kind: self.kinds.declared.iter().map(strength).collect(),
         }
     }
 
@@ -179,12 +211,19 @@ impl<'a> Description<'a> {
         {
             machine.stutter = self.options.may_stop.then(|| self.kinds.pseudo());
             let audits = self.options.mode == Mode::Audited;
-            return search(&mut Memoized::new(learner, machine, pool, detail, audits));
+            return search(&mut Memoized::new(
+                learner,
+                machine,
+                &self.states,
+                pool,
+                detail,
+                audits,
+            ));
         }
         search(self.values(pool, detail).frontier())
     }
 
     fn has_pseudo_states(&self) -> bool {
-        self.guard.is_some() || self.options.shows_beyond
+        self.guard.is_some() || self.options.beyond != Beyond::Cut
     }
 }

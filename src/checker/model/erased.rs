@@ -9,12 +9,13 @@ use std::sync::Arc;
 use stateright::Model;
 
 use super::declared::Declared;
-use super::{Bounds, Description, Property, PropertyInfo, Settings, Tabling};
+use super::schema::Schema;
+use super::{Description, Settings, Tabling};
 use crate::search::disk::Reloading;
-use crate::search::edges::Instance;
+use crate::search::fairness::Instance;
+use crate::search::fingerprint::{Fingerprint, hash};
 use crate::search::frontier::Detail;
 use crate::search::pool::ThreadPool;
-use crate::search::visited::fingerprint;
 
 /// A [`Model`] that the checker can search. Implemented for every model whose types meet these bounds.
 pub trait Searchable:
@@ -46,9 +47,23 @@ pub(crate) trait DynModel: Send + Sync {
     fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State>;
     fn evaluate(&self, state: &dyn AnyValue, open: u64) -> u64;
     fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16;
-    fn instance(&self, of: &Description<'_>, kind: u16, action: &dyn AnyValue) -> Option<Instance>;
-    /// Returns the fingerprint of the state's representative, if symmetry reduction is on.
-    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<u64>;
+    fn instance(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        action: &dyn AnyValue,
+        position: u32,
+    ) -> Option<Instance>;
+    /// Evaluates a transition property on the step into `state` or, without one, on an initial state.
+    fn allows(
+        &self,
+        bit: u32,
+        step: Option<(&dyn AnyValue, &dyn AnyValue)>,
+        state: &dyn AnyValue,
+    ) -> bool;
+    /// Returns the state's representative, if symmetry reduction is on.
+    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<State>;
+    fn fingerprint(&self, of: &Description<'_>, state: &dyn AnyValue) -> Fingerprint;
     fn format_action(&self, action: &dyn AnyValue) -> String;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
 
@@ -64,42 +79,6 @@ pub(crate) trait DynModel: Send + Sync {
     /// Runs stateright's breadth-first search on the model's own types.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
     fn baseline(&self, threads: usize) -> super::baseline::Peer;
-}
-
-/// The parts of a definition that do not mention the model's types.
-#[derive(Default)]
-pub(crate) struct Schema {
-    pub(crate) properties: Vec<PropertyInfo>,
-    /// The properties that `list` shows.
-    pub(crate) documented: Vec<Property>,
-    /// Liveness properties that the model is known to have, but that [`Model`] does not expose.
-    pub(crate) omitted: Vec<PropertyInfo>,
-    pub(crate) bounds: Bounds,
-    /// Whether closures select fair actions.
-    pub(crate) has_selectors: bool,
-    /// Whether the model was passed as a `Checkable`: every action kind must then occur, and logs use its vocabulary.
-    pub(crate) is_strict: bool,
-}
-
-impl Schema {
-    /// Attaches documentation to the model's own properties, and appends `added`.
-    pub(super) fn extend(
-        &mut self,
-        added: &[PropertyInfo],
-        docs: Option<Vec<Property>>,
-        last_own: Option<Property>,
-    ) {
-        for doc in docs.iter().flatten().chain(&last_own) {
-            if let Some(own) = self.properties.iter_mut().rfind(|p| p.doc.name == doc.name) {
-                own.doc = *doc;
-            }
-        }
-        self.documented = docs.unwrap_or_else(|| self.properties.iter().map(|p| p.doc).collect());
-        self.documented.extend(added.iter().map(|p| p.doc));
-        self.properties.extend(added);
-        let is_stated = |name| self.properties.iter().any(|p| p.doc.name == name);
-        self.omitted.retain(|omitted| !is_stated(omitted.doc.name));
-    }
 }
 
 /// A state or an action of any model.
@@ -123,7 +102,7 @@ impl dyn AnyValue {
 /// A state of the model, or one of two pseudo-states without successors.
 #[derive(Clone)]
 pub(crate) enum State {
-    /// A state with its fingerprint.
+    /// A state with its hash.
     Within(Arc<dyn AnyValue + Send + Sync>, u64),
     /// Any state outside the model's boundary.
     Beyond,
@@ -133,8 +112,8 @@ pub(crate) enum State {
 
 impl State {
     pub(super) fn new<S: AnyValue + Hash + Send + Sync>(state: S) -> Self {
-        let fingerprint = fingerprint(&state);
-        State::Within(Arc::new(state), fingerprint)
+        let hash = hash(&state);
+        State::Within(Arc::new(state), hash)
     }
 
     pub(crate) fn value(&self) -> Option<&dyn AnyValue> {
@@ -144,10 +123,11 @@ impl State {
         }
     }
 
-    pub(crate) fn fingerprint(&self) -> u64 {
+    /// Returns a hash, which unequal states may share.
+    pub(crate) fn cached_hash(&self) -> u64 {
         // Arbitrary constants: a hash of a small number or a word could be that of a real state.
         match self {
-            State::Within(_, fingerprint) => *fingerprint,
+            State::Within(_, hash) => *hash,
             State::Beyond => 0x9d2c_5680_a3f1_7e4b,
             State::Failed(_) => 0x4f1b_bcdc_61c8_8647,
         }
@@ -158,14 +138,16 @@ impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
         match (self.value(), other.value()) {
             (Some(one), Some(other)) => one.equals(other),
-            _ => self.fingerprint() == other.fingerprint(),
+            _ => self.cached_hash() == other.cached_hash(),
         }
     }
 }
 
+impl Eq for State {}
+
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.fingerprint().hash(hasher);
+        self.cached_hash().hash(hasher);
     }
 }
 

@@ -1,13 +1,14 @@
 //! Action kinds: declared by the model, or inferred from the variants of its action type.
 
 use std::collections::BTreeMap;
-use std::fmt::{self, Debug, Write as _};
-use std::hash::{BuildHasher as _, Hash as _, Hasher};
+use std::fmt::Debug;
+use std::hash::{Hash as _, Hasher};
 use std::mem::Discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::declared::Declared;
 use super::{Description, DynModel, PropertyInfo};
+use crate::search::invalid::refuse;
 use crate::search::notes::UNNAMED;
 
 /// The action kinds of a model, by index.
@@ -26,11 +27,6 @@ impl Kinds {
         for property in properties {
             let fairness = property.fairness.unwrap_or_default();
             for name in fairness.weak.iter().chain(fairness.strong) {
-                assert!(
-                    model.is_some_and(|model| model.knows(name)),
-                    "claim {} is fair to {name}, which is no kind of action",
-                    property.doc.name
-                );
                 fair.extend(property.kind.is_liveness().then_some(name));
                 // An undeclared kind is tolerated then, and must not lose its fairness.
                 if !is_strict && !declared.contains(name) {
@@ -68,7 +64,9 @@ impl Description<'_> {
         match kind.or_else(|| kinds().position(|kind| *kind == name)) {
             Some(kind) => kind as u16,
             None if !self.schema().is_strict => self.kinds.pseudo(),
-            None => panic!("{action:?} is of kind {name}, which is not declared"),
+            None => refuse(format_args!(
+                "{action:?} is of kind {name}, which is not declared"
+            )),
         }
     }
 
@@ -99,9 +97,7 @@ impl Description<'_> {
         let names = self.kinds.declared.iter().map(|kind| (*kind).to_owned());
         let mut coverage: BTreeMap<_, _> = names.zip(counts.iter().copied()).collect();
         for (kind, name) in &self.notes.lock().kinds {
-            if let count @ 1.. = counts[usize::from(*kind)] {
-                *coverage.entry(name.clone()).or_default() += count;
-            }
+            *coverage.entry(name.clone()).or_default() += counts[usize::from(*kind)];
         }
         coverage
     }
@@ -126,20 +122,4 @@ pub(super) fn variant_index<A>(discriminant: Discriminant<A>) -> u8 {
     let mut sum = Sum(0);
     discriminant.hash(&mut sum);
     sum.0
-}
-
-/// Hashes the `Debug` text of an action without allocating.
-pub(super) fn debug_hash(action: &dyn Debug) -> u64 {
-    struct Sink<H>(H);
-
-    impl<H: Hasher> fmt::Write for Sink<H> {
-        fn write_str(&mut self, text: &str) -> fmt::Result {
-            self.0.write(text.as_bytes());
-            Ok(())
-        }
-    }
-
-    let mut sink = Sink(foldhash::quality::FixedState::default().build_hasher());
-    write!(sink, "{action:?}").expect("hashing does not fail");
-    sink.0.finish()
 }

@@ -3,6 +3,7 @@
 //! A model and its [`Definition`] become a [`DynModel`], which erases their types. Everything else works on a
 //! [`Description`] of that. Only the search loop in [`typed`] is compiled for each model.
 
+mod action_numbers;
 pub(crate) mod baseline;
 mod bound;
 mod checkable;
@@ -15,6 +16,7 @@ mod mark;
 mod presentation;
 pub(crate) mod probe;
 mod property;
+mod schema;
 mod stated;
 mod transitions;
 mod typed;
@@ -24,8 +26,10 @@ pub use checkable::Checkable;
 pub(crate) use checkable::NO_SYMMETRY;
 pub(crate) use declared::Restore;
 pub use declared::{Tabling, Wanted};
-pub(crate) use definition::{Condition, Definition, Parameter, Settings};
-pub(crate) use description::{COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS};
+pub(crate) use definition::{Condition, Definition, NO_DEADLOCK, Parameter, Settings};
+pub(crate) use description::{
+    Beyond, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,
+};
 pub use erased::Searchable;
 pub(crate) use erased::{Action, DynModel, State};
 pub use mark::{Lane, Mark, MarkKind};
@@ -33,5 +37,4 @@ pub(crate) use presentation::RecordedAction;
 pub(crate) use property::PropertyInfo;
 pub use property::{Claim, FairKinds, Fairness, Goal, Kind, Predicate, Property, Verdict, safety};
 pub use stated::{Stated, claims};
-pub(crate) use transitions::panic_message;
 pub(crate) use typed::Typed;

@@ -11,6 +11,7 @@ use super::mark::mark_of;
 use super::{Action, Description, State};
 use crate::digest::digest;
 use crate::readable;
+use crate::search::invalid::in_model;
 
 /// A stuttering step among actions in JSON form, where a number could be a real action.
 const STUTTER: &str = "(stutter)";
@@ -32,12 +33,14 @@ impl RecordedAction {
 
 impl Description<'_> {
     pub(crate) fn describe(&self, action: &Action) -> String {
-        match (action, self.model.declared()) {
-            (Action::Listed(action, _), Some(model)) => model.describe(&**action),
-            (Action::Listed(action, _), None) => self.model.format_action(&**action),
-            (Action::Stutter, _) => "nothing happens any more".to_owned(),
-            (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
-        }
+        in_model("the text of an action", || {
+            match (action, self.model.declared()) {
+                (Action::Listed(action, _), Some(model)) => model.describe(&**action),
+                (Action::Listed(action, _), None) => self.model.format_action(&**action),
+                (Action::Stutter, _) => "nothing happens any more".to_owned(),
+                (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
+            }
+        })
     }
 
     /// Returns the action's JSON form, or its position if it has none or `by_position` is set.
@@ -83,10 +86,12 @@ impl Description<'_> {
     }
 
     pub(crate) fn readable(&self, state: &State) -> Value {
-        match self.model.declared().zip(state.value()) {
-            Some((model, state)) => model.readable(state),
-            None => readable::of(state),
-        }
+        in_model("the text of a state", || {
+            match self.model.declared().zip(state.value()) {
+                Some((model, state)) => model.readable(state),
+                None => readable::of(state),
+            }
+        })
     }
 
     /// Returns the sequence diagram of a path, which has one more state than actions.
@@ -131,5 +136,5 @@ impl Description<'_> {
 }
 
 fn text_digest(state: &State) -> String {
-    digest(&format!("{state:?}"))
+    digest(&in_model("the text of a state", || format!("{state:?}")))
 }

@@ -176,6 +176,8 @@ pub(crate) struct PropertyInfo {
     pub(crate) kind: Kind,
     /// Whether an `eventually` must hold forever from some point on.
     pub(crate) is_stable: bool,
+    /// Whether an `always` is about transitions. Its predicate is false in the source of a violating one.
+    pub(crate) is_transition: bool,
     /// The fairness that the model declares for it; `None` if the model declares no action kinds for it.
     pub(crate) fairness: Option<Fairness>,
 }
@@ -192,6 +194,7 @@ impl PropertyInfo {
             doc,
             kind,
             is_stable: false,
+            is_transition: false,
             fairness: None,
         }
     }

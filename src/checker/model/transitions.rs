@@ -1,21 +1,21 @@
 //! Transitions and predicates on erased states, including stuttering, the boundary and failures of the model's code.
 
-use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 
 use super::erased::AnyValue;
-use super::{Action, Description, Mode, State};
+use super::{Action, Beyond, Description, Mode, State};
 use crate::search::audit;
-use crate::search::edges::Instance;
-use crate::search::frontier::StateSpace;
-use crate::search::notes::Notes;
+use crate::search::fairness::Instance;
+use crate::search::fingerprint::Fingerprint;
+use crate::search::frontier::{Listed, StateSpace};
+use crate::search::invalid::{in_model, panic_message};
 use crate::search::properties::Expectation;
 
 impl Description<'_> {
     /// Returns the initial states within the boundary.
     pub(crate) fn initial(&self) -> Vec<State> {
-        self.model.initial()
+        in_model("`init_states`", || self.model.initial())
     }
 
     /// Returns the actions that a state lists. Some may be disabled.
@@ -31,6 +31,15 @@ impl Description<'_> {
 
     /// Returns the action's target, or `None` if the action is disabled.
     pub(crate) fn successor(&self, state: &State, action: &Action) -> Option<State> {
+        self.target(state, action).filter(|next| !self.is_cut(next))
+    }
+
+    fn is_cut(&self, state: &State) -> bool {
+        matches!(state, State::Beyond) && self.options.beyond == Beyond::Cut
+    }
+
+    /// As [`Description::successor`], but the boundary disables nothing.
+    pub(crate) fn target(&self, state: &State, action: &Action) -> Option<State> {
         let value = state.value()?;
         let next = match action {
             Action::Listed(action, _) => {
@@ -39,13 +48,7 @@ impl Description<'_> {
             Action::Stutter => Ok(Some(state.clone())),
             Action::Fail(why) => Err(why.clone()),
         };
-        match next.unwrap_or_else(|why| Some(State::Failed(why))) {
-            Some(State::Beyond) if !self.options.shows_beyond => {
-                self.note_cut();
-                None
-            }
-            next => next,
-        }
+        next.unwrap_or_else(|why| Some(State::Failed(why)))
     }
 
     /// Returns the enabled actions with their targets.
@@ -62,9 +65,19 @@ impl Description<'_> {
     }
 
     /// Returns the action's instance if a fairness constraint applies to it.
-    pub(crate) fn instance(&self, action: &Action) -> Option<Instance> {
+    pub(crate) fn instance(&self, state: &State, action: &Action) -> Option<Instance> {
         let value = action.value().filter(|_| self.has_liveness)?;
-        self.model.instance(self, self.kind(action), value)
+        in_model("a fairness closure", || {
+            self.model
+                .instance(self, state.value()?, value, action.position())
+        })
+    }
+
+    /// Returns the state's representative, if symmetry reduction is on.
+    pub(crate) fn representative(&self, state: &State) -> Option<State> {
+        in_model("the representative", || {
+            self.model.representative(self, state.value()?)
+        })
     }
 
     /// Evaluates one predicate.
@@ -79,6 +92,29 @@ impl Description<'_> {
         matches!(self.compiled.claims[property], Expectation::Always(bit) if !self.holds(bit, state))
     }
 
+    /// As [`Description::violates`], but a transition property is about the step into the state. An initial state has
+    /// no such step.
+    pub(crate) fn violates_on_arrival(
+        &self,
+        property: usize,
+        step: Option<(&State, &Action)>,
+        state: &State,
+    ) -> bool {
+        if !self.properties[property].is_transition {
+            return self.violates(property, state);
+        }
+        let bit = self.compiled.claims[property].mask().trailing_zeros();
+        match (
+            step.map(|(source, action)| source.value().zip(action.value())),
+            state.value(),
+        ) {
+            (Some(None), _) | (_, None) => false,
+            (step, Some(state)) => {
+                self.catch(|| self.model.allows(bit, step.flatten(), state)) == Ok(false)
+            }
+        }
+    }
+
     /// Returns the names of the invariants that any of the states violates.
     pub(crate) fn violated_in(&self, states: &[&State]) -> Vec<&'static str> {
         let is_violated = |at: &usize| states.iter().any(|state| self.violates(*at, state));
@@ -91,6 +127,9 @@ impl Description<'_> {
         if let State::Failed(why) = state {
             return Some(why.clone());
         }
+        if let Err(why) = self.catch(|| self.model.representative(self, state.value()?)) {
+            return Some(format!("the representative panics: {why}"));
+        }
         let mut properties = self.properties.iter().zip(&self.compiled.claims);
         properties.find_map(|(property, compiled)| {
             let (name, state) = (property.doc.name, state.value()?);
@@ -100,14 +139,6 @@ impl Description<'_> {
                 value.err()?
             ))
         })
-    }
-
-    #[inline]
-    pub(super) fn note_cut(&self) {
-        if !self.has_noted_cut.load(Ordering::Relaxed) {
-            self.has_noted_cut.store(true, Ordering::Relaxed);
-            self.notes.lock().flags |= Notes::CUT;
-        }
     }
 
     /// Repeats the transitions of a state, and unwinds with the reason if one differs.
@@ -160,7 +191,7 @@ impl Description<'_> {
     fn catch<T>(&self, call: impl FnOnce() -> T) -> Result<T, String> {
         match self.guard {
             Some(_) => catch_unwind(AssertUnwindSafe(call)).map_err(|panic| panic_message(&*panic)),
-            None => Ok(call()),
+            None => Ok(in_model("a transition or a predicate", call)),
         }
     }
 
@@ -168,7 +199,7 @@ impl Description<'_> {
         self.guard.map_or(0, |at| self.compiled.claims[at].mask())
     }
 
-    /// Returns predicate values that violate the guard and decide no other property.
+    /// Returns predicate values that violate the guard, meet every goal, and decide no other property.
     fn failed_bits(&self) -> u64 {
         let goals = self.compiled.claims.iter().map(|claim| match claim {
             Expectation::Sometimes(_) => 0,
@@ -184,46 +215,53 @@ impl StateSpace for &Description<'_> {
     type Action = Action;
 
     fn initial(self) -> Vec<State> {
-        self.model.initial()
+        Description::initial(self)
     }
 
     fn steps(
         self,
         state: &State,
         _: &mut Vec<Action>,
-        mut each: impl FnMut(Option<&Action>, State),
-    ) {
-        for (action, next) in self.enabled(state) {
-            each(Some(&action), next);
+        mut each: impl FnMut(Listed<'_, Action>, State),
+    ) -> u64 {
+        let mut cut = 0;
+        for action in self.listed(state) {
+            match self.target(state, &action) {
+                Some(next) if self.is_cut(&next) => cut += 1,
+                Some(next) => each(Some((&action, action.position())), next),
+                None => {}
+            }
         }
+        cut
     }
 
-    fn classify(self, action: Option<&Action>) -> (u16, Option<Instance>) {
-        let action = action.unwrap_or(&Action::Stutter);
-        (self.kind(action), self.instance(action))
+    fn classify(self, state: &State, action: Listed<'_, Action>) -> (u16, Option<Instance>) {
+        let action = action.map_or(&Action::Stutter, |(action, _)| action);
+        (self.kind(action), self.instance(state, action))
     }
 
-    fn fingerprint(self, state: &State) -> u64 {
-        let value = state.value();
-        let representative = value.and_then(|value| self.model.representative(self, value));
-        representative.unwrap_or(state.fingerprint())
+    fn fingerprint(self, state: &State) -> Fingerprint {
+        // A failing representative shows when the state is evaluated.
+        let fails = |_| self.catch(|| self.representative(state)).is_err();
+        match state.value().filter(|_| !self.guard.is_some_and(fails)) {
+            Some(value) => self.model.fingerprint(self, value),
+            None => self.options.hashing.fingerprint(state),
+        }
     }
 
     fn evaluate(self, state: &State, open: u64) -> u64 {
         match state {
-            State::Within(state, _) => match self.catch(|| self.model.evaluate(&**state, open)) {
-                Ok(bits) => bits | self.guard_mask(),
-                Err(_) => self.failed_bits(),
-            },
-            // No goal is met there, so a pending one shows as a violation.
-            State::Beyond => self.compiled.invariants,
-            State::Failed(_) => self.failed_bits(),
+            State::Within(value, _) => {
+                let bits = self.catch(|| {
+                    if open & self.guard_mask() != 0 {
+                        self.representative(state);
+                    }
+                    self.model.evaluate(&**value, open) | self.guard_mask()
+                });
+                bits.unwrap_or_else(|_| self.failed_bits())
+            }
+            State::Beyond if self.options.beyond == Beyond::Pessimistic => self.compiled.invariants,
+            State::Beyond | State::Failed(_) => self.failed_bits(),
         }
     }
-}
-
-pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("without a message").to_owned()
 }

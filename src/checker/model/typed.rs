@@ -2,22 +2,25 @@
 
 use std::mem::discriminant;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use stateright::Model;
 
 use super::declared::Declared;
-use super::erased::{AnyValue, Schema};
-use super::kinds::{debug_hash, variant_index};
+use super::definition::TransitionFn;
+use super::erased::AnyValue;
+use super::kinds::variant_index;
+use super::schema::Schema;
 use super::{
     Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_SYMMETRY, Restore,
     SYMMETRY_WITH_LIVENESS, Searchable, Settings, State, Tabling, Wanted,
 };
 use crate::search::disk::{Reloading, Replayed};
-use crate::search::edges::{Constraint, Instance};
-use crate::search::frontier::{Detail, StateSpace};
+use crate::search::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
+use crate::search::fingerprint::Fingerprint;
+use crate::search::frontier::{Detail, Listed, StateSpace};
+use crate::search::invalid::{in_model, refuse};
 use crate::search::pool::ThreadPool;
-use crate::search::visited::fingerprint;
 
 /// A model with its definition.
 pub(crate) struct Typed<'a, M: Model> {
@@ -25,6 +28,10 @@ pub(crate) struct Typed<'a, M: Model> {
     definition: Definition<M>,
     schema: Schema,
     conditions: Vec<Condition<M>>,
+    /// The transition properties with their bits.
+    transitions: Vec<(u32, TransitionFn<M>)>,
+    /// The initial states that violate one of them, each with the bit.
+    bad_starts: OnceLock<Vec<(u32, State)>>,
     /// The earlier values of the bounds that `configure` changed.
     undo: Vec<(String, u64)>,
     restore: Option<Restore<M>>,
@@ -73,16 +80,24 @@ impl<'a, M: Searchable> Typed<'a, M> {
             definition,
             schema: Schema::default(),
             conditions: Vec::new(),
+            transitions: Vec::new(),
+            bad_starts: OnceLock::new(),
             undo: Vec::new(),
             was_reduced: false,
         };
-        typed.resolve();
+        typed.resolve(&Settings::default());
         Arc::new(typed)
     }
 
     /// Reads the properties and bounds, which may depend on parameters.
-    fn resolve(&mut self) {
-        (self.schema, self.conditions) = self.definition.resolve(self.model.get());
+    fn resolve(&mut self, settings: &Settings) {
+        (self.schema, self.conditions) = self.definition.resolve(self.model.get(), settings);
+        self.bad_starts = OnceLock::new();
+        self.transitions.clear();
+        for (name, allows) in &self.definition.transitions {
+            self.transitions
+                .extend(self.schema.bit(name).map(|bit| (bit, Arc::clone(allows))));
+        }
         for parameter in &self.definition.parameters {
             let value = self.model.get_mut().map(&parameter.get);
             self.schema
@@ -99,14 +114,62 @@ impl<'a, M: Searchable> Typed<'a, M> {
         }
     }
 
-    fn evaluate_typed(&self, state: &M::State, open: u64) -> u64 {
+    fn evaluate_typed(&self, state: &M::State, mut open: u64) -> u64 {
         let (model, mut bits) = (self.model.get(), 0);
-        for (bit, condition) in self.conditions.iter().enumerate() {
+        let of_transitions = self
+            .transitions
+            .iter()
+            .fold(0, |all, (bit, _)| all | 1 << bit)
+            & open;
+        if of_transitions != 0 {
+            bits = self.evaluate_transitions(state, of_transitions);
+            open &= !of_transitions;
+        }
+        for (bit, condition) in (0..u64::BITS).zip(&self.conditions) {
             if open >> bit & 1 == 1 {
                 bits |= u64::from(condition.holds(model, state)) << bit;
             }
         }
         bits
+    }
+
+    /// Clears the bits of the transition properties that a transition out of the state violates.
+    #[inline(never)]
+    fn evaluate_transitions(&self, state: &M::State, mut bits: u64) -> u64 {
+        for (bit, start) in self.bad_starts.get_or_init(|| self.find_bad_starts()) {
+            if start.value().is_some_and(|start| start.equals(state)) {
+                bits &= !(1 << bit);
+            }
+        }
+        let (model, mut actions) = (self.model.get(), Vec::new());
+        model.actions(state, &mut actions);
+        for action in &actions {
+            let next = model.next_state(state, action.clone());
+            let Some(next) = next.filter(|next| model.within_boundary(next)) else {
+                continue;
+            };
+            for (bit, allows) in &self.transitions {
+                if bits >> bit & 1 == 1 && !allows(model, state, action, &next) {
+                    bits &= !(1 << bit);
+                }
+            }
+        }
+        bits
+    }
+
+    fn find_bad_starts(&self) -> Vec<(u32, State)> {
+        let mut bad = Vec::new();
+        for state in self.initial() {
+            for (bit, _) in &self.transitions {
+                if state
+                    .value()
+                    .is_some_and(|value| !self.allows(*bit, None, value))
+                {
+                    bad.push((*bit, state.clone()));
+                }
+            }
+        }
+        bad
     }
 }
 
@@ -127,7 +190,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
             let _ = self.definition.set_bound(model, &name, earlier);
         }
         self.restore.iter().for_each(|restore| restore(model));
-        self.resolve();
+        self.resolve(settings);
 
         let (model, mut result) = (self.model.get_mut().expect(OWNED), Ok(()));
         for (name, to) in &settings.bounds {
@@ -143,7 +206,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
                 (None, None) => Err(format!("{NO_SYMMETRY}; see `Check::representative`")),
             };
         }
-        self.resolve();
+        self.resolve(settings);
         result
     }
 
@@ -178,12 +241,38 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         self.space(of).kind(action.get())
     }
 
-    fn instance(&self, of: &Description<'_>, kind: u16, action: &dyn AnyValue) -> Option<Instance> {
-        self.space(of).instance(kind, action.get())
+    fn instance(
+        &self,
+        of: &Description<'_>,
+        state: &dyn AnyValue,
+        action: &dyn AnyValue,
+        position: u32,
+    ) -> Option<Instance> {
+        self.space(of)
+            .classify(state.get(), Some((action.get(), position)))
+            .1
     }
 
-    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<u64> {
-        self.space(of).representative(state.get())
+    fn allows(
+        &self,
+        bit: u32,
+        step: Option<(&dyn AnyValue, &dyn AnyValue)>,
+        state: &dyn AnyValue,
+    ) -> bool {
+        let (model, state) = (self.model.get(), state.get());
+        let Some((source, action)) = step else {
+            return self.conditions[bit as usize].holds(model, state);
+        };
+        let mut own = self.transitions.iter().filter(|(own, _)| *own == bit);
+        own.all(|(_, allows)| allows(model, source.get(), action.get(), state))
+    }
+
+    fn representative(&self, of: &Description<'_>, state: &dyn AnyValue) -> Option<State> {
+        self.space(of).representative(state.get()).map(State::new)
+    }
+
+    fn fingerprint(&self, of: &Description<'_>, state: &dyn AnyValue) -> Fingerprint {
+        self.space(of).fingerprint(state.get())
     }
 
     fn format_action(&self, action: &dyn AnyValue) -> String {
@@ -192,7 +281,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
 
     fn label(&self, state: &dyn AnyValue) -> Option<String> {
         match &self.definition.label {
-            Some(label) => Some(label(self.model.get(), state.get())),
+            Some(label) => Some(in_model("`label`", || label(self.model.get(), state.get()))),
             None => self.declared()?.label(state),
         }
     }
@@ -207,14 +296,15 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     }
 
     fn memoized<'a>(&'a self, of: &'a Description<'a>) -> Option<Tabling<'a>> {
-        // A representative needs the whole state.
-        if of.options.symmetry && self.definition.representative.is_some() {
+        // All of these need the whole state.
+        let is_reduced = of.options.symmetry && self.definition.representative.is_some();
+        if is_reduced || self.schema.checks_deadlock || !self.transitions.is_empty() {
             return None;
         }
         let space = self.space(of);
         let wanted = Wanted {
             conditions: &self.conditions,
-            classify: Box::new(move |action| space.classify(Some(action))),
+            classify: Box::new(move |action| space.kind_and_instance(None, action, 0)),
         };
         (self.definition.hooks.as_ref()?.tabling)(space.model, wanted)
     }
@@ -256,32 +346,74 @@ impl<M: Searchable> Space<'_, M> {
         }
     }
 
-    fn instance(self, kind: u16, action: &M::Action) -> Option<Instance> {
-        let definition = &self.typed.definition;
-        let selected = if definition.strong.iter().any(|selects| selects(action)) {
-            Constraint::Strong
-        } else if definition.weak.iter().any(|selects| selects(action)) {
-            Constraint::Weak
-        } else {
-            Constraint::None
+    #[inline(always)]
+    fn kind_and_instance(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        position: u32,
+    ) -> (u16, Option<Instance>) {
+        let kind = self.kind(action);
+        if !self.of.has_liveness {
+            return (kind, None);
+        }
+        let selected = match self.typed.schema.has_selectors {
+            true => self.selected(state, action, position),
+            false => Vec::new(),
         };
-        let (kind, number) = match &definition.hooks {
+        let (declared, number) = match &self.typed.definition.hooks {
             Some(hooks) if self.of.kinds.is_fair(kind) => {
-                (kind, (hooks.instance_of)(self.model, action))
+                (kind, (hooks.instance_of)(self.model, action, &self.of.keys))
             }
-            _ if selected == Constraint::None => return None,
-            // Actions need not be `Hash`, so their text alone tells them apart.
-            _ => (u16::MAX, debug_hash(action)),
+            _ if selected.is_empty() => return (kind, None),
+            _ => (UNDECLARED, 0),
         };
-        Some(Instance {
-            kind,
+        let instance = Instance {
+            kind: declared,
             number,
             selected,
-        })
+        };
+        (kind, Some(instance))
+    }
+
+    /// Returns the fairness constraints that closures put on an action.
+    #[inline(never)]
+    fn selected(
+        self,
+        state: Option<&M::State>,
+        action: &M::Action,
+        position: u32,
+    ) -> Vec<Constraint> {
+        let (definition, mut selected) = (&self.typed.definition, Vec::new());
+        let mut add = |scope, number, strength| {
+            selected.push(Constraint {
+                scope,
+                number,
+                strength,
+            })
+        };
+        let capture = || {
+            (
+                Action::Listed(Rc::new(action.clone()), position),
+                state.cloned().map(State::new),
+            )
+        };
+        let number = || self.of.action_number(action, &capture);
+        if definition.strong.iter().any(|selects| selects(action)) {
+            add(Scope::Action, number(), Strength::Strong);
+        } else if definition.weak.iter().any(|selects| selects(action)) {
+            add(Scope::Action, number(), Strength::Weak);
+        }
+        for (index, (strength, group)) in (0..).zip(&definition.groups) {
+            if let Some(number) = group(action, &self.of.keys) {
+                add(Scope::Group(index), number, *strength);
+            }
+        }
+        selected
     }
 
     #[inline]
-    fn representative(self, state: &M::State) -> Option<u64> {
+    fn representative(self, state: &M::State) -> Option<M::State> {
         let (definition, is_on) = (&self.typed.definition, self.of.options.symmetry);
         let representative = match (definition.representative, &definition.hooks) {
             (Some(representative), _) if is_on => representative(state),
@@ -290,8 +422,7 @@ impl<M: Searchable> Space<'_, M> {
             }
             _ => return None,
         };
-        assert!(!self.of.has_liveness, "{SYMMETRY_WITH_LIVENESS}");
-        Some(fingerprint(&representative))
+        Some(representative)
     }
 }
 
@@ -308,8 +439,9 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         self,
         state: &M::State,
         buffer: &mut Vec<M::Action>,
-        mut each: impl FnMut(Option<&M::Action>, M::State),
-    ) {
+        mut each: impl FnMut(Listed<'_, M::Action>, M::State),
+    ) -> u64 {
+        let mut cut = 0;
         buffer.clear();
         self.model.actions(state, buffer);
         // One call of `each` for both kinds of step lets the compiler inline it.
@@ -320,29 +452,37 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
                 None => Some(state.clone()),
             };
             match next {
-                Some(next) if self.model.within_boundary(&next) => each(action, next),
-                Some(_) => self.of.note_cut(),
-                None => {}
+                Some(next) if self.model.within_boundary(&next) => {
+                    each(action.map(|action| (action, position as u32)), next);
+                    continue;
+                }
+                next => cut += u64::from(next.is_some()),
+            }
+            // This records an inferred kind, so that reports can say that it was never taken.
+            if let (Some(action), None) = (action, &self.typed.definition.hooks) {
+                self.kind(action);
             }
         }
+        cut
     }
 
     #[inline(always)]
-    fn classify(self, action: Option<&M::Action>) -> (u16, Option<Instance>) {
-        let Some(action) = action else {
-            return (self.of.kinds.pseudo(), None);
-        };
-        let kind = self.kind(action);
-        match self.of.has_liveness {
-            true => (kind, self.instance(kind, action)),
-            false => (kind, None),
+    fn classify(self, state: &M::State, action: Listed<'_, M::Action>) -> (u16, Option<Instance>) {
+        match action {
+            Some((action, position)) => self.kind_and_instance(Some(state), action, position),
+            None => (self.of.kinds.pseudo(), None),
         }
     }
 
     #[inline(always)]
-    fn fingerprint(self, state: &M::State) -> u64 {
-        self.representative(state)
-            .unwrap_or_else(|| fingerprint(state))
+    fn fingerprint(self, state: &M::State) -> Fingerprint {
+        let representative = self.representative(state);
+        if representative.is_some() && self.of.has_liveness {
+            refuse(SYMMETRY_WITH_LIVENESS);
+        }
+        self.of
+            .states
+            .identify(representative.as_ref().unwrap_or(state))
     }
 
     fn evaluate(self, state: &M::State, open: u64) -> u64 {

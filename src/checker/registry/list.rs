@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::names::{DECLARED, Models};
 use super::{Budget, Claimed, NotExpressible, Property, Subject, System, Variant};
 use crate::model::{Bounds, FairKinds, Kind};
+use crate::search::invalid::refuse;
 
 /// Systems with their models, properties and variants.
 #[derive(Clone, Debug, Serialize)]
@@ -117,11 +118,11 @@ fn all_claims(subject: &dyn Subject) -> Vec<Claimed> {
 fn list_property(subject: &dyn Subject, claims: &[Claimed], property: &Property) -> ListedProperty {
     let claim = claims.iter().find(|claim| claim.name == property.name);
     let claim = claim.unwrap_or_else(|| {
-        panic!(
+        refuse(format_args!(
             "{} documents {}, which it never claims",
             subject.name(),
             property.name
-        )
+        ))
     });
     let faults = subject.faults().iter();
     ListedProperty {

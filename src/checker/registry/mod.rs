@@ -56,6 +56,26 @@ pub enum Reduction {
     Symmetry,
 }
 
+/// Options that the command adds to those of a model's [`Check`](crate::Check). Each has a method there.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CheckOptions {
+    /// The properties to check; all if empty. Names that the model does not have are ignored.
+    pub only: Vec<String>,
+    /// Whether to check for deadlocks.
+    pub no_deadlock: bool,
+    /// Whether the first safety violation ends the search.
+    pub fail_fast: bool,
+    /// Whether a warning fails the check.
+    pub strict: bool,
+    /// Whether all states are kept and compared by `==`.
+    pub exact: bool,
+    /// The seed of the fingerprint function.
+    pub fingerprint_seed: Option<u64>,
+    /// Whether fingerprints have 128 bits.
+    pub wide_fingerprints: bool,
+}
+
 /// Why a model allows no [`Reduction`].
 const FIXED: &str = "this flag is unsupported here; configure the `Check` instead";
 
@@ -280,7 +300,14 @@ pub trait Subject: Send + Sync {
     fn reduce(&mut self, _reduction: Reduction, _budget: Budget) -> Result<(), String> {
         Err(FIXED.to_owned())
     }
+    /// Sets the options of later checks and simulations, or says why the model does not support that.
+    fn set_options(&mut self, _options: &CheckOptions) -> Result<(), String> {
+        Err(FIXED.to_owned())
+    }
     /// Executes actions that were recorded on another variant.
+    ///
+    /// The actions of a plain stateright model are positions, which may mean other actions there. For such a model, set
+    /// [`Counterexample::variant`] and use [`Subject::reproduce`].
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial;
     /// Serves stateright's Explorer at `address`, for as long as the process lives.
     #[deprecated(note = "use the `explore` subcommand, or `checker::explore`")]

@@ -2,20 +2,21 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::{Budget, Reduction, Variant, VariantOf};
+use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::{CORRECT, Counterexample};
 use crate::counterexample::rerun::{Reproduction, RerunVerdict};
 use crate::counterexample::walk::explain_found;
 use crate::engine::check::Check;
-use crate::engine::findings::{Job, Outcome};
+use crate::engine::findings::Job;
 use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::model::{
-    Description, DynModel, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable, Settings,
+    Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable,
+    Settings,
 };
 use crate::readable;
-use crate::search::backend::{Backend, SearchError};
+use crate::search::invalid::in_model;
 use crate::search::limits::{Limits, Observer};
 
 /// A model with a name, and with the variants that its properties must catch.
@@ -29,6 +30,7 @@ pub struct Named {
     /// One source for each variant.
     faulty: Vec<Source>,
     settings: Settings,
+    options: CheckOptions,
     may_stop: bool,
     safety_only: bool,
 }
@@ -61,6 +63,7 @@ impl Named {
             full: None,
             faulty: Vec::new(),
             settings: Settings::default(),
+            options: CheckOptions::default(),
             may_stop: false,
             safety_only: false,
         }
@@ -127,14 +130,15 @@ impl Named {
     }
 
     fn description(&self, configured: Configured) -> Description<'static> {
-        let mut model = Description::new(
-            configured.model,
-            Options {
-                may_stop: configured.options.may_stop || self.may_stop,
-                safety_only: configured.options.safety_only || self.safety_only,
-                ..configured.options
-            },
-        );
+        let (mut options, added) = (configured.options, &self.options);
+        options.may_stop |= self.may_stop;
+        options.safety_only |= self.safety_only;
+        options.fails_fast |= added.fail_fast;
+        options.denies_warnings |= added.strict;
+        options.is_exact |= added.exact;
+        options.hashing.is_wide |= added.wide_fingerprints;
+        options.hashing.seed = added.fingerprint_seed.unwrap_or(options.hashing.seed);
+        let mut model = Description::new(configured.model, options);
         model.options.symmetry |= self.settings.symmetry;
         model.options.symmetry &= !model.has_liveness;
         model
@@ -161,17 +165,22 @@ impl Named {
         }
     }
 
-    pub(super) fn search(
+    pub(super) fn search<'a>(
         &self,
         variant: Option<&str>,
         budget: Budget,
-        limits: &Limits,
-        backend: &Backend,
-        observer: &dyn Observer,
-    ) -> Result<Outcome, SearchError> {
+        limits: &'a Limits,
+        observer: &'a dyn Observer,
+    ) -> (Search<'a>, Description<'static>) {
         let mut search = Search::new(self.job(variant), limits, observer);
         search.stops_early = matches!(self.source(variant, budget), Source::OnDemand(_));
-        search.outcome(&self.describe(variant, budget), backend)
+        (search, self.describe(variant, budget))
+    }
+
+    pub(super) fn change_options(&mut self, options: &CheckOptions) {
+        self.options.clone_from(options);
+        self.settings.only.clone_from(&options.only);
+        self.settings.deadlock = options.no_deadlock;
     }
 
     pub(super) fn change_bound(&mut self, bound: &str, to: u64) -> Result<(), String> {
@@ -213,12 +222,25 @@ impl Named {
         explanation: Option<&Explanation>,
     ) -> Reproduction {
         let replay = |model: &Description<'_>| reproduce(&model.guarded(), recorded, explanation);
-        let best = self.candidates(recorded).and_then(|models| {
-            let results = models.iter().map(replay);
-            let best = results.min_by_key(|result| result.verdict() != RerunVerdict::Confirmed);
+        let is_confirmed = |result: &Reproduction| result.verdict() == RerunVerdict::Confirmed;
+        let best = |recorded| {
+            let results = Vec::from_iter(self.candidates(recorded)?.iter().map(replay));
+            let best = results
+                .into_iter()
+                .min_by_key(|result| !is_confirmed(result));
             best.ok_or_else(|| format!("{} has these bounds under no budget", self.name))
-        });
-        best.unwrap_or_else(Reproduction::unusable)
+        };
+        let result = best(recorded).unwrap_or_else(Reproduction::unusable);
+        if is_confirmed(&result) {
+            return result;
+        }
+        // A changed model may refuse the saved bounds or lose a step to them, as a cluster with more calls does.
+        let mut unbounded = recorded.clone();
+        unbounded.bounds.clear();
+        match best(&unbounded) {
+            Ok(changed @ Reproduction::StatesDiffer { .. }) => changed,
+            _ => result,
+        }
     }
 
     pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {
@@ -255,6 +277,12 @@ impl Named {
         };
         let candidate = |source: &Source| {
             let mut settings = self.settings.clone();
+            // The property may have come from `--deadlock`.
+            settings.deadlock |= found.property == NO_DEADLOCK
+                && self
+                    .properties
+                    .iter()
+                    .all(|known| known.name != NO_DEADLOCK);
             let changes = differences(&source.configured(&settings)).into_iter();
             let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));
             settings.bounds.extend(changes);
@@ -297,7 +325,9 @@ impl Source {
 
     fn configured(&self, settings: &Settings) -> Configured {
         match self {
-            Source::OnDemand(build) => Configured::new(build()).apply(settings),
+            Source::OnDemand(build) => {
+                Configured::new(in_model("its constructor", || build())).apply(settings)
+            }
             Source::Shared(shared) => {
                 let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
                 shared.apply(settings)
@@ -326,7 +356,7 @@ impl Configured {
             let Some(model) = Arc::get_mut(&mut self.model) else {
                 panic!("the model is in use with other bounds; register it with `model_with`");
             };
-            self.accepted = model.configure(settings);
+            self.accepted = in_model("a parameter", || model.configure(settings));
             self.settings.clone_from(settings);
         }
         self.clone()

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::baseline::baseline;
 use super::named::Named;
-use super::{Budget, Claimed, FIXED, Reduction, Subject, Variant};
+use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
 use crate::conformance::Specification;
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::Counterexample;
@@ -15,7 +15,6 @@ use crate::counterexample::rerun::{Reproduction, Rerun, Trial};
 use crate::counterexample::walk::Walk;
 use crate::counterexample::{rerun, walk};
 use crate::engine::findings::Outcome;
-use crate::engine::run::IN_MEMORY;
 use crate::engine::simulation::{Simulated, Walks};
 use crate::engine::{shape, simulation};
 use crate::graph::drawing::Drawing;
@@ -94,9 +93,8 @@ impl<T: Registered> Subject for T {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome {
-        self.named()
-            .search(variant, budget, limits, &Backend::Memory, observer)
-            .expect(IN_MEMORY)
+        let (search, model) = self.named().search(variant, budget, limits, observer);
+        search.outcome_in_memory(&model)
     }
 
     fn check_on_disk(
@@ -107,8 +105,8 @@ impl<T: Registered> Subject for T {
         disk: &Disk,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
-        let (named, backend) = (self.named(), Backend::Disk(disk.clone()));
-        named.search(variant, budget, limits, &backend, observer)
+        let (search, model) = self.named().search(variant, budget, limits, observer);
+        search.outcome(&model, &Backend::Disk(disk.clone()))
     }
 
     #[cfg(feature = "distributed")]
@@ -120,8 +118,8 @@ impl<T: Registered> Subject for T {
         process: &super::Process,
         observer: &dyn Observer,
     ) -> Result<Outcome, SearchError> {
-        let (named, backend) = (self.named(), Backend::Distributed(process.clone()));
-        named.search(variant, budget, limits, &backend, observer)
+        let (search, model) = self.named().search(variant, budget, limits, observer);
+        search.outcome(&model, &Backend::Distributed(process.clone()))
     }
 
     fn simulate(
@@ -173,6 +171,11 @@ impl<T: Registered> Subject for T {
     fn reduce(&mut self, reduction: Reduction, budget: Budget) -> Result<(), String> {
         let named = self.named_mut().ok_or(FIXED)?;
         named.add_reduction(reduction, budget)
+    }
+
+    fn set_options(&mut self, options: &CheckOptions) -> Result<(), String> {
+        self.named_mut().ok_or(FIXED)?.change_options(options);
+        Ok(())
     }
 
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial {

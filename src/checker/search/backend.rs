@@ -16,6 +16,25 @@ pub(crate) enum Backend {
 }
 
 impl Backend {
+    /// Returns whether the condition holds in any process, so that all of them take the same decision.
+    pub(crate) fn any(&self, condition: bool) -> Result<bool, SearchError> {
+        #[cfg(feature = "distributed")]
+        if let Backend::Distributed(process) = self {
+            return process.any(condition);
+        }
+        Ok(condition)
+    }
+
+    /// Returns whether fingerprints are used outside this search: by other processes, or through a checkpoint.
+    pub(crate) fn shares_fingerprints(&self) -> bool {
+        match self {
+            Backend::Memory => false,
+            Backend::Disk(disk) => disk.is_checkpoint(),
+            #[cfg(feature = "distributed")]
+            Backend::Distributed(_) => true,
+        }
+    }
+
     /// The same for a further search of one model.
     pub(crate) fn below(&self, name: &str) -> Self {
         match self {
@@ -27,10 +46,13 @@ impl Backend {
     }
 }
 
-/// Why a search on disk or by several processes gave no result.
+/// Why a search gave no result.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError {
+    /// The model or its check has a mistake, such as no initial state or a wrong symmetry.
+    #[error("{why}")]
+    Invalid { why: String },
     /// A file or directory cannot be made or read.
     #[error("cannot use {}", path.display())]
     Io { path: PathBuf, source: io::Error },
@@ -55,7 +77,7 @@ pub enum SearchError {
     /// The model is no function of its state, or not the one that wrote the checkpoint.
     #[error(
         "the same steps lead to other states when they are taken again: such a search needs `actions`, \
-         `next_state` and `Hash` to give the same at every call and in every process"
+         `next_state` and `Hash` to give the same at every call and in every process, with equal parameters"
     )]
     Unstable,
     /// The model has a search of its own.

@@ -9,7 +9,9 @@ use std::ops::Range;
 
 use super::ancestry::Ancestry;
 use super::defects::{Defect, has};
-use super::edges::{Edges, Instance};
+use super::edges::Edges;
+use super::fairness::Instance;
+use super::fingerprint::Fingerprint;
 use super::frontier::{Frontier, Steps};
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
 use super::notes::SharedNotes;
@@ -34,9 +36,12 @@ pub(crate) struct Explored {
     pub(crate) instances: Vec<Option<Instance>>,
     /// Values in each state of the predicates that liveness is about, kept with the steps.
     pub(crate) bits: Kept,
-    /// Of each `always` the first state without, of each `sometimes` the first state with it.
+    /// Of each `always` the first state without, of each `sometimes` the first state with it, and of each
+    /// `leads_to` the first state that triggers it.
     pub(crate) found: Vec<Option<u32>>,
     pub(crate) transitions: u64,
+    /// Transitions that the boundary cut off.
+    pub(crate) cut: u64,
     /// Transitions by kind of action.
     pub(crate) actions: Vec<u64>,
     /// Whether every reachable state was expanded.
@@ -57,6 +62,7 @@ impl Explored {
             bits: Kept::of(compiled.live()),
             found: vec![None; compiled.claims.len()],
             transitions: 0,
+            cut: 0,
             actions: vec![0; compiled.kinds],
             complete: false,
             stop: None,
@@ -82,6 +88,10 @@ pub(crate) struct Setting<'a> {
     pub(crate) compiled: &'a CompiledProperties,
     /// Indices of `always` claims: the search ends with the layer in which all are violated. None never suffice.
     pub(crate) enough: &'a [usize],
+    /// Whether one of `enough` suffices.
+    pub(crate) fails_fast: bool,
+    /// Is called with the index of each property as soon as a state settles it.
+    pub(crate) on_found: &'a dyn Fn(&Explored, usize),
     pub(crate) max_depth: Option<usize>,
     pub(crate) limits: &'a Limits,
     pub(crate) notes: &'a SharedNotes,
@@ -95,7 +105,8 @@ impl Setting<'_> {
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
         let is_deep = self.max_depth.is_some_and(|most| explored.depth() >= most);
         let is_found = |claim: &usize| explored.found[*claim].is_some();
-        is_deep || (!self.enough.is_empty() && self.enough.iter().all(is_found))
+        let mut enough = self.enough.iter();
+        is_deep || enough.clone().any(is_found) && (self.fails_fast || enough.all(is_found))
     }
 
     /// The states of one layer that are to be expanded next, and whether they are all of it. None if the search ends.
@@ -206,20 +217,18 @@ impl Search<'_> {
         }
         let mut state = (self.explored.states() - count(&fresh)) as u32;
         let open = self.setting.compiled.open(&self.explored.found);
+        let unsettled = self.setting.compiled.unsettled(&self.explored.found);
         for bits in frontier.keep(&fresh, open) {
             for bits in bits {
-                self.judge(state, bits, open);
+                self.judge(state, bits, unsettled);
                 state += 1;
             }
         }
         if let Some(stop) = stop.or_else(|| self.setting.clock.memory().stop()) {
             return Err(stop);
         }
-        let Setting {
-            clock, observer, ..
-        } = self.setting;
         self.reports
-            .tell(&self.explored, queue + self.next, clock, *observer);
+            .tell(&self.explored, queue + self.next, self.setting);
         Ok(())
     }
 
@@ -228,7 +237,10 @@ impl Search<'_> {
     fn insert(&mut self, block: &[Steps]) -> Vec<Vec<bool>> {
         let unknown: usize = block.iter().map(|steps| steps.unknown.len()).sum();
         let visited = &mut self.explored.visited;
-        let needs_order = |steps: &Steps| steps.stop.is_some() || !steps.targets.is_empty();
+        let needs_order = |steps: &Steps| {
+            let is_wide = steps.unknown.first().is_some_and(|first| first.high != 0);
+            is_wide || steps.stop.is_some() || !steps.targets.is_empty()
+        };
         if self.setting.pool.threads() == 1
             || unknown < MANY
             || visited.len() + unknown > self.max_states
@@ -236,7 +248,7 @@ impl Search<'_> {
         {
             return Vec::new();
         }
-        let lists: Vec<&[u64]> = block.iter().map(|steps| &*steps.unknown).collect();
+        let lists: Vec<&[Fingerprint]> = block.iter().map(|steps| &*steps.unknown).collect();
         visited.insert_all(self.setting.pool, &lists)
     }
 
@@ -304,6 +316,7 @@ impl Search<'_> {
             *steps = std::mem::take(steps).tally();
         }
         explored.transitions += steps.kinds.len() as u64;
+        explored.cut += steps.cut;
         for (all, of_these) in explored.actions.iter_mut().zip(&steps.tally) {
             *all += of_these;
         }
@@ -311,10 +324,10 @@ impl Search<'_> {
     }
 
     /// Settles claims by a new state.
-    fn judge(&mut self, state: u32, bits: u64, open: u64) {
+    fn judge(&mut self, state: u32, bits: u64, unsettled: u64) {
         self.setting
             .compiled
-            .settle(&mut self.explored.found, state, bits, open);
+            .settle(&mut self.explored.found, state, bits, unsettled);
         if self.explored.edges.is_some() {
             self.explored.bits.push(bits);
         }

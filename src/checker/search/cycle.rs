@@ -2,107 +2,91 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-use super::edges::{Constraint, Edge, Edges, PLAIN};
+use super::edges::{Edge, Edges};
+use super::fairness::Constraints;
+use super::limits::{Clock, Stop};
 
-/// The steps of a fair cycle from `entry` back to it, each by its number among those of its state; all
-/// states are `within` the component.
+/// Returns a fair cycle from `entry` back to it, through states that are `within` the component. Each step is its
+/// index among those of its state.
 ///
-/// Starts with a walk of no steps and leads it to the nearest place that discharges some open duty,
-/// until none is open, then home. The way home may open new ones; each is open at most once more,
-/// since what was taken stays taken.
+/// The walk goes to the nearest transition that satisfies a pending constraint until none is pending, then back to
+/// `entry`. The way back may enable further constraints, but a satisfied one stays satisfied.
 pub(crate) fn fair_cycle(
     edges: &Edges,
-    constraints: &[Constraint],
+    constraints: &Constraints,
     entry: u32,
+    clock: &Clock<'_>,
     within: impl Fn(u32) -> bool,
-) -> Vec<u32> {
+) -> Result<Vec<u32>, Stop> {
+    let enabled = constraints.enabled(edges.row(entry));
+    let (strong, weak) = enabled.partition(|it| constraints.is_strong(*it));
     let mut walk = Walk {
         edges,
         constraints,
-        weak: enabled(edges, constraints, entry, Constraint::Weak),
-        strong: enabled(edges, constraints, entry, Constraint::Strong),
-        taken: BTreeSet::new(),
+        weak,
+        strong,
+        taken: vec![false; constraints.len()],
+        visited: BTreeSet::from([entry]),
         at: entry,
         steps: Vec::new(),
     };
     loop {
-        while walk.is_owing() {
-            let way = nearest(edges, walk.at, &within, |edge| walk.is_discharged_by(edge));
-            walk.follow(way.expect("a fair component discharges every duty"));
+        let is_fair = walk.weak.is_empty() && walk.strong.is_empty();
+        if is_fair && walk.at == entry && !walk.steps.is_empty() {
+            return Ok(walk.steps);
         }
-        if walk.at == entry && !walk.steps.is_empty() {
-            return walk.steps;
-        }
-        let home = nearest(edges, walk.at, &within, |edge| edge.target == entry);
-        walk.follow(home.expect("a component is strongly connected"));
-        if !walk.is_owing() {
-            return walk.steps;
-        }
+        let way = nearest(edges, walk.at, clock, &within, |edge| match is_fair {
+            true => edge.target == entry,
+            false => walk.is_advanced_by(edge),
+        });
+        walk.follow(way?);
     }
 }
 
 struct Walk<'a> {
     edges: &'a Edges,
-    constraints: &'a [Constraint],
-    /// Weakly fair labels enabled in every state so far.
+    constraints: &'a Constraints,
+    /// Weak constraints that were enabled in every state so far, and not taken.
     weak: BTreeSet<u32>,
-    /// Strongly fair labels enabled in some state so far.
+    /// Strong constraints that were enabled in some state so far, and not taken.
     strong: BTreeSet<u32>,
-    taken: BTreeSet<u32>,
+    taken: Vec<bool>,
+    visited: BTreeSet<u32>,
     at: u32,
     steps: Vec<u32>,
 }
 
 impl Walk<'_> {
-    fn is_owing(&self) -> bool {
-        self.weak
-            .iter()
-            .chain(&self.strong)
-            .any(|label| !self.taken.contains(label))
-    }
-
-    /// Whether a step discharges an open duty: by taking it, or by leading where it is not enabled.
-    fn is_discharged_by(&self, edge: Edge) -> bool {
-        let label = edge.label;
-        let is_open = !self.taken.contains(&label);
-        if is_open && (self.weak.contains(&label) || self.strong.contains(&label)) {
-            return true;
-        }
-        let mut open = self.weak.difference(&self.taken);
-        open.any(|label| {
-            let mut row = self.edges.row(edge.target);
-            row.all(|enabled| enabled.label != *label)
-        })
+    /// Returns whether a transition takes a pending constraint, or disables a weak one.
+    fn is_advanced_by(&self, edge: Edge) -> bool {
+        let is_pending = |it| self.weak.contains(&it) || self.strong.contains(&it);
+        let may_disable = !self.weak.is_empty() && !self.visited.contains(&edge.target);
+        self.constraints.of(edge.label).any(is_pending)
+            || may_disable && !self.weak.is_subset(&self.enabled(edge.target))
     }
 
     fn follow(&mut self, way: Vec<(u32, Edge)>) {
         for (step, edge) in way {
-            self.taken.insert(edge.label);
+            for constraint in self.constraints.of(edge.label) {
+                self.taken[constraint as usize] = true;
+                self.weak.remove(&constraint);
+                self.strong.remove(&constraint);
+            }
             self.at = edge.target;
             self.steps.push(step);
-            let weak = enabled(self.edges, self.constraints, self.at, Constraint::Weak);
-            self.weak.retain(|label| weak.contains(label));
-            self.strong.extend(enabled(
-                self.edges,
-                self.constraints,
-                self.at,
-                Constraint::Strong,
-            ));
+            if self.visited.insert(self.at) {
+                let enabled = self.enabled(self.at);
+                self.weak.retain(|it| enabled.contains(it));
+                let is_due =
+                    |it: &u32| self.constraints.is_strong(*it) && !self.taken[*it as usize];
+                self.strong.extend(enabled.into_iter().filter(is_due));
+            }
         }
     }
-}
 
-/// The labels of one duty that are enabled in `state`.
-fn enabled(
-    edges: &Edges,
-    constraints: &[Constraint],
-    state: u32,
-    constraint: Constraint,
-) -> BTreeSet<u32> {
-    let labels = edges.row(state).map(|edge| edge.label);
-    labels
-        .filter(|label| *label != PLAIN && constraints[*label as usize] == constraint)
-        .collect()
+    fn enabled(&self, state: u32) -> BTreeSet<u32> {
+        self.constraints.enabled(self.edges.row(state)).collect()
+    }
 }
 
 /// The steps of a shortest walk, of at least one step, that ends with one that is a `goal`; each with
@@ -110,13 +94,15 @@ fn enabled(
 fn nearest(
     edges: &Edges,
     from: u32,
+    clock: &Clock<'_>,
     within: impl Fn(u32) -> bool,
     goal: impl Fn(Edge) -> bool,
-) -> Option<Vec<(u32, Edge)>> {
+) -> Result<Vec<(u32, Edge)>, Stop> {
     // The step by which each state was reached, and where that step began.
     let mut reached: HashMap<u32, (u32, (u32, Edge))> = HashMap::new();
     let mut queue = VecDeque::from([from]);
     while let Some(state) = queue.pop_front() {
+        clock.check()?;
         for (step, edge) in (0..).zip(edges.row(state)) {
             if !within(edge.target) {
                 continue;
@@ -130,7 +116,7 @@ fn nearest(
                     at = previous;
                 }
                 way.reverse();
-                return Some(way);
+                return Ok(way);
             }
             if edge.target != from && !reached.contains_key(&edge.target) {
                 reached.insert(edge.target, (state, (step, edge)));
@@ -138,5 +124,5 @@ fn nearest(
             }
         }
     }
-    None
+    unreachable!("a fair component is strongly connected, and satisfies every constraint")
 }

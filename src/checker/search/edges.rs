@@ -2,64 +2,11 @@
 
 use std::iter::FusedIterator;
 
-use foldhash::fast::FixedState;
-use indexmap::IndexSet;
-use serde::{Deserialize, Serialize};
-
-/// Label of a step to which no claim owes fairness.
-pub(crate) const PLAIN: u32 = 0;
-
-/// One kind of action with one instance: what fairness is owed to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Instance {
-    /// Index into the kinds of the model.
-    pub(crate) kind: u16,
-    /// As the model tells instances apart.
-    pub(crate) number: u64,
-    /// The constraint that applies to every property, whatever the kind.
-    pub(crate) selected: Constraint,
-}
-
-/// A fairness constraint on an action instance. A stronger one compares greater.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) enum Constraint {
-    None,
-    /// The instance is taken if it stays enabled.
-    Weak,
-    /// The instance is taken if it is enabled infinitely often.
-    Strong,
-}
-
-/// Numbers action instances in order of appearance, after [`PLAIN`].
-#[derive(Default)]
-pub(crate) struct Labels(IndexSet<Instance, FixedState>);
-
-impl Labels {
-    pub(crate) fn label(&mut self, instance: Option<Instance>) -> u32 {
-        instance.map_or(PLAIN, |instance| self.0.insert_full(instance).0 as u32 + 1)
-    }
-
-    /// Returns the instance of each label.
-    pub(crate) fn instances(&self) -> Vec<Option<Instance>> {
-        let labelled = self.0.iter().copied().map(Some);
-        [None].into_iter().chain(labelled).collect()
-    }
-
-    /// Converts `labels` from the numbering of `other` to this one.
-    pub(crate) fn adopt(&mut self, other: &Labels, labels: &mut [u32]) {
-        let instances = other.instances().into_iter();
-        let own: Vec<_> = instances.map(|instance| self.label(instance)).collect();
-        for label in labels {
-            *label = own[*label as usize];
-        }
-    }
-}
-
 /// One step out of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub(crate) target: u32,
-    /// What fairness is owed to if the step is enabled, or [`PLAIN`].
+    /// Stands for the fairness constraints on the step; see [`Labels`](super::fairness::Labels).
     pub(crate) label: u32,
 }
 

@@ -1,32 +1,43 @@
 //! What the search asks of a model: successors of a layer, by fingerprint, and the values of predicates.
 
-use super::edges::Instance;
+use std::fmt::Debug;
+
+use super::fairness::Instance;
+use super::fingerprint::Fingerprint;
 use super::limits::{Clock, Stop};
 use super::visited::{UNKNOWN, Visited};
 
 /// States of a layer that are expanded together, at most.
 pub(crate) const PIECE: usize = 256;
 
+/// An action with its position among those that its state lists. A stuttering step may be `None`.
+pub(crate) type Listed<'a, A> = Option<(&'a A, u32)>;
+
 /// A model whose states the search keeps as values.
 pub(crate) trait StateSpace: Copy + Send + Sync {
-    type State: Clone + Send + Sync;
+    type State: Clone + Debug + Send + Sync;
     type Action;
 
     fn initial(self) -> Vec<Self::State>;
 
-    /// Calls `each` with every enabled action and its successor, in order. A stuttering step may have no action.
+    /// Calls `each` with every enabled action and its successor, in order. Returns the number of transitions that the
+    /// boundary cut off.
     fn steps(
         self,
         state: &Self::State,
         buffer: &mut Vec<Self::Action>,
-        each: impl FnMut(Option<&Self::Action>, Self::State),
-    );
+        each: impl FnMut(Listed<'_, Self::Action>, Self::State),
+    ) -> u64;
 
     /// Returns the action's kind, and its instance if a fairness constraint applies to it.
-    fn classify(self, action: Option<&Self::Action>) -> (u16, Option<Instance>);
+    fn classify(
+        self,
+        state: &Self::State,
+        action: Listed<'_, Self::Action>,
+    ) -> (u16, Option<Instance>);
 
     /// Returns the fingerprint of the state or, under symmetry, of its representative.
-    fn fingerprint(self, state: &Self::State) -> u64;
+    fn fingerprint(self, state: &Self::State) -> Fingerprint;
 
     /// Evaluates the predicates whose bits are set in `open`.
     fn evaluate(self, state: &Self::State, open: u64) -> u64;
@@ -79,9 +90,11 @@ pub(crate) struct Steps {
     /// The id of the state that each step leads to, or [`UNKNOWN`]; empty unless somebody asks for it.
     pub(crate) targets: Vec<u32>,
     /// Fingerprints of the unknown targets.
-    pub(crate) unknown: Vec<u64>,
+    pub(crate) unknown: Vec<Fingerprint>,
     /// Which steps lead to these.
     pub(crate) places: Vec<u32>,
+    /// Transitions that the boundary cut off.
+    pub(crate) cut: u64,
     /// Whether these are the ways to the initial states.
     pub(crate) is_beginning: bool,
     /// The limit that ended the expansion, if one did.
@@ -90,7 +103,7 @@ pub(crate) struct Steps {
 
 impl Steps {
     /// The ways to initial states with these fingerprints.
-    pub(crate) fn beginning(unknown: Vec<u64>) -> Self {
+    pub(crate) fn beginning(unknown: Vec<Fingerprint>) -> Self {
         Steps {
             counts: vec![unknown.len() as u32],
             kinds: vec![0; unknown.len()],

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+use super::assurance::Assurance;
 use super::memory::Memory;
 use super::progress::Estimate;
 use super::visited::MAX_STATES;
@@ -83,8 +84,10 @@ pub enum Notice {
     LivenessGivenUp,
     /// It ends, since its files cannot be written or read: why not.
     DiskFailed(String),
-    /// No action of these declared kinds was taken in a complete search.
-    NeverTaken(Vec<String>),
+    /// Two unequal states, shown here, have one fingerprint. The search therefore compared all states by `==`.
+    Collision(String),
+    /// The model cannot be checked, for this reason.
+    Invalid(String),
     /// The reason for a verdict that no counterexample explains.
     Reason { property: String, why: String },
 }
@@ -99,7 +102,11 @@ impl fmt::Display for Notice {
                 f.write_str("liveness needs more memory and stays open; safety is still checked")
             }
             Notice::DiskFailed(why) => write!(f, "cannot go on on disk: {why}"),
-            Notice::NeverTaken(kinds) => write!(f, "actions never taken: {}", kinds.join(", ")),
+            Notice::Collision(states) => write!(
+                f,
+                "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
+            ),
+            Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),
         }
     }
@@ -117,6 +124,12 @@ pub trait Observer {
 
     /// Something has happened that should not wait for the end of the run.
     fn notice(&self, _notice: &Notice) {}
+
+    /// Reports that these steps violate a safety property of a correct model. The search continues.
+    fn violated(&self, _property: &str, _steps: &[String]) {}
+
+    /// Reports the conditions of a search that has ended.
+    fn finished(&self, _assurance: &Assurance) {}
 }
 
 /// Ignores all progress.
@@ -157,6 +170,11 @@ impl<'a> Clock<'a> {
             Some(deadline) if Instant::now() >= deadline => Some(Stop::Time),
             _ => None,
         }
+    }
+
+    /// Fails after the timeout or an interrupt.
+    pub(crate) fn check(&self) -> Result<(), Stop> {
+        self.stop().map_or(Ok(()), Err)
     }
 
     /// Why to end now, apart from states, for a thread that adds to what the process has.

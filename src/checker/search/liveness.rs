@@ -12,8 +12,8 @@
 use super::bfs::Explored;
 use super::components::{NONE, Partition};
 use super::cycle::fair_cycle;
-use super::defects::{Defect, has};
-use super::edges::{Constraint, Edge, Edges, Instance, PLAIN};
+use super::edges::{Edge, Edges};
+use super::fairness::{Constraints, Strength};
 use super::limits::{Clock, Stop};
 use super::pool::ThreadPool;
 use super::properties::Expectation;
@@ -21,15 +21,8 @@ use super::properties::Expectation;
 /// A liveness property with its fairness.
 pub(crate) struct Liveness {
     pub(crate) compiled: Expectation,
-    /// The constraint on each declared kind of action.
-    pub(crate) by_kind: Vec<Constraint>,
-}
-
-impl Liveness {
-    pub(crate) fn constraint(&self, instance: Instance) -> Constraint {
-        let declared = self.by_kind.get(usize::from(instance.kind));
-        declared.map_or(instance.selected, |kind| instance.selected.max(*kind))
-    }
+    /// The fairness to each declared kind of action.
+    pub(crate) by_kind: Vec<Option<Strength>>,
 }
 
 /// A violating path through the explored graph.
@@ -99,33 +92,24 @@ fn violation(
             unreachable!("safety is judged during the search")
         }
     };
-    let constraints = constraints(question, &explored.instances);
+    let constraints = Constraints::new(&question.by_kind, &explored.instances);
     let fair = FairComponents::find(&region, edges, &constraints, clock)?;
     let entry = region
         .order
         .iter()
         // Only where the goal is to last has the region states with it: they are no end.
         .find(|state| !bit(**state, goal) && (edges.is_terminal(**state) || fair.holds(**state)));
-    Ok(entry.map(|entry| Lasso {
-        stem: region.stem(explored, edges, *entry),
-        cycle: if edges.is_terminal(*entry) {
-            Vec::new()
-        } else {
-            let set = fair.partition.set(*entry);
-            fair_cycle(edges, &constraints, *entry, |state| {
-                fair.partition.is_in(state, set)
-            })
+    let Some(&entry) = entry else {
+        return Ok(None);
+    };
+    let within = |state| fair.partition.is_in(state, fair.partition.set(entry));
+    Ok(Some(Lasso {
+        stem: region.stem(explored, edges, entry),
+        cycle: match edges.is_terminal(entry) {
+            true => Vec::new(),
+            false => fair_cycle(edges, &constraints, entry, clock, within)?,
         },
     }))
-}
-
-/// Returns the fairness constraint on each label.
-pub(crate) fn constraints(question: &Liveness, instances: &[Option<Instance>]) -> Vec<Constraint> {
-    let constraint = |instance: &Option<Instance>| match instance {
-        Some(instance) if !has(Defect::IgnoredFairness) => question.constraint(*instance),
-        _ => Constraint::None,
-    };
-    instances.iter().map(constraint).collect()
 }
 
 /// What one question takes for each state, at most: a [`Region`] and its [`Partition`], and Tarjan's path.
@@ -221,7 +205,7 @@ impl FairComponents {
     fn find(
         region: &Region,
         edges: &Edges,
-        constraints: &[Constraint],
+        constraints: &Constraints,
         clock: &Clock<'_>,
     ) -> Result<Self, Stop> {
         let mut partition = Partition::new(edges.rows());
@@ -230,6 +214,7 @@ impl FairComponents {
         partition.gather(&region.order);
         let mut undivided = vec![region.order.clone()];
         while let Some(states) = undivided.pop() {
+            clock.check()?;
             let mut stop = None;
             let cut = || {
                 stop = clock.stop();
@@ -272,9 +257,9 @@ enum Judgement {
     Without(Vec<u32>),
 }
 
-/// Counts, per instance, in how many states of a component it is enabled, and whether it is taken.
+/// Counts, per constraint, in how many states of a component it is enabled, and whether it is taken.
 struct Tally<'a> {
-    constraints: &'a [Constraint],
+    constraints: &'a Constraints,
     enabled: Vec<u32>,
     taken: Vec<bool>,
     last_state: Vec<u32>,
@@ -282,7 +267,7 @@ struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
-    fn new(constraints: &'a [Constraint]) -> Self {
+    fn new(constraints: &'a Constraints) -> Self {
         Tally {
             constraints,
             enabled: vec![0; constraints.len()],
@@ -300,25 +285,17 @@ impl<'a> Tally<'a> {
             return Judgement::Unfair;
         }
         self.count(partition, edges, states, set);
-        let untaken = |label: u32, constraint| {
-            self.constraints[label as usize] == constraint && !self.taken[label as usize]
-        };
-        let starves = |label: &u32| {
-            untaken(*label, Constraint::Weak)
-                && self.enabled[*label as usize] as usize == states.len()
-        };
+        let is_untaken = |it: u32| !self.taken[it as usize];
+        let is_due = |it: u32| is_untaken(it) && self.constraints.is_strong(it);
+        let starves =
+            |it: &u32| is_untaken(*it) && self.enabled[*it as usize] as usize == states.len();
         let judgement = if self.touched.iter().any(starves) {
             // It stays enabled and untaken in every part of the component.
             Judgement::Unfair
-        } else if self
-            .touched
-            .iter()
-            .any(|label| untaken(*label, Constraint::Strong))
-        {
+        } else if self.touched.iter().copied().any(is_due) {
             let mut rest = Vec::new();
             for state in states {
-                let mut labels = edges.row(*state).map(|edge| edge.label);
-                if labels.any(|label| untaken(label, Constraint::Strong)) {
+                if self.constraints.enabled(edges.row(*state)).any(is_due) {
                     partition.remove(*state);
                 } else {
                     rest.push(*state);
@@ -335,26 +312,24 @@ impl<'a> Tally<'a> {
     fn count(&mut self, partition: &Partition, edges: &Edges, states: &[u32], set: u32) {
         for state in states {
             for edge in edges.row(*state) {
-                let label = edge.label;
-                if label == PLAIN || self.constraints[label as usize] == Constraint::None {
-                    continue;
-                }
-                let at = label as usize;
-                if self.last_state[at] != *state {
-                    self.last_state[at] = *state;
-                    if self.enabled[at] == 0 {
-                        self.touched.push(label);
+                for constraint in self.constraints.of(edge.label) {
+                    let at = constraint as usize;
+                    if self.last_state[at] != *state {
+                        self.last_state[at] = *state;
+                        if self.enabled[at] == 0 {
+                            self.touched.push(constraint);
+                        }
+                        self.enabled[at] += 1;
                     }
-                    self.enabled[at] += 1;
+                    self.taken[at] |= partition.is_in(edge.target, set);
                 }
-                self.taken[at] |= partition.is_in(edge.target, set);
             }
         }
     }
 
     fn clear(&mut self) {
-        for label in self.touched.drain(..) {
-            let at = label as usize;
+        for constraint in self.touched.drain(..) {
+            let at = constraint as usize;
             self.enabled[at] = 0;
             self.taken[at] = false;
             self.last_state[at] = UNSEEN;

@@ -3,6 +3,7 @@
 //! The search sees a model only as a [`frontier::Frontier`]: fingerprints, action kinds and predicate bits.
 
 pub(crate) mod ancestry;
+pub(crate) mod assurance;
 pub(crate) mod audit;
 pub(crate) mod backend;
 pub(crate) mod bfs;
@@ -18,7 +19,11 @@ pub(crate) mod disk;
 #[cfg(feature = "distributed")]
 pub(crate) mod distributed;
 pub(crate) mod edges;
+pub(crate) mod fairness;
+pub(crate) mod fingerprint;
 pub(crate) mod frontier;
+pub(crate) mod identifier;
+pub(crate) mod invalid;
 pub(crate) mod limits;
 pub(crate) mod liveness;
 pub(crate) mod memo;
@@ -29,5 +34,6 @@ pub(crate) mod pool;
 pub(crate) mod predicates;
 pub(crate) mod progress;
 pub(crate) mod properties;
+pub(crate) mod signature;
 pub(crate) mod values;
 pub(crate) mod visited;

@@ -11,16 +11,11 @@ pub(crate) const UNNAMED: &str = "action";
 /// Facts that checkpoints store and processes exchange.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
-    /// A set of bits such as [`Notes::CUT`].
-    pub(crate) flags: u64,
     /// Names of the action kinds seen so far, for a model that declares none.
     pub(crate) kinds: BTreeMap<u16, String>,
 }
 
 impl Notes {
-    /// The model's boundary cut off a transition.
-    pub(crate) const CUT: u64 = 1;
-
     pub(crate) fn name_kind(&mut self, kind: u16, name: &str) {
         let known = self.kinds.entry(kind).or_insert_with(|| name.to_owned());
         if known != name {
@@ -29,7 +24,6 @@ impl Notes {
     }
 
     pub(crate) fn merge(&mut self, other: &Notes) {
-        self.flags |= other.flags;
         for (kind, name) in &other.kinds {
             self.name_kind(*kind, name);
         }

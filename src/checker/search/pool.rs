@@ -206,4 +206,9 @@ impl Observer for Reporter {
         let notice = notice.clone();
         self.send(move |observer| observer.notice(&notice));
     }
+
+    fn violated(&self, property: &str, steps: &[String]) {
+        let (property, steps) = (property.to_owned(), steps.to_vec());
+        self.send(move |observer| observer.violated(&property, &steps));
+    }
 }

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::bfs::Explored;
-use super::limits::{Clock, Observer, Progress};
+use super::bfs::{Explored, Setting};
+use super::limits::Progress;
 
 /// Least time between two reports.
 const REPORT_EVERY: Duration = Duration::from_millis(100);
@@ -57,25 +57,28 @@ pub(crate) struct Reports {
     last: Duration,
     /// States that were expanded before this process.
     inherited: u32,
+    /// The properties that [`Setting::on_found`] was called with, one bit each.
+    announced: u64,
 }
 
 impl Reports {
     pub(crate) fn after(explored: &Explored) -> Self {
         Reports {
             last: Duration::ZERO,
+            announced: 0,
             inherited: explored.ancestry.families().saturating_sub(1),
         }
     }
 
     /// `queue` are the states that are found and not expanded.
-    pub(crate) fn tell(
-        &mut self,
-        explored: &Explored,
-        queue: usize,
-        clock: &Clock<'_>,
-        observer: &dyn Observer,
-    ) {
-        let elapsed = clock.elapsed();
+    pub(crate) fn tell(&mut self, explored: &Explored, queue: usize, setting: &Setting<'_>) {
+        for (property, found) in explored.found.iter().enumerate() {
+            if found.is_some() && self.announced >> property & 1 == 0 {
+                self.announced |= 1 << property;
+                (setting.on_found)(explored, property);
+            }
+        }
+        let (elapsed, observer) = (setting.clock.elapsed(), setting.observer);
         if elapsed < self.last + REPORT_EVERY {
             return;
         }

@@ -8,6 +8,8 @@ pub(crate) struct CompiledProperties {
     /// The bits of all `always` properties.
     pub(crate) invariants: u64,
     reached: u64,
+    /// The bits of the left sides of `leads_to`.
+    triggers: u64,
 }
 
 /// A claim by the bits of its predicates.
@@ -32,11 +34,13 @@ impl Expectation {
         }
     }
 
-    /// Whether a state with these values settles the claim.
+    /// Returns whether a state with these values decides a safety property, or triggers a `leads_to`.
     pub(crate) fn is_settled_by(self, bits: u64) -> bool {
         match self {
             Expectation::Always(bit) => bits >> bit & 1 == 0,
-            Expectation::Sometimes(bit) => bits >> bit & 1 == 1,
+            Expectation::Sometimes(bit) | Expectation::LeadsTo(Some(bit), _) => {
+                bits >> bit & 1 == 1
+            }
             Expectation::LeadsTo(..) | Expectation::Stays(_) => false,
         }
     }
@@ -44,11 +48,12 @@ impl Expectation {
 
 impl CompiledProperties {
     pub(crate) fn new(claims: Vec<Expectation>, kinds: usize) -> Self {
-        let (mut invariants, mut reached) = (0, 0);
+        let (mut invariants, mut reached, mut triggers) = (0, 0, 0);
         for claim in &claims {
             match claim {
                 Expectation::Always(bit) => invariants |= 1 << bit,
                 Expectation::Sometimes(bit) => reached |= 1 << bit,
+                Expectation::LeadsTo(Some(bit), _) => triggers |= 1 << bit,
                 Expectation::LeadsTo(..) | Expectation::Stays(_) => {}
             }
         }
@@ -57,13 +62,14 @@ impl CompiledProperties {
             kinds,
             invariants,
             reached,
+            triggers,
         }
     }
 
-    /// Notes a new state with these values for the claims that it settles, of those whose bits are `open`.
+    /// Notes a new state with these values for the claims that it settles, of those whose bits are `unsettled`.
     #[inline]
-    pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, open: u64) {
-        if (self.invariants & !bits | self.reached & bits) & open == 0 {
+    pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, unsettled: u64) {
+        if (self.invariants & !bits | (self.reached | self.triggers) & bits) & unsettled == 0 {
             return;
         }
         for (claim, found) in self.claims.iter().zip(found) {
@@ -83,8 +89,13 @@ impl CompiledProperties {
         all & !(self.invariants | self.reached)
     }
 
-    /// Returns the bits of the properties that no state has decided yet.
+    /// Returns the bits that a search must still evaluate.
     pub(crate) fn open(&self, found: &[Option<u32>]) -> u64 {
+        self.unsettled(found) | self.live()
+    }
+
+    /// Returns the bits of the properties that no state has settled yet.
+    pub(crate) fn unsettled(&self, found: &[Option<u32>]) -> u64 {
         let claims = self.claims.iter().zip(found);
         let open = claims.filter(|(_, found)| found.is_none());
         open.fold(0, |all, (claim, _)| all | claim.mask())

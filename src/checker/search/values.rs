@@ -4,7 +4,8 @@ use std::vec;
 
 use super::audit;
 use super::defects::{Defect, has};
-use super::edges::{Instance, Labels};
+use super::fairness::{Instance, Labels};
+use super::fingerprint::Fingerprint;
 use super::frontier::{Detail, Frontier, StateSpace, Steps};
 use super::limits::Clock;
 use super::pool::ThreadPool;
@@ -46,7 +47,7 @@ pub(crate) struct Values<M: StateSpace> {
 /// The state that one thread keeps between pieces.
 #[derive(Clone, Default)]
 struct Worker {
-    /// A cache of recent successors' fingerprints. Empty for small states when every target is needed, since looking
+    /// A cache of recent successors' 64-bit fingerprints. Empty for small states when every target is needed, since looking
     /// up the target costs no more.
     recent: Vec<u64>,
     expanded: usize,
@@ -212,20 +213,21 @@ fn expand<M: StateSpace>(
             space.audit(&state, repeats);
         }
         let before = steps.kinds.len();
-        space.steps(&state, &mut actions, |action, next| {
+        steps.cut += space.steps(&state, &mut actions, |action, next| {
             if steps.kinds.len() > before + 1 && has(Defect::SkippedSuccessor) {
                 return;
             }
-            let (kind, instance) = space.classify(action);
+            let (kind, instance) = space.classify(&state, action);
             steps.kinds.push(kind);
             if needs_targets {
                 steps.labels.push(labels.label(instance));
             }
             let place = steps.kinds.len() - 1;
             let fingerprint = space.fingerprint(&next);
-            let last = recent.get_mut((fingerprint >> 20) as usize % RECENT);
+            let Fingerprint { low, high } = fingerprint;
+            let last = recent.get_mut((low >> 20) as usize % RECENT);
             let is_recent =
-                last.is_some_and(|last| std::mem::replace(last, fingerprint) == fingerprint);
+                high == 0 && last.is_some_and(|last| std::mem::replace(last, low) == low);
             if is_recent && !needs_targets {
                 return;
             }
@@ -295,7 +297,7 @@ fn push<S>(pieces: &mut Vec<Vec<S>>, state: S) {
 struct Batch<S> {
     /// Where the steps to them stand.
     places: Vec<usize>,
-    fingerprints: Vec<u64>,
+    fingerprints: Vec<Fingerprint>,
     states: Vec<S>,
     ids: Vec<u32>,
 }

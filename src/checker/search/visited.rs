@@ -1,11 +1,9 @@
 //! The set of states seen, by fingerprint.
 
-use std::hash::{BuildHasher, Hash};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use foldhash::quality::FixedState;
-
-use super::defects::{Defect, has};
+use super::fingerprint::Fingerprint;
 use super::numbers::{First, NONE, Numbers};
 use super::pool::ThreadPool;
 
@@ -15,16 +13,6 @@ pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;
 /// No id.
 pub(crate) const UNKNOWN: u32 = NONE;
 
-/// 64 bits that stand for a state. Two of n states share one with probability below n²/2⁶⁵: for
-/// ten million states, three in a million.
-pub(crate) fn fingerprint<S: Hash>(state: &S) -> u64 {
-    let fingerprint = FixedState::with_seed(0x636f_6e63_6f72_6421).hash_one(state);
-    if has(Defect::MergedStates) {
-        return fingerprint << 56;
-    }
-    fingerprint
-}
-
 /// Ids of states in the order in which they were found, by fingerprint. The states are not kept.
 ///
 /// The set is divided by the low bits of the fingerprints, so that it grows part by part: what it
@@ -32,6 +20,9 @@ pub(crate) fn fingerprint<S: Hash>(state: &S) -> u64 {
 pub(crate) struct Visited {
     parts: Vec<Numbers>,
     len: usize,
+    /// For 128-bit fingerprints: the high half by id, and the ids of states whose low half was already taken.
+    high: Vec<u64>,
+    overflow: HashMap<Fingerprint, u32>,
 }
 
 const PARTS: usize = 64;
@@ -47,6 +38,8 @@ impl Default for Visited {
         Visited {
             parts: (0..PARTS).map(|_| Numbers::default()).collect(),
             len: 0,
+            high: Vec::new(),
+            overflow: HashMap::new(),
         }
     }
 }
@@ -57,14 +50,14 @@ impl Visited {
     }
 
     /// Writes the id of each state, or [`UNKNOWN`].
-    pub(crate) fn find_all(&self, fingerprints: &[u64], ids: &mut Vec<u32>) {
+    pub(crate) fn find_all(&self, fingerprints: &[Fingerprint], ids: &mut Vec<u32>) {
         for few in fingerprints.chunks(AT_ONCE) {
             let mut first = [First::NOTHING; AT_ONCE];
             for (first, fingerprint) in first.iter_mut().zip(few) {
-                *first = self.part(*fingerprint).first(*fingerprint);
+                *first = self.part(*fingerprint).first(fingerprint.low);
             }
             ids.extend(few.iter().zip(first).map(|(fingerprint, first)| {
-                let settled = first.get(*fingerprint);
+                let settled = first.get(fingerprint.low).filter(|_| fingerprint.high == 0);
                 settled.unwrap_or_else(|| self.find(*fingerprint))
             }));
         }
@@ -72,26 +65,37 @@ impl Visited {
 
     /// Has the memory at hand where these states are or belong: it is loaded all at once, while who
     /// inserts one after the other would wait for each.
-    pub(crate) fn fetch(&self, fingerprints: &[u64]) {
-        let first = |fingerprint: &u64| self.part(*fingerprint).first(*fingerprint).number();
+    pub(crate) fn fetch(&self, fingerprints: &[Fingerprint]) {
+        let first =
+            |fingerprint: &Fingerprint| self.part(*fingerprint).first(fingerprint.low).number();
         let numbers = fingerprints.iter().map(first);
         std::hint::black_box(numbers.fold(0, |all, number| all ^ number));
     }
 
     /// The id of a state, and whether it is new: then it has the next one.
-    pub(crate) fn insert(&mut self, fingerprint: u64) -> (u32, bool) {
+    pub(crate) fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
         debug_assert!(self.len <= MAX_STATES);
         let next = self.len as u32;
-        let part = &mut self.parts[fingerprint as usize % PARTS];
-        let id = part.get_or_insert(fingerprint, next, FULL);
+        let part = &mut self.parts[fingerprint.low as usize % PARTS];
+        let mut id = part.get_or_insert(fingerprint.low, next, FULL);
+        if fingerprint.high != 0 {
+            if self.differs(id, fingerprint) {
+                id = *self.overflow.entry(fingerprint).or_insert(next);
+            }
+            self.high.extend((id == next).then_some(fingerprint.high));
+        }
         self.len += usize::from(id == next);
         (id, id == next)
     }
 
     /// Inserts many states at once, each thread those of some parts, and says of each whether it is new:
-    /// of equal ones the first. They get any ids. There is room for all of them.
-    pub(crate) fn insert_all(&mut self, pool: ThreadPool, lists: &[&[u64]]) -> Vec<Vec<bool>> {
-        let news = |list: &&[u64]| list.iter().map(|_| AtomicBool::new(false)).collect();
+    /// of equal ones the first. They get any ids. There is room for all of them, and they have 64 bits.
+    pub(crate) fn insert_all(
+        &mut self,
+        pool: ThreadPool,
+        lists: &[&[Fingerprint]],
+    ) -> Vec<Vec<bool>> {
+        let news = |list: &&[Fingerprint]| list.iter().map(|_| AtomicBool::new(false)).collect();
         let news: Vec<Vec<AtomicBool>> = lists.iter().map(news).collect();
         let each = PARTS.div_ceil(pool.threads());
         let first = self.len as u32;
@@ -107,17 +111,17 @@ impl Visited {
                 let mut count = 0;
                 for (at, key) in list.iter().enumerate() {
                     own[count] = at;
-                    count += usize::from(part(*key) < parts.len());
+                    count += usize::from(part(key.low) < parts.len());
                 }
                 let own = &own[..count];
                 // As in `fetch`.
                 let numbers = own.iter().map(|at| {
-                    let key = list[*at];
+                    let key = list[*at].low;
                     parts[part(key)].first(key).number()
                 });
                 std::hint::black_box(numbers.fold(0, |all, number| all ^ number));
                 for at in own {
-                    let key = list[*at];
+                    let key = list[*at].low;
                     if parts[part(key)].get_or_insert(key, next, FULL) == next {
                         news[*at].store(true, Ordering::Relaxed);
                         next += 1;
@@ -133,11 +137,38 @@ impl Visited {
     }
 
     /// The id of a state, or [`UNKNOWN`].
-    pub(crate) fn find(&self, fingerprint: u64) -> u32 {
-        self.part(fingerprint).get(fingerprint)
+    pub(crate) fn find(&self, fingerprint: Fingerprint) -> u32 {
+        let id = self.part(fingerprint).get(fingerprint.low);
+        match fingerprint.high != 0 && self.differs(id, fingerprint) {
+            true => self.overflow.get(&fingerprint).copied().unwrap_or(UNKNOWN),
+            false => id,
+        }
     }
 
-    fn part(&self, fingerprint: u64) -> &Numbers {
-        &self.parts[fingerprint as usize % PARTS]
+    fn differs(&self, id: u32, fingerprint: Fingerprint) -> bool {
+        let high = self.high.get(id as usize);
+        high.is_some_and(|high| *high != fingerprint.high)
+    }
+
+    fn part(&self, fingerprint: Fingerprint) -> &Numbers {
+        &self.parts[fingerprint.low as usize % PARTS]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wide_fingerprints_that_share_a_half_get_different_ids() {
+        let all = [(7, 1), (7, 2), (8, 2), (7, 3)].map(|(low, high)| Fingerprint { low, high });
+        let (mut visited, mut ids) = (Visited::default(), Vec::new());
+        for is_new in [true, false] {
+            for (id, fingerprint) in (0..3).zip(all) {
+                assert_eq!(visited.insert(fingerprint), (id, is_new));
+            }
+        }
+        visited.find_all(&all, &mut ids);
+        assert_eq!(ids, [0, 1, 2, UNKNOWN]);
     }
 }

@@ -264,7 +264,10 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
     let open = run.properties.iter().filter(is_open);
     let open: Vec<_> = open.map(|property| property.name.as_str()).collect();
     let states = counted(run.states, "state");
-    let mut stop_reason = format!("ended by {limit} after {states} at depth {}", run.depth);
+    let mut stop_reason = match run.complete {
+        true => format!("covered {states}"),
+        false => format!("ended by {limit} after {states} at depth {}", run.depth),
+    };
     if !open.is_empty() {
         stop_reason.push_str("; not settled: ");
         stop_reason.push_str(&text::some(open, MAX_NAMES));

@@ -4,6 +4,7 @@ mod backend;
 mod bar;
 #[cfg(feature = "distributed")]
 mod distributed;
+mod document;
 mod failures;
 mod github;
 mod junit;
@@ -22,15 +23,15 @@ use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop, Verdict,
+    Assurance, Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop, Verdict,
 };
-use concord_checker::registry::Reduction;
+use concord_checker::registry::{CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
 
 use crate::options::{
     BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
 };
-use crate::registry::{Registry, Selected, Which};
+use crate::registry::{Registry, Selected, Which, set_options};
 use crate::text::counted;
 use crate::{Console, exit};
 
@@ -133,12 +134,41 @@ pub struct Check {
     #[serde(default)]
     safety_only: bool,
 
-    /// Takes states for one that differ only in which of interchangeable nodes is which.
+    /// Enable symmetry reduction.
     #[arg(long)]
     #[serde(default)]
     symmetry: bool,
 
-    /// Ends with the first run that fails.
+    /// Check only this property, and the variants that must violate it. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    #[serde(default)]
+    property: Vec<String>,
+
+    /// Also check that every state has an enabled action, unless the system has terminated.
+    #[arg(long)]
+    #[serde(default)]
+    deadlock: bool,
+
+    /// Fail on warnings, such as a `leads_to` that is never triggered.
+    #[arg(long)]
+    #[serde(default)]
+    strict: bool,
+
+    /// Keep all states in memory and compare them by Eq, also in large spaces.
+    #[arg(long)]
+    #[serde(default)]
+    exact: bool,
+
+    /// Seed of the fingerprint function, for a second opinion.
+    #[arg(long, value_name = "S")]
+    fingerprint_seed: Option<u64>,
+
+    /// Use 128-bit instead of 64-bit fingerprints.
+    #[arg(long)]
+    #[serde(default)]
+    wide_fingerprints: bool,
+
+    /// End a search at its first safety violation, and the check at the first run that fails.
     #[arg(long)]
     fail_fast: bool,
 
@@ -197,6 +227,7 @@ enum Verbosity {
 /// A finished run, with the explanations of its counterexamples.
 struct Finished {
     outcome: Outcome,
+    assurance: Option<Assurance>,
     /// By the names of their properties.
     explanations: BTreeMap<String, Explanation>,
 }
@@ -215,9 +246,17 @@ impl Check {
         }
         let mut selected = registry.select(&self.names, self.which())?;
         self.change_bounds(&mut selected, console)?;
+        set_options(&mut selected, &self.options(), self.budget.budget())?;
         self.reduce(&mut selected)?;
         if let Some(partition) = self.partition {
             partition.take(&mut selected);
+        }
+        let warning = selected
+            .is_empty()
+            .then_some("no run is selected: this partition is empty");
+        if let Some(warning) = warning {
+            ensure!(!self.strict, warning);
+            console.warning(warning);
         }
         if let (Some(directory), false) = (&self.checkpoint, self.is_resumed) {
             resume::prepare(directory, &self)?;
@@ -259,18 +298,15 @@ impl Check {
             junit::write(file, &self, &done, seconds)?;
         }
         match self.format {
-            Format::Json => console.print_document(&report)?,
+            Format::Json => console.print_document(&document::of(&report, &done, warning))?,
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
                     console.print(failures::text(&self, verbosity, &done, console.width))?;
+                    console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
-                console.print(summary::text(
-                    &report,
-                    all.sum(),
-                    verbosity == Verbosity::All,
-                ))?;
+                console.print(summary::text(&report, all.sum()))?;
             }
         }
         if console.owns_process {
@@ -311,40 +347,47 @@ impl Check {
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
         let mut all = Vec::new();
-        runner.run(console, &mut |console, selected, _, mut outcome| {
-            outcome.run.seconds = rounded(outcome.run.seconds);
-            if !self.bound.is_empty() {
-                let silent = relax(&mut outcome.run);
-                if !silent.is_empty() {
-                    let (name, silent) = (outcome.run.name(), silent.join(", "));
-                    console.note(format_args!(
-                        "{name}: within these bounds nothing of {silent}"
-                    ));
+        runner.run(
+            console,
+            &mut |console, selected, _, (mut outcome, assurance)| {
+                outcome.run.seconds = rounded(outcome.run.seconds);
+                for warning in assurance.iter().flat_map(|it| &it.warnings) {
+                    console.warning(format_args!("{}: {warning}", outcome.run.name()));
                 }
-            }
-            let has_failed = outcome.run.judgement() == Judgement::Fail;
-            let is_shown = has_failed || is_alone || self.out.is_some();
-            let explanations = match is_shown {
-                true => saved::explain(&*selected.subject, &outcome),
-                false => BTreeMap::new(),
-            };
-            if let Some(directory) = &self.out {
-                saved::save(directory, &mut outcome, &explanations)?;
-            }
-            match verbosity {
-                Verbosity::Verdict => {}
-                Verbosity::Systems => console.print(lines.after(&outcome.run))?,
-                Verbosity::Runs | Verbosity::All => console.print(table.row(&outcome.run))?,
-            }
-            all.push(Finished {
-                outcome,
-                explanations,
-            });
-            Ok(match has_failed && self.fail_fast {
-                true => Next::Stop,
-                false => Next::Continue,
-            })
-        })?;
+                if !self.bound.is_empty() && !self.strict {
+                    let silent = relax(&mut outcome.run);
+                    if !silent.is_empty() {
+                        let (name, silent) = (outcome.run.name(), silent.join(", "));
+                        console.note(format_args!(
+                            "{name}: within these bounds nothing of {silent}"
+                        ));
+                    }
+                }
+                let has_failed = outcome.run.judgement() == Judgement::Fail;
+                let is_shown = has_failed || is_alone || self.out.is_some();
+                let explanations = match is_shown {
+                    true => saved::explain(&*selected.subject, &outcome),
+                    false => BTreeMap::new(),
+                };
+                if let Some(directory) = &self.out {
+                    saved::save(directory, &mut outcome, &explanations)?;
+                }
+                match verbosity {
+                    Verbosity::Verdict => {}
+                    Verbosity::Systems => console.print(lines.after(&outcome.run))?,
+                    Verbosity::Runs | Verbosity::All => console.print(table.row(&outcome.run))?,
+                }
+                all.push(Finished {
+                    outcome,
+                    assurance,
+                    explanations,
+                });
+                Ok(match has_failed && self.fail_fast {
+                    true => Next::Stop,
+                    false => Next::Continue,
+                })
+            },
+        )?;
         if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
@@ -373,6 +416,18 @@ impl Check {
         Ok(())
     }
 
+    fn options(&self) -> CheckOptions {
+        let mut options = CheckOptions::default();
+        options.only.clone_from(&self.property);
+        options.no_deadlock = self.deadlock;
+        options.fail_fast = self.fail_fast;
+        options.strict = self.strict;
+        options.exact = self.exact;
+        options.fingerprint_seed = self.fingerprint_seed;
+        options.wide_fingerprints = self.wide_fingerprints;
+        options
+    }
+
     /// The reductions that are asked for, with their flags.
     fn reductions(&self) -> impl Iterator<Item = (Reduction, &str)> {
         let safety = self
@@ -392,20 +447,28 @@ impl Check {
                     anyhow!("{flag} cannot be used for {}: {why}", subject.name())
                 })?;
             }
-            for fault in subject.faults().iter().filter(|_| self.safety_only) {
-                let claims = subject.claims(Some(fault.name), budget);
-                if claims
+            // A run needs a property that can decide it.
+            variants.retain(|variant| {
+                let fault = subject
+                    .faults()
                     .iter()
-                    .all(|claim| claim.kind.is_liveness() || !fault.violates.contains(&claim.name))
-                {
-                    variants.retain(|variant| *variant != Some(fault.name));
-                }
-            }
+                    .find(|fault| Some(fault.name) == *variant);
+                let is_narrowed = !self.property.is_empty() || self.safety_only && fault.is_some();
+                !is_narrowed
+                    || subject.claims(*variant, budget).iter().any(|claim| {
+                        let is_skipped = self.safety_only && claim.kind.is_liveness();
+                        !is_skipped
+                            && fault.is_none_or(|fault| fault.violates.contains(&claim.name))
+                    })
+            });
         }
         selected.retain(|selected| !selected.variants.is_empty());
         ensure!(
             !selected.is_empty(),
-            "nothing is selected: these variants violate only claims about liveness"
+            match self.property.is_empty() {
+                true => "nothing is selected: these variants violate only claims about liveness",
+                false => "nothing is selected: the selected properties decide none of these runs",
+            }
         );
         Ok(())
     }
@@ -465,7 +528,24 @@ impl Check {
         words.extend(self.disk.map(|bytes| format!("--disk {bytes}")));
         words.push("--threads 1".to_owned());
         words.extend(self.reductions().map(|(_, flag)| flag.to_owned()));
-        words.extend(self.may_stop.then(|| "--may-stop".to_owned()));
+        let is_checked = |name: &&String| run.properties.iter().any(|it| it.name == **name);
+        for name in self.property.iter().filter(is_checked) {
+            words.push(format!("--property '{}'", name.replace('\'', r"'\''")));
+        }
+        words.extend(
+            self.fingerprint_seed
+                .map(|seed| format!("--fingerprint-seed {seed}")),
+        );
+        for (is_set, flag) in [
+            (self.may_stop, "--may-stop"),
+            (self.deadlock, "--deadlock"),
+            (self.strict, "--strict"),
+            (self.exact, "--exact"),
+            (self.wide_fingerprints, "--wide-fingerprints"),
+            (self.fail_fast, "--fail-fast"),
+        ] {
+            words.extend(is_set.then(|| flag.to_owned()));
+        }
         words.join(" ")
     }
 }

@@ -92,8 +92,8 @@ pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
     if let Some(earlier) = read(directory)? {
         ensure!(
             runs(&earlier) == runs(check),
-            "{0} is the checkpoint of a check with other names or bounds; nothing was changed. Go on with `resume {0}`, \
-             or name another directory",
+            "{0} is the checkpoint of a check with other names or bounds, or other search options; nothing was \
+             changed. Go on with `resume {0}`, or name another directory",
             directory.display()
         );
     }
@@ -115,6 +115,8 @@ fn runs(check: &Check) -> impl PartialEq {
         check.symmetry,
         check.hosts.is_some(),
         check.workers,
+        (&check.property, check.deadlock),
+        (check.exact, check.fingerprint_seed, check.wide_fingerprints),
     )
 }
 

@@ -1,15 +1,16 @@
 //! Runs side by side, with their progress.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use concord_checker::checker::{
-    Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
+    Assurance, Estimate, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError, Stop,
 };
 use concord_checker::registry::Budget;
 
@@ -17,11 +18,15 @@ use super::backend::Backend;
 use super::bar::Bar;
 use crate::Console;
 use crate::registry::Selected;
+use crate::text::counted;
 
 /// With a time limit, no run has more states at first, so that small models are finished before large ones.
 const FIRST_ROUND: usize = 1 << 12;
 /// In each further round it may have so many times more.
 const GROWTH: usize = 8;
+
+/// A run that lasts this long shows the steps of a violation without waiting for its report.
+const LONG_RUN: Duration = Duration::from_secs(2);
 
 /// Makes runs; the time limit is for all of them together.
 pub(crate) struct Runner<'a> {
@@ -34,7 +39,7 @@ pub(crate) struct Runner<'a> {
     /// Runs at a time.
     workers: usize,
     /// Runs that nobody makes now, by the states that they may have and their place.
-    waiting: Mutex<BTreeMap<(usize, usize), Option<Outcome>>>,
+    waiting: Mutex<BTreeMap<(usize, usize), Option<Assured>>>,
 }
 
 /// Whether runs are still wanted.
@@ -45,11 +50,14 @@ pub(crate) enum Next {
 }
 
 /// A callback that receives the model, variant and outcome of each run.
-pub(crate) type OnOutcome<'f, 'a, T> =
-    dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, Outcome) -> T + 'f;
+pub(crate) type OnOutcome<'f, 'a, O, T> =
+    dyn FnMut(&mut Console<'_>, &'a Selected, Option<&'static str>, O) -> T + 'f;
+
+/// An outcome with the conditions of its search.
+type Assured = (Outcome, Option<Assurance>);
 
 /// An outcome, why there is none, or what a run panicked with.
-type RunResult = thread::Result<Result<Outcome, SearchError>>;
+type RunResult = thread::Result<Result<Assured, SearchError>>;
 
 /// What those who make runs tell the thread that has the console.
 enum Event {
@@ -106,7 +114,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn run(
         &self,
         console: &mut Console<'_>,
-        each: &mut OnOutcome<'_, 'a, Result<Next>>,
+        each: &mut OnOutcome<'_, 'a, Assured, Result<Next>>,
     ) -> Result<()> {
         let bar = Bar::start(console);
         let interrupt = console.interrupt.clone();
@@ -118,18 +126,22 @@ impl<'a> Runner<'a> {
             }
             drop(ended);
             let mut early: BTreeMap<usize, RunResult> = BTreeMap::new();
+            // Each round of a run repeats the notes of the one before.
+            let mut notes = BTreeSet::new();
             for (at, (selected, variant)) in self.runs.iter().enumerate() {
                 let outcome = loop {
                     if let Some(outcome) = early.remove(&at) {
                         break outcome;
                     }
                     match outcomes.recv().expect("every run ends, be it in a panic") {
-                        Event::Note(note) => bar.0.suspend(|| console.note(note)),
+                        Event::Note(note) if notes.insert(note.clone()) => {
+                            bar.0.suspend(|| console.note(note))
+                        }
+                        Event::Note(_) => {}
                         Event::RunResult(at, outcome) => _ = early.insert(at, *outcome),
                     }
                 };
-                let is_last =
-                    matches!(&outcome, Ok(Ok(outcome)) if outcome.stop == Some(Stop::Interrupt));
+                let is_last = matches!(&outcome, Ok(Ok((outcome, _))) if outcome.stop == Some(Stop::Interrupt));
                 let shown = match outcome {
                     Ok(Ok(outcome)) => bar.0.suspend(|| each(console, selected, *variant, outcome)),
                     Ok(Err(error)) => Err(error.into()),
@@ -159,13 +171,13 @@ impl<'a> Runner<'a> {
                 self.make(bar, events, at, states, earlier)
             }));
             let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-            if let Ok(Ok(outcome)) = &outcome
+            if let Ok(Ok(assured @ (outcome, _))) = &outcome
                 && outcome.stop == Some(Stop::States)
                 && outcome.run.judgement() == Judgement::Inconclusive
                 && states < max_states
             {
                 let more = states.saturating_mul(GROWTH).min(max_states);
-                self.waiting().insert((more, at), Some(outcome.clone()));
+                self.waiting().insert((more, at), Some(assured.clone()));
                 continue;
             }
             let has_failed = matches!(outcome, Ok(Err(_)));
@@ -180,7 +192,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    fn waiting(&self) -> std::sync::MutexGuard<'_, BTreeMap<(usize, usize), Option<Outcome>>> {
+    fn waiting(&self) -> std::sync::MutexGuard<'_, BTreeMap<(usize, usize), Option<Assured>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -191,15 +203,15 @@ impl<'a> Runner<'a> {
         events: &mpsc::Sender<Event>,
         at: usize,
         states: usize,
-        earlier: Option<Outcome>,
-    ) -> Result<Outcome, SearchError> {
+        earlier: Option<Assured>,
+    ) -> Result<Assured, SearchError> {
         let (selected, variant) = self.runs[at];
         let now = Instant::now();
-        if let Some(earlier) = earlier
+        if let Some((earlier, assurance)) = earlier
             && self.deadline.is_some_and(|deadline| deadline <= now)
         {
             let stop = Some(Stop::Time);
-            return Ok(Outcome { stop, ..earlier });
+            return Ok((Outcome { stop, ..earlier }, assurance));
         }
         let limits = Limits {
             threads: (self.limits.threads / self.workers).max(1),
@@ -214,32 +226,86 @@ impl<'a> Runner<'a> {
         let name = format!("{}{}", subject.name(), variant_name.unwrap_or_default());
         bar.0
             .set_prefix(format!("[{}/{}] {name}", at + 1, self.runs.len()));
-        let watcher = Watcher { name, bar, events };
-        self.backend
-            .check(&**subject, variant, self.budget, &limits, &watcher)
+        let watcher = Watcher {
+            name,
+            bar,
+            events,
+            paths: RefCell::default(),
+            mistake: RefCell::default(),
+            assurance: RefCell::default(),
+        };
+        let outcome = self
+            .backend
+            .check(&**subject, variant, self.budget, &limits, &watcher);
+        match (outcome, watcher.mistake.take()) {
+            (Err(SearchError::Invalid { why }), _) | (_, Some(why)) => {
+                let why = format!("{}: {why}", watcher.name);
+                Err(SearchError::Invalid { why })
+            }
+            (outcome, None) => Ok((outcome?, watcher.assurance.take())),
+        }
     }
 }
 
-/// Passes on what is heard of one run.
+/// Observes one run.
 struct Watcher<'a> {
     name: String,
     bar: &'a Bar,
     events: &'a mpsc::Sender<Event>,
+    /// The steps of violations that are not shown yet.
+    paths: RefCell<Vec<String>>,
+    mistake: RefCell<Option<String>>,
+    assurance: RefCell<Option<Assurance>>,
+}
+
+impl Watcher<'_> {
+    fn note(&self, text: &str) {
+        // Once an outcome was not wanted, nobody listens.
+        let _ = self
+            .events
+            .send(Event::Note(format!("{}: {text}", self.name)));
+    }
+
+    fn show(&self, progress: &Progress, estimate: Option<&Estimate>) {
+        self.bar.show(progress, estimate);
+        if progress.elapsed >= LONG_RUN {
+            self.paths.take().iter().for_each(|path| self.note(path));
+        }
+    }
 }
 
 impl Observer for Watcher<'_> {
     fn progress(&self, progress: &Progress) {
-        self.bar.show(progress, None);
+        self.show(progress, None);
     }
 
     fn estimated(&self, progress: &Progress, estimate: &Estimate) {
-        self.bar.show(progress, Some(estimate));
+        self.show(progress, Some(estimate));
     }
 
     fn notice(&self, notice: &Notice) {
-        // Once an outcome was not wanted, nobody listens.
-        let _ = self
-            .events
-            .send(Event::Note(format!("{}: {notice}", self.name)));
+        match notice {
+            Notice::Invalid(why) => *self.mistake.borrow_mut() = Some(why.clone()),
+            notice => self.note(&notice.to_string()),
+        }
+    }
+
+    fn violated(&self, property: &str, steps: &[String]) {
+        let length = counted(steps.len(), "step");
+        self.note(&format!(
+            "{property} is violated in {length}; the search continues"
+        ));
+        let steps = (1..)
+            .zip(steps)
+            .map(|(number, text)| format!("\n{number:>5}  {text}"));
+        let path = format!(
+            "the steps that violate {property} (--fail-fast stops here):{}",
+            String::from_iter(steps)
+        );
+        self.paths.borrow_mut().push(path);
+    }
+
+    fn finished(&self, assurance: &Assurance) {
+        *self.assurance.borrow_mut() = Some(assurance.clone());
     }
 }

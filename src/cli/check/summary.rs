@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use concord_checker::checker::{Judgement, Report, Run};
+use concord_checker::checker::{Assurance, Comparison, Judgement, Report, Run};
 
+use super::Finished;
 use super::table::verdict;
 use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
@@ -104,21 +105,40 @@ pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle:
     (word, style, format!("{} in {seconds}", details.join(", ")))
 }
 
-/// The verdict, and if everything is told, what it rests on.
-pub(crate) fn text(report: &Report, all: usize, is_full: bool) -> String {
+/// Returns the line with the verdict.
+pub(crate) fn text(report: &Report, all: usize) -> String {
     let (word, style, details) = verdict_of(report, all);
-    let odds = match is_full {
-        true => {
-            let odds = collision_odds(&report.runs);
-            format!("{DIM}odds that a collision of fingerprints hid a state: {odds:.0e}{DIM:#}\n")
-        }
-        false => String::new(),
-    };
-    format!("{odds}{style}{word}{style:#}  {details}\n")
+    format!("{style}{word}{style:#}  {details}\n")
 }
 
-/// Of n states with 64-bit fingerprints about n²/2⁶⁵ pairs collide.
-fn collision_odds(runs: &[Run]) -> f64 {
-    let pairs = runs.iter().map(|run| (run.states as f64).powi(2) / 2.0);
-    pairs.sum::<f64>() / 2f64.powi(64)
+/// Returns the weakest conditions under which any correct model was searched completely, or reduced.
+pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
+    let all = done
+        .iter()
+        .filter_map(|done| Some((&done.outcome.run, done.assurance.as_ref()?)));
+    let relevant = all
+        .clone()
+        .filter(|(run, it)| it.symmetry || run.complete && run.is_correct());
+    let weakest = relevant.map(|(_, it)| it.clone()).reduce(|mut all, other| {
+        all.comparison = all.comparison.max(other.comparison);
+        all.fingerprint_bits = all.fingerprint_bits.min(other.fingerprint_bits);
+        all.symmetry |= other.symmetry;
+        *all.cut_transitions.get_or_insert(0) += other.cut_transitions.unwrap_or(0);
+        all
+    });
+    let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
+    if with_odds {
+        let odds = all.map(collision_odds).fold(0.0, |sum, odds| sum + odds);
+        text +=
+            &format!("{DIM}odds that a collision of fingerprints hid a state: {odds:.0e}{DIM:#}\n");
+    }
+    text
+}
+
+/// Among n states with fingerprints of b bits, about n²/2ᵇ⁺¹ pairs collide.
+fn collision_odds((run, assurance): (&Run, &Assurance)) -> f64 {
+    match assurance.comparison {
+        Comparison::Exact => 0.0,
+        _ => (run.states as f64).powi(2) / f64::from(assurance.fingerprint_bits + 1).exp2(),
+    }
 }

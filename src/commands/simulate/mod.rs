@@ -57,8 +57,8 @@ fn extend_help(arg: Arg) -> Arg {
     arg.help(format!("{help}{suffix}"))
 }
 
-const FLAGS_OF_WALKS: [&str; 7] = [
-    "walks", "depth", "budget", "bound", "threads", "states", "out",
+const FLAGS_OF_WALKS: [&str; 9] = [
+    "property", "deadlock", "walks", "depth", "budget", "bound", "threads", "states", "out",
 ];
 
 #[derive(Args)]

@@ -22,7 +22,7 @@ use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::{Host, State};
 use super::transition::{Step, Told, at_rest_cause, first_pair};
 use crate::model::{Condition, Wanted};
-use crate::search::edges::{Instance, Labels};
+use crate::search::fairness::{Instance, Labels};
 use crate::search::memo::{
     Asked, Becomes, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
 };

@@ -4,6 +4,7 @@ use foldhash::HashMap;
 
 use super::Coverage;
 use super::random_walk::RandomWalk;
+use crate::search::fingerprint::Fingerprint;
 use crate::search::visited::Visited;
 
 /// No more are counted, so that memory does not grow with the walks.
@@ -36,7 +37,10 @@ impl Covered {
         self.longest = self.longest.max(walk.kinds.len());
         for state in &walk.states {
             if self.states() < MAX_STATES {
-                self.states.insert(*state);
+                self.states.insert(Fingerprint {
+                    low: *state,
+                    high: 0,
+                });
             }
         }
         for kind in &walk.kinds {

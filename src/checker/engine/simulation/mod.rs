@@ -7,12 +7,16 @@ mod coverage;
 mod random_walk;
 mod shrink;
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
 use serde::Serialize;
 
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::run::DIVERGED;
+use super::vacuity;
 use crate::model::{Description, Kind, Verdict};
+use crate::search::backend::SearchError;
 use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
 use crate::search::pool::ThreadPool;
 use coverage::Covered;
@@ -69,6 +73,14 @@ pub(crate) fn simulate(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Simulated {
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| vacuity::validate(model, job))) {
+        let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
+        return Simulated {
+            outcome: Findings::invalid(model, job, &error).outcome(model, job, observer),
+            coverage: Covered::new(0).coverage(),
+        };
+    }
+    let model = &model.with(|options| options.symmetry = false);
     let clock = &Clock::start(limits);
     let mut simulation = Simulation {
         model,
@@ -93,6 +105,7 @@ pub(crate) fn simulate(
         run,
         stop: stop.or_else(|| clock.stop()),
         notices: Vec::new(),
+        assurance: None,
         properties,
     };
     Simulated {
@@ -124,7 +137,7 @@ impl Simulation<'_> {
                 let open = self.model.compiled.open(&found) & !self.model.compiled.live();
                 let made = pool.share((first..count).take(batch).collect(), |number| {
                     let policy = Policy::new(seed, number, &self.covered);
-                    random_walk::make(self.model, policy, depth, open)
+                    random_walk::make(self.model, policy, depth, open, self.clock)
                 });
                 for walk in made {
                     self.take(&walk, &mut found);
@@ -172,7 +185,9 @@ impl Simulation<'_> {
             None => finding(Verdict::Unknown),
             Some(_) if property.kind == Kind::Sometimes => finding(Verdict::Reached),
             Some(choices) => match shrink::shrink(model, index, choices, self.clock) {
-                Some(path) => finding(Verdict::Violated).with_path(model, path),
+                Some(path) => {
+                    finding(Verdict::Violated).with_path(model, Some(path.completed(model, index)))
+                }
                 None => finding(Verdict::Violated).because(DIVERGED),
             },
         })

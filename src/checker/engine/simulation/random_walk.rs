@@ -7,6 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use super::coverage::Covered;
 use crate::model::Description;
 use crate::search::frontier::StateSpace as _;
+use crate::search::limits::Clock;
 
 /// What a walk of a swarm draws for each kind of action: the first nearly leaves it out.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
@@ -16,7 +17,7 @@ const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
 pub(super) struct RandomWalk {
     /// The number of its initial state, then that of each action among those of its state.
     pub(super) choices: Vec<u32>,
-    /// Fingerprints.
+    /// Hashes, which only serve to count states.
     pub(super) states: Vec<u64>,
     pub(super) kinds: Vec<u16>,
     /// After how many steps it settled each claim.
@@ -85,6 +86,7 @@ pub(super) fn make(
     mut policy: Policy<'_>,
     depth: usize,
     open: u64,
+    clock: &Clock<'_>,
 ) -> RandomWalk {
     let mut walk = RandomWalk {
         found: vec![None; model.properties.len()],
@@ -96,9 +98,9 @@ pub(super) fn make(
     while let Some((choice, state)) = next {
         let (steps, bits) = (walk.choices.len(), model.evaluate(&state, open));
         walk.choices.push(choice as u32);
-        walk.states.push(state.fingerprint());
+        walk.states.push(state.cached_hash());
         compiled.settle(&mut walk.found, steps as u32, bits, open);
-        if steps == depth {
+        if steps == depth || steps.is_multiple_of(16) && clock.stop().is_some() {
             break;
         }
         let (actions, last) = (model.listed(&state), walk.kinds.last().copied());

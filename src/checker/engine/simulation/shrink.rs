@@ -47,7 +47,9 @@ fn without(model: &Description<'_>, claim: usize, path: &Path, gap: Range<usize>
         // Without the gap, an action may differ in a detail that its text does not show.
         let (kind, text) = (model.kind(wanted), model.describe(wanted));
         let mut alike = model.listed(shorter.last());
-        alike.retain(|action| model.kind(action) == kind && model.describe(action) == text);
+        alike.retain(|action| {
+            action == wanted || model.kind(action) == kind && model.describe(action) == text
+        });
         if let Some(action) = alike.into_iter().min_by_key(|action| action != wanted)
             && shorter.take(model, action)
             && model.violates(claim, shorter.last())

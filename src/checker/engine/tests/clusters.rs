@@ -128,7 +128,7 @@ fn declared_and_selected_fairness_add_up() {
 }
 
 #[test]
-fn closure_that_splits_a_declared_instance_proves_nothing() {
+fn closure_may_select_part_of_a_declared_instance() {
     let mut cluster = gossip(2, &[1, 2], 0);
     cluster.claims = |_| {
         let fairness = Fairness {
@@ -138,7 +138,7 @@ fn closure_that_splits_a_declared_instance_proves_nothing() {
         vec![Claim::leads_to("converges", |_, _| true, agree, fairness)]
     };
     let check = Check::new(cluster).weakly_fair(|a| matches!(a, ActionOf::Call { call: 2, .. }));
-    assert_eq!(check.run().verdict("converges"), Verdict::Unknown);
+    assert_eq!(check.run().verdict("converges"), Verdict::Holds);
 }
 
 /// The search on disk is not memoized, so it is the oracle.
@@ -296,4 +296,33 @@ fn undeclared_kinds_and_messages_without_json_are_tolerated() {
         )]
     };
     Check::new(fair).may_stop().run().assert_holds();
+}
+
+#[test]
+fn added_client_is_no_repair() {
+    let named = |clients: &[(usize, &[u8])]| {
+        let mut cluster = gossip(2, &[], 0);
+        cluster.bounds.clients = ClientProgram::of(clients);
+        let is_low =
+            |cluster: &Gossip, state: &Snapshot| cluster.images(state).next() != Some(&Highest(9));
+        model("gossip", Check::new(cluster).always("low", is_low))
+    };
+    let before = outcome(&named(&[(1, &[9])]));
+    for added in [(0, &[1][..]), (1, &[1, 2])] {
+        let result = named(&[added, (1, &[9])]).reproduce(counterexample(&before, "low"), None);
+        assert!(
+            matches!(result, Reproduction::StatesDiffer { .. }),
+            "{result:?}"
+        );
+    }
+}
+
+#[test]
+fn cluster_may_terminate_once_its_clients_are_done() {
+    let check = || Check::new(gossip(2, &[1], 1)).no_deadlock();
+    assert_eq!(check().run().verdict("no_deadlock"), Verdict::Holds);
+    assert_eq!(
+        check().terminates_when(agree).run().steps("no_deadlock"),
+        Some(2)
+    );
 }

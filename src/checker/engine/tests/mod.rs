@@ -5,6 +5,7 @@
 mod builder;
 mod clusters;
 mod defects;
+mod differential;
 mod disk;
 mod distributed;
 mod drawing;
@@ -17,6 +18,7 @@ mod oracle;
 mod random;
 mod records;
 mod schema;
+mod soundness;
 mod two_phase;
 
 use serde_json::Value;

@@ -14,7 +14,8 @@ use super::{assert_reproduces, counterexample, oracle, run, stable, threads, ver
 use crate::Check;
 use crate::checker::{Disk, Fairness, Process, Trial, Verdict, trial};
 use crate::search::components::Partition;
-use crate::search::edges::{Edges, PLAIN};
+use crate::search::edges::Edges;
+use crate::search::fairness::PLAIN;
 
 const FAIRNESS: [Fairness; 6] = [
     Fairness {

@@ -14,8 +14,10 @@ use super::SearchError;
 use super::log::Extent;
 use crate::digest::{digest, first_digits};
 use crate::search::bfs::Explored;
-use crate::search::edges::Instance;
+use crate::search::fairness::Instance;
+use crate::search::fingerprint::Hashing;
 use crate::search::notes::{Notes, SharedNotes};
+use crate::search::signature::Signature;
 
 const NAME: &str = "checkpoint.json";
 const SCHEMA: &str = "concord.checkpoint/1";
@@ -24,7 +26,11 @@ const SCHEMA: &str = "concord.checkpoint/1";
 pub(crate) struct Identity {
     /// With its variant.
     pub(crate) model: String,
+    /// The name that the model has in its `Check`.
+    pub(crate) name: String,
     pub(crate) bounds: Value,
+    pub(crate) hashing: Hashing,
+    pub(crate) is_exact: bool,
     /// Of the claims, the initial states and the steps out of these.
     pub(crate) digest: String,
     /// Which of how many, if several search.
@@ -39,8 +45,9 @@ pub(crate) struct Standing {
     /// None without liveness.
     pub(crate) instances: Option<Vec<Option<Instance>>>,
     pub(crate) sums: Sums,
-    /// The fields of [`Notes`].
-    notes: u64,
+    pub(crate) signature: Signature,
+    #[serde(rename = "notes")]
+    cut: u64,
     kinds: BTreeMap<u16, String>,
 }
 
@@ -69,6 +76,7 @@ impl Standing {
         explored: &Explored,
         instances: Vec<Option<Instance>>,
         sums: Sums,
+        signature: Signature,
         notes: Notes,
     ) -> Self {
         Standing {
@@ -76,14 +84,15 @@ impl Standing {
             found: explored.found.clone(),
             instances: explored.edges.is_some().then_some(instances),
             sums,
-            notes: notes.flags,
+            signature,
+            cut: explored.cut,
             kinds: notes.kinds,
         }
     }
 
     pub(crate) fn restore(self, explored: &mut Explored, notes: &SharedNotes) {
-        let (flags, kinds) = (self.notes, self.kinds);
-        notes.lock().merge(&Notes { flags, kinds });
+        notes.lock().merge(&Notes { kinds: self.kinds });
+        explored.cut = self.cut;
         explored.transitions = self.actions.iter().sum();
         explored.actions = self.actions;
         explored.found = self.found;
@@ -105,7 +114,7 @@ impl Identity {
     }
 
     /// What a checkpoint must agree in, the most telling first.
-    pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 7], SearchError> {
+    pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 11], SearchError> {
         let program = program().map_err(SearchError::io("the file of this program"))?;
         Ok([
             ("schema", SCHEMA.into()),
@@ -113,6 +122,10 @@ impl Identity {
             ("model", self.model.as_str().into()),
             ("bounds", self.bounds.clone()),
             ("program", program.into()),
+            ("name", self.name.as_str().into()),
+            ("fingerprint_seed", self.hashing.seed.into()),
+            ("fingerprint_bits", self.hashing.bits().into()),
+            ("exact", self.is_exact.into()),
             ("digest", self.digest.as_str().into()),
             ("process", self.process.clone().into()),
         ])

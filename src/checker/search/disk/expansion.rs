@@ -3,6 +3,7 @@
 use super::replayed::{Reloading, Tree};
 use crate::search::bfs::Explored;
 use crate::search::edges::Edges;
+use crate::search::fingerprint::Fingerprint;
 use crate::search::frontier::{Frontier, Steps};
 use crate::search::limits::{Clock, Limits};
 use crate::search::properties::CompiledProperties;
@@ -17,6 +18,7 @@ pub(crate) struct Expansion {
     /// Families that have ended, with those of this round.
     pub(crate) families: u32,
     pub(crate) actions: Vec<u64>,
+    pub(crate) cut: u64,
     /// As [`Explored::found`]; what this round found is a number of the table.
     pub(crate) found: Vec<Option<u32>>,
     /// For liveness: the predicates of each candidate, and the steps by numbers of the table.
@@ -25,7 +27,7 @@ pub(crate) struct Expansion {
 
 /// A state that the table did not have.
 pub(crate) struct Candidate {
-    pub(crate) fingerprint: u64,
+    pub(crate) fingerprint: Fingerprint,
     /// The family that it would belong to; once it does, its id.
     pub(crate) place: u32,
     pub(crate) step: u32,
@@ -39,6 +41,7 @@ impl Expansion {
             candidates: Vec::new(),
             families: explored.ancestry.families(),
             actions: explored.actions.clone(),
+            cut: explored.cut,
             found: explored.found.clone(),
             graph: explored.edges.as_ref().map(|_| (Vec::new(), Edges::new())),
         }
@@ -124,17 +127,18 @@ impl Expansion {
         for (all, of_these) in self.actions.iter_mut().zip(steps.tally) {
             *all += of_these;
         }
+        self.cut += steps.cut;
         fresh
     }
 
     /// Takes the predicates of the latest candidates. One that settles an open claim is new: else it had done so before.
     fn judge(&mut self, compiled: &CompiledProperties, bits: &[u64]) {
-        let (first, open) = (
+        let (first, unsettled) = (
             (self.table.len() - bits.len()) as u32,
-            compiled.open(&self.found),
+            compiled.unsettled(&self.found),
         );
         for (number, bits) in (first..).zip(bits) {
-            compiled.settle(&mut self.found, number, *bits, open);
+            compiled.settle(&mut self.found, number, *bits, unsettled);
         }
         if let Some((all, _)) = &mut self.graph {
             all.extend(bits);

@@ -1,4 +1,4 @@
-//! The file of known states: a fingerprint and an id for each, little-endian.
+//! The file of known states: for each, the low half of its fingerprint, its id, and any high half, little-endian.
 //!
 //! Each round appends a sorted run. Runs are never merged: their order only lets a pass go through its filter from end
 //! to end, without waiting for memory.
@@ -7,35 +7,52 @@ use std::io::{self, Read as _};
 use std::sync::{Mutex, PoisonError};
 
 use super::log::Log;
+use crate::search::fingerprint::{Fingerprint, Hashing};
 use crate::search::pool::ThreadPool;
-
-const RECORD: usize = 12;
 
 /// Records that a thread takes at once.
 const SHARE: usize = 1 << 14;
 
-pub(super) fn record(fingerprint: u64, id: u32) -> [u8; RECORD] {
-    let mut record = [0; RECORD];
-    record[..8].copy_from_slice(&fingerprint.to_le_bytes());
-    record[8..].copy_from_slice(&id.to_le_bytes());
+pub(super) fn record_size(hashing: Hashing) -> usize {
+    hashing.bits() as usize / 8 + 4
+}
+
+/// Returns a record of which the first [`record_size`] bytes count.
+pub(super) fn record(fingerprint: Fingerprint, id: u32) -> [u8; 20] {
+    let mut record = [0; 20];
+    record[..8].copy_from_slice(&fingerprint.low.to_le_bytes());
+    record[8..12].copy_from_slice(&id.to_le_bytes());
+    record[12..].copy_from_slice(&fingerprint.high.to_le_bytes());
     record
 }
 
 #[inline]
-fn parts([fingerprint @ .., a, b, c, d]: [u8; RECORD]) -> (u64, u32) {
-    (
-        u64::from_le_bytes(fingerprint),
-        u32::from_le_bytes([a, b, c, d]),
-    )
+fn parts(record: &[u8]) -> (Fingerprint, u32) {
+    let half = |at: usize| {
+        record[at..]
+            .first_chunk()
+            .copied()
+            .map_or(0, u64::from_le_bytes)
+    };
+    let id = record[8..]
+        .first_chunk()
+        .copied()
+        .map_or(0, u32::from_le_bytes);
+    let (low, high) = (half(0), half(12));
+    (Fingerprint { low, high }, id)
 }
 
 /// Shows all records in their order.
-pub(super) fn each(log: &mut Log, mut each: impl FnMut(u64, u32)) -> io::Result<()> {
+pub(super) fn each(
+    log: &mut Log,
+    size: usize,
+    mut each: impl FnMut(Fingerprint, u32),
+) -> io::Result<()> {
     let bytes = log.len();
-    let (mut reader, mut record) = (log.read(bytes)?, [0; RECORD]);
-    for _ in 0..bytes / RECORD as u64 {
+    let (mut reader, mut record) = (log.read(bytes)?, vec![0; size]);
+    for _ in 0..bytes / size as u64 {
         reader.read_exact(&mut record)?;
-        let (fingerprint, id) = parts(record);
+        let (fingerprint, id) = parts(&record);
         each(fingerprint, id);
     }
     Ok(())
@@ -45,34 +62,36 @@ pub(super) fn each(log: &mut Log, mut each: impl FnMut(u64, u32)) -> io::Result<
 /// others.
 pub(super) fn pass(
     log: &mut Log,
+    size: usize,
     states: usize,
     wanted: impl ExactSizeIterator<Item = u64>,
     pool: ThreadPool,
-    meet: impl Fn(&[u64], &[u32]) + Sync,
+    meet: impl Fn(&[Fingerprint], &[u32]) + Sync,
 ) -> io::Result<()> {
     if states == 0 || wanted.len() == 0 {
         return Ok(());
     }
     let filter = Filter::of(wanted);
-    let file = Mutex::new((log.read(states as u64 * RECORD as u64)?, states));
+    let file = Mutex::new((log.read(states as u64 * size as u64)?, states));
     let passed = pool.each(vec![(); pool.threads()], |()| {
-        let mut records = vec![[0; RECORD]; SHARE.min(states)];
-        let (mut fingerprints, mut ids) = (vec![0; records.len()], vec![0; records.len()]);
+        let share = SHARE.min(states);
+        let (mut records, mut ids) = (vec![0; size * share], vec![0; share]);
+        let mut fingerprints = vec![Fingerprint { low: 0, high: 0 }; share];
         loop {
             let mut file = file.lock().unwrap_or_else(PoisonError::into_inner);
             let (reader, left) = &mut *file;
             if *left == 0 {
                 return Ok(());
             }
-            records.truncate(*left);
-            *left -= records.len();
-            reader.read_exact(records.as_flattened_mut())?;
+            records.truncate(*left * size);
+            *left -= records.len() / size;
+            reader.read_exact(&mut records)?;
             drop(file);
             let mut met = 0;
-            for record in &records {
+            for record in records.chunks_exact(size) {
                 // No branch could foresee which are wanted.
-                (fingerprints[met], ids[met]) = parts(*record);
-                met += usize::from(filter.may_have(fingerprints[met]));
+                (fingerprints[met], ids[met]) = parts(record);
+                met += usize::from(filter.may_have(fingerprints[met].low));
             }
             meet(&fingerprints[..met], &ids[..met]);
         }

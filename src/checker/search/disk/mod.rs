@@ -70,6 +70,10 @@ impl Disk {
         self
     }
 
+    pub(crate) fn is_checkpoint(&self) -> bool {
+        self.directory.is_some()
+    }
+
     /// The same for a further search of one model.
     pub(crate) fn below(&self, name: &str) -> Self {
         Disk {

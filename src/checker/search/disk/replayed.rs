@@ -6,14 +6,23 @@
 use std::ops::Range;
 
 use crate::search::ancestry::Ancestry;
-use crate::search::edges::Instance;
+use crate::search::fairness::Instance;
 use crate::search::frontier::{Detail, Frontier, StateSpace};
 use crate::search::pool::ThreadPool;
 use crate::search::values::Values;
 
+/// A generous estimate of the heap bytes that a state owns for each byte of its `Debug` text.
+const HEAP_PER_TEXT: usize = 16;
+
 /// What the search on disk asks of a model.
 pub(crate) trait Reloading {
     fn frontier(&mut self) -> &mut dyn Frontier;
+
+    /// Returns how many ancestors were expanded again since a layer was last kept.
+    fn replayed(&self) -> usize;
+
+    /// Estimates whether this many states fit into `bytes`, from the last one that was loaded.
+    fn fits(&self, states: usize, bytes: usize) -> bool;
 
     /// A layer begins, or goes on after a checkpoint. If it `is_kept`, all of it will be loaded, and later ways begin there.
     fn enter(&mut self, first: u32, is_kept: bool);
@@ -27,6 +36,14 @@ pub(crate) trait Reloading {
 
     /// Goes on with the labels of a checkpoint.
     fn recall(&mut self, instances: &[Option<Instance>]);
+}
+
+impl dyn Reloading + '_ {
+    /// Returns whether a layer of this many states should be kept: it fits into a small part of `memory`, and replays
+    /// have lately cost more than loading it does.
+    pub(crate) fn is_worth_keeping(&self, states: usize, memory: usize) -> bool {
+        self.replayed() >= 2 * states && self.fits(states, memory / 32)
+    }
 }
 
 /// The spanning tree, with its [`Ancestry::index`].
@@ -45,6 +62,8 @@ pub(crate) struct Replayed<M: StateSpace> {
     kept: Option<Layer<M::State>>,
     /// Of each thread.
     ways: Vec<Way<M>>,
+    replayed: usize,
+    last: Option<M::State>,
 }
 
 struct Layer<S> {
@@ -55,6 +74,7 @@ struct Layer<S> {
 /// The ancestors of a state, the parent first.
 struct Way<M: StateSpace> {
     ancestors: Vec<Ancestor<M::State>>,
+    expansions: usize,
 }
 
 struct Ancestor<S> {
@@ -75,6 +95,8 @@ impl<M: StateSpace> Replayed<M> {
             base: None,
             kept: None,
             ways: Vec::new(),
+            replayed: 0,
+            last: None,
         }
     }
 }
@@ -82,6 +104,18 @@ impl<M: StateSpace> Replayed<M> {
 impl<M: StateSpace> Reloading for Replayed<M> {
     fn frontier(&mut self) -> &mut dyn Frontier {
         &mut self.values
+    }
+
+    fn replayed(&self) -> usize {
+        self.replayed
+    }
+
+    fn fits(&self, states: usize, bytes: usize) -> bool {
+        self.last.as_ref().is_some_and(|state| {
+            let text = std::mem::needs_drop::<M::State>().then(|| format!("{state:?}").len());
+            let each = size_of::<M::State>() + text.unwrap_or(0) * HEAP_PER_TEXT;
+            states.saturating_mul(each) <= bytes
+        })
     }
 
     fn enter(&mut self, first: u32, is_kept: bool) {
@@ -93,6 +127,7 @@ impl<M: StateSpace> Reloading for Replayed<M> {
         self.ways.clear();
         self.ways.resize_with(self.pool.threads(), || Way {
             ancestors: Vec::new(),
+            expansions: 0,
         });
     }
 
@@ -104,7 +139,7 @@ impl<M: StateSpace> Reloading for Replayed<M> {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
             for id in (first..ids.end).take(share) {
                 let state = way.to(id, space, tree, base)?;
-                sum = sum.wrapping_add(space.fingerprint(&state));
+                sum = sum.wrapping_add(space.fingerprint(&state).low);
                 states.push(state);
             }
             Some((states, sum))
@@ -115,7 +150,12 @@ impl<M: StateSpace> Reloading for Replayed<M> {
             all.append(&mut states);
             sum = sum.wrapping_add(of_these);
         }
+        for way in &mut self.ways {
+            self.replayed += std::mem::take(&mut way.expansions);
+        }
+        self.last = all.last().cloned().or(self.last.take());
         if let Some(kept) = &mut self.kept {
+            self.replayed = 0;
             kept.states.extend_from_slice(&all);
         }
         self.values.replace(all);
@@ -128,7 +168,7 @@ impl<M: StateSpace> Reloading for Replayed<M> {
 
     fn recall(&mut self, instances: &[Option<Instance>]) {
         for instance in instances {
-            self.values.labels.label(*instance);
+            self.values.labels.label(instance.clone());
         }
     }
 }
@@ -190,6 +230,7 @@ impl<M: StateSpace> Way<M> {
     fn expand(&mut self, height: usize, state: &M::State, space: M) {
         let successors = &mut self.ancestors[height].successors;
         successors.clear();
+        self.expansions += 1;
         space.steps(state, &mut Vec::new(), |_, next| {
             successors.push(Some(next))
         });

@@ -12,7 +12,7 @@ use crate::search::pool::ThreadPool;
 use crate::search::visited::UNKNOWN;
 
 /// What a state in the table takes: a slot, an id, a candidate, its bits in the filter, and what allocators lose.
-const BYTES: usize = 56;
+const BYTES: usize = 72;
 
 /// The expansions since the last pass.
 pub(super) struct Round {
@@ -59,9 +59,10 @@ impl Round {
             .expansion
             .candidates
             .iter()
-            .map(|candidate| candidate.fingerprint);
+            .map(|candidate| candidate.fingerprint.low);
         known::pass(
             &mut store.known,
+            store.record_size,
             self.spilled,
             wanted,
             pool,
@@ -102,6 +103,7 @@ impl Round {
             *before = before.or_else(|| now.map(id));
         }
         explored.actions.clone_from(&self.expansion.actions);
+        explored.cut = self.expansion.cut;
         explored.transitions = explored.actions.iter().sum();
 
         let share = self
@@ -113,12 +115,12 @@ impl Round {
         pool.each(
             self.expansion.candidates.chunks_mut(share).collect(),
             |run| {
-                run.sort_unstable_by_key(|new| new.fingerprint);
+                run.sort_unstable_by_key(|new| new.fingerprint.low);
             },
         );
         self.expansion.candidates.drain(..).fold(0, |sum, new| {
             store.add_known(new.fingerprint, new.place);
-            sum.wrapping_add(new.fingerprint)
+            sum.wrapping_add(new.fingerprint.low)
         })
     }
 

@@ -12,6 +12,7 @@ use crate::search::bfs::{Explored, Setting};
 use crate::search::limits::{Notice, Stop};
 use crate::search::liveness;
 use crate::search::progress::Reports;
+use crate::search::signature::Signer;
 
 /// Bytes of memory for each state that is expanded at once, and for each state of a layer that is kept. The size of
 /// states is not known, so these are generous.
@@ -27,6 +28,7 @@ const TURN: usize = 1024;
 /// As [`explore`](crate::search::bfs::explore) in memory.
 pub(crate) fn explore(
     model: &mut dyn Reloading,
+    signer: &mut dyn Signer,
     setting: &Setting<'_>,
     disk: &Disk,
     identity: &Identity,
@@ -41,6 +43,7 @@ pub(crate) fn explore(
     let (store, standing) = Store::open(disk, identity, &mut explored, Ok)?;
     let mut search = Search {
         model,
+        signer,
         setting,
         store,
         round: Round::after(&explored, 0),
@@ -60,7 +63,7 @@ pub(crate) fn explore(
             search.tell(Notice::DiskFailed(error.to_string()));
             Some(Stop::Memory)
         }
-        Err(End::Unstable) => return Err(SearchError::Unstable),
+        Err(End::Failed(error)) => return Err(error),
     };
     search.explored.instances = search.model.frontier().instances();
     Ok(search.explored)
@@ -75,7 +78,7 @@ fn room(free: usize) -> usize {
 enum End {
     Limit(Stop),
     Disk(io::Error),
-    Unstable,
+    Failed(SearchError),
 }
 
 impl From<io::Error> for End {
@@ -86,6 +89,7 @@ impl From<io::Error> for End {
 
 struct Search<'a> {
     model: &'a mut dyn Reloading,
+    signer: &'a mut dyn Signer,
     setting: &'a Setting<'a>,
     store: Store<'a>,
     round: Round,
@@ -105,16 +109,19 @@ struct Search<'a> {
 impl Search<'_> {
     fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
         match standing {
-            Some(standing) => self.resume(standing),
+            Some(standing) => self.resume(standing)?,
             None => self.begin()?,
         }
         while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
-            let is_small = layer.len() <= (self.memory / FOR_KEPT).min(self.max_in_memory);
-            self.model.enter(layer.start, is_whole && is_small);
+            let may_keep = is_whole && layer.len() <= self.max_in_memory;
+            let is_small = layer.len() <= self.memory / FOR_KEPT;
+            let is_kept =
+                may_keep && (is_small || self.model.is_worth_keeping(layer.len(), self.memory));
+            self.model.enter(layer.start, is_kept);
             self.explored.ancestry.index(&mut self.index);
             self.expand_layer(layer.end)?;
         }
-        Ok(self.save()?)
+        self.save()
     }
 
     fn begin(&mut self) -> Result<(), End> {
@@ -125,11 +132,18 @@ impl Search<'_> {
         self.end_round(true)
     }
 
-    fn resume(&mut self, standing: Standing) {
+    fn resume(&mut self, standing: Standing) -> Result<(), End> {
         self.model
             .recall(standing.instances.as_deref().unwrap_or_default());
         self.sums = standing.sums;
+        let saved = standing.signature;
         standing.restore(&mut self.explored, self.setting.notes);
+        let own = self.signer.sign(&self.explored, Some(self.setting.clock));
+        // An unverified checkpoint decides nothing.
+        let own = own.inspect_err(|_| self.explored.found.fill(None));
+        self.store
+            .verify(saved, own.map_err(End::Limit)?)
+            .map_err(End::Failed)?;
         self.spill();
         self.tell(Notice::Resumed {
             states: self.explored.states(),
@@ -138,6 +152,7 @@ impl Search<'_> {
         if self.lacks_liveness() {
             self.tell(Notice::LivenessGivenUp);
         }
+        Ok(())
     }
 
     /// Expands what is left of the layer that ends before this id.
@@ -158,10 +173,7 @@ impl Search<'_> {
                 self.make_room(is_full);
             }
             let queue = self.explored.states() - self.round.expansion.expanded() as usize;
-            let Setting {
-                clock, observer, ..
-            } = self.setting;
-            self.reports.tell(&self.explored, queue, clock, *observer);
+            self.reports.tell(&self.explored, queue, self.setting);
             if ends_layer {
                 return Ok(());
             }
@@ -178,13 +190,16 @@ impl Search<'_> {
             .round
             .expansion
             .expand(self.model, &tree, states, self.setting.compiled);
-        self.sums.current = self.sums.current.wrapping_sub(sum.ok_or(End::Unstable)?);
+        self.sums.current = self
+            .sums
+            .current
+            .wrapping_sub(sum.ok_or(End::Failed(SearchError::Unstable))?);
         Ok(())
     }
 
     fn end_round(&mut self, ends_layer: bool) -> Result<(), End> {
         if ends_layer && self.sums.current != 0 {
-            return Err(End::Unstable);
+            return Err(End::Failed(SearchError::Unstable));
         }
         let pool = self.setting.pool;
         let new = self.round.look_up(&mut self.store, pool)?;
@@ -223,12 +238,16 @@ impl Search<'_> {
         self.round = Round::after(&self.explored, self.room_for_round());
     }
 
-    fn save(&mut self) -> io::Result<()> {
+    fn save(&mut self) -> Result<(), End> {
+        if !self.store.is_checkpoint() {
+            return Ok(());
+        }
         let instances = self.model.frontier().instances();
         self.store.save(Standing::of(
             &self.explored,
             instances,
             self.sums,
+            self.signer.sign(&self.explored, None).map_err(End::Limit)?,
             self.setting.notes.lock().clone(),
         ))?;
         self.saved = Some(Instant::now());

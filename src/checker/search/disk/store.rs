@@ -10,6 +10,8 @@ use super::journal::{self, Entry};
 use super::log::{Extent, Log};
 use super::{Disk, SearchError, known};
 use crate::search::bfs::Explored;
+use crate::search::fingerprint::Fingerprint;
+use crate::search::signature::Signature;
 
 /// Least time between two checkpoints, so that thin layers do not wait for the disk.
 pub(crate) const SAVE_EVERY: Duration = Duration::from_millis(50);
@@ -20,6 +22,7 @@ const JOURNAL: &str = "journal.bin";
 /// A write that fails is told by [`Store::written`], and none follows it: the round in memory can be finished.
 pub(crate) struct Store<'a> {
     pub(super) known: Log,
+    pub(super) record_size: usize,
     resumable: Option<Resumable<'a>>,
     /// Bytes that may still be written.
     room: u64,
@@ -47,7 +50,7 @@ impl<'a> Store<'a> {
         let Some(directory) = &disk.directory else {
             let file = tempfile::tempfile().map_err(SearchError::io(tempfile::env::temp_dir()))?;
             return Ok((
-                Self::new(disk, Log::new(file, Extent::default()), None),
+                Self::new(disk, identity, Log::new(file, Extent::default()), None),
                 None,
             ));
         };
@@ -89,10 +92,10 @@ impl<'a> Store<'a> {
             encoded: Vec::new(),
             last,
         };
-        Ok((Self::new(disk, known, Some(resumable)), standing))
+        Ok((Self::new(disk, identity, known, Some(resumable)), standing))
     }
 
-    fn new(disk: &Disk, known: Log, resumable: Option<Resumable<'a>>) -> Self {
+    fn new(disk: &Disk, identity: &Identity, known: Log, resumable: Option<Resumable<'a>>) -> Self {
         let journal = resumable
             .as_ref()
             .map_or(0, |resumable| resumable.journal.len());
@@ -100,20 +103,43 @@ impl<'a> Store<'a> {
             room: disk.max_bytes.saturating_sub(known.len() + journal),
             known,
             resumable,
+            record_size: known::record_size(identity.hashing),
             failure: None,
         }
     }
 
-    pub(crate) fn add_known(&mut self, fingerprint: u64, id: u32) {
+    pub(crate) fn add_known(&mut self, fingerprint: Fingerprint, id: u32) {
         if self.failure.is_none() {
-            let record = known::record(fingerprint, id);
-            self.failure = append(&mut self.known, &record, &mut self.room).err();
+            let record = &known::record(fingerprint, id)[..self.record_size];
+            self.failure = append(&mut self.known, record, &mut self.room).err();
         }
     }
 
     /// Shows every fingerprint that was added, with its id.
-    pub(crate) fn each_known(&mut self, each: impl FnMut(u64, u32)) -> Result<(), SearchError> {
-        known::each(&mut self.known, each).map_err(SearchError::io(self.directory()))
+    pub(crate) fn each_known(
+        &mut self,
+        each: impl FnMut(Fingerprint, u32),
+    ) -> Result<(), SearchError> {
+        known::each(&mut self.known, self.record_size, each)
+            .map_err(SearchError::io(self.directory()))
+    }
+
+    pub(super) fn is_checkpoint(&self) -> bool {
+        self.resumable.is_some()
+    }
+
+    /// Fails unless the checkpoint has the signature that this model computes for it.
+    pub(crate) fn verify(&self, saved: Signature, own: Signature) -> Result<(), SearchError> {
+        match saved == own {
+            true => Ok(()),
+            false if saved.states != own.states => Err(SearchError::Unstable),
+            false => Err(SearchError::Foreign {
+                path: self.directory(),
+                what: Signature::NAME.to_owned(),
+                found: saved.to_string(),
+                expected: own.to_string(),
+            }),
+        }
     }
 
     /// Where its files are.

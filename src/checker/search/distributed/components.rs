@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::End;
 use super::graph::Graph;
-use crate::search::edges::Constraint;
+use crate::search::fairness::Constraints;
 
 /// The colour of a state that is trimmed, and the component of one that is in no fair one.
 pub(super) const NONE: u32 = u32::MAX;
@@ -23,7 +23,7 @@ const BATCH: u32 = 1 << 18;
 pub(super) fn fair_components(
     graph: &Graph<'_>,
     region: &[bool],
-    constraints: &[Constraint],
+    constraints: &Constraints,
 ) -> Result<Vec<u32>, End> {
     let mut trimming = Trimming {
         graph,
@@ -36,7 +36,7 @@ pub(super) fn fair_components(
     };
     loop {
         trimming.eliminate()?;
-        if !graph.any(trimming.left().next().is_some())? {
+        if !graph.process.any(trimming.left().next().is_some())? {
             return Ok(trimming.fair);
         }
         trimming.colour()?;
@@ -57,7 +57,7 @@ pub(super) fn fair_components(
 
 struct Trimming<'a> {
     graph: &'a Graph<'a>,
-    constraints: &'a [Constraint],
+    constraints: &'a Constraints,
     /// No cycle has two colours, so only steps within one count.
     colours: Vec<u32>,
     fair: Vec<u32>,
@@ -220,12 +220,7 @@ impl Trimming<'_> {
             for &place in *part {
                 match judgement {
                     Judgement::Fair => self.fair[place] = self.colours[place],
-                    Judgement::Without(labels)
-                        if self
-                            .graph
-                            .row(place)
-                            .all(|edge| !labels.contains(&edge.label)) =>
-                    {
+                    Judgement::Without(due) if self.enabled(place).is_disjoint(due) => {
                         continue;
                     }
                     Judgement::Without(_) | Judgement::Unfair => {}
@@ -236,6 +231,10 @@ impl Trimming<'_> {
         Ok(())
     }
 
+    fn enabled(&self, place: usize) -> BTreeSet<u32> {
+        self.constraints.enabled(self.graph.row(place)).collect()
+    }
+
     fn tally(&self, part: &[usize], arrivals: &[Arrival]) -> Tally {
         let mut tally = Tally {
             states: part.len(),
@@ -243,15 +242,12 @@ impl Trimming<'_> {
         };
         for &place in part {
             // What leads into the component within its colour is in it.
-            tally
-                .taken
-                .extend(at(arrivals, place).map(|arrival| arrival.label));
-            let labels = self.graph.row(place).map(|edge| edge.label);
-            for label in labels
-                .filter(|label| self.constraints[*label as usize] != Constraint::None)
-                .collect::<BTreeSet<_>>()
-            {
-                *tally.enabled.entry(label).or_default() += 1;
+            for arrival in at(arrivals, place) {
+                tally.is_cyclic = true;
+                tally.taken.extend(self.constraints.of(arrival.label));
+            }
+            for constraint in self.enabled(place) {
+                *tally.enabled.entry(constraint).or_default() += 1;
             }
         }
         tally
@@ -262,44 +258,46 @@ impl Trimming<'_> {
 #[derive(Default, Serialize, Deserialize)]
 struct Tally {
     states: usize,
-    /// In how many of them each label is enabled to which fairness is owed.
+    /// In how many of them each constraint is enabled.
     enabled: BTreeMap<u32, usize>,
-    /// The labels of the steps within it.
+    /// The constraints that transitions within it satisfy.
     taken: BTreeSet<u32>,
+    is_cyclic: bool,
 }
 
 #[derive(Serialize, Deserialize)]
 enum Judgement {
     Fair,
     Unfair,
-    /// A fair path can at most stay where none of these labels is enabled.
+    /// A fair path can at most stay where none of these constraints is enabled.
     Without(BTreeSet<u32>),
 }
 
 impl Tally {
     fn add(&mut self, other: Tally) {
         self.states += other.states;
+        self.is_cyclic |= other.is_cyclic;
         self.taken.extend(other.taken);
-        for (label, states) in other.enabled {
-            *self.enabled.entry(label).or_default() += states;
+        for (constraint, states) in other.enabled {
+            *self.enabled.entry(constraint).or_default() += states;
         }
     }
 
-    fn judge(&self, constraints: &[Constraint]) -> Judgement {
+    fn judge(&self, constraints: &Constraints) -> Judgement {
         let untaken = || {
             self.enabled
                 .iter()
-                .filter(|(label, _)| !self.taken.contains(label))
+                .filter(|(constraint, _)| !self.taken.contains(constraint))
         };
-        if self.taken.is_empty() || untaken().any(|(_, states)| *states == self.states) {
+        if !self.is_cyclic || untaken().any(|(_, states)| *states == self.states) {
             return Judgement::Unfair;
         }
         let starved = untaken()
-            .map(|(label, _)| *label)
-            .filter(|label| constraints[*label as usize] == Constraint::Strong);
+            .map(|(constraint, _)| *constraint)
+            .filter(|constraint| constraints.is_strong(*constraint));
         match starved.collect::<BTreeSet<_>>() {
-            labels if labels.is_empty() => Judgement::Fair,
-            labels => Judgement::Without(labels),
+            due if due.is_empty() => Judgement::Fair,
+            due => Judgement::Without(due),
         }
     }
 }

@@ -94,9 +94,4 @@ impl Graph<'_> {
             }
         }
     }
-
-    /// Whether any process says so.
-    pub(super) fn any(&self, says: bool) -> Result<bool, End> {
-        Ok(self.process.gather(&says)?.contains(&true))
-    }
 }

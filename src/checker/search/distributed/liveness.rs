@@ -10,9 +10,10 @@ use super::{End, Process};
 use crate::search::backend::SearchError;
 use crate::search::bfs::Explored;
 use crate::search::cycle::fair_cycle;
-use crate::search::edges::{Constraint, Edges};
+use crate::search::edges::Edges;
+use crate::search::fairness::Constraints;
 use crate::search::limits::Clock;
-use crate::search::liveness::{Answer, Lasso, Liveness, constraints};
+use crate::search::liveness::{Answer, Lasso, Liveness};
 use crate::search::properties::Expectation;
 
 /// Answers every question, if the space is covered.
@@ -31,7 +32,7 @@ pub(super) fn violations(
         clock,
     };
     let answers = questions.iter().map(|question| {
-        let constraints = constraints(question, &explored.instances);
+        let constraints = Constraints::new(&question.by_kind, &explored.instances);
         End::apart(
             Question {
                 graph,
@@ -49,7 +50,7 @@ struct Question<'a> {
     graph: &'a Graph<'a>,
     explored: &'a Explored,
     compiled: Expectation,
-    constraints: Vec<Constraint>,
+    constraints: Constraints,
 }
 
 /// How a walk through the region comes to a state. Of two ways the lesser is the one that a single process takes.
@@ -80,7 +81,7 @@ impl Question<'_> {
         let fair = fair_components(graph, &region, &self.constraints)?;
         let is_end = |place: usize| fair[place] != NONE || graph.edges.is_terminal(place as u32);
         let is_entry = |place: usize| region[place] && !self.meets_goal(place) && is_end(place);
-        if !graph.any(places().any(is_entry))? {
+        if !graph.process.any(places().any(is_entry))? {
             return Ok(None);
         }
         let (entry, ways) = self.nearest(is_entry)?;
@@ -203,12 +204,13 @@ impl Question<'_> {
                 .unzip();
             edges.push_row(&targets, &labels);
         }
-        Ok(fair_cycle(
-            &edges,
-            &self.constraints,
-            number(entry),
-            |state| state != NONE,
-        ))
+        let Graph { process, clock, .. } = self.graph;
+        let cycle = fair_cycle(&edges, &self.constraints, number(entry), clock, |it| {
+            it != NONE
+        });
+        let stops = process.gather(&cycle.as_ref().err().copied())?;
+        let stop = stops.into_iter().flatten().next();
+        stop.map_or(cycle, Err).map_err(End::Limit)
     }
 
     /// What the home of a state says of it.

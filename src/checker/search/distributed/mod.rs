@@ -23,8 +23,10 @@ use serde::de::DeserializeOwned;
 use super::backend::SearchError;
 use super::bfs::{Explored, Setting};
 use super::disk::{Disk, Identity, Reloading};
+use super::fingerprint::Fingerprint;
 use super::limits::Stop;
 use super::liveness::{Answer, Liveness};
+use super::signature::Signer;
 use dataflow::Dataflow;
 
 /// One of several processes that search together. All make the same checks in the same order, and get the same results.
@@ -109,7 +111,10 @@ impl Process {
                 .unwrap_or_else(PoisonError::into_inner)
                 .leave();
         }
-        done.unwrap_or_else(|panic| resume_unwind(panic))
+        done.unwrap_or_else(|panic| match panic.downcast::<ModelPanicked>() {
+            Ok(panic) => resume_unwind(Box::new(panic.0)),
+            Err(panic) => resume_unwind(panic),
+        })
     }
 
     /// Sends one message to each process, and gives the one that each has sent.
@@ -123,6 +128,11 @@ impl Process {
     /// Sends one message to all.
     fn gather<T: Serialize + DeserializeOwned>(&self, message: &T) -> Result<Vec<T>, SearchError> {
         self.deliver(vec![encode(message); self.count])
+    }
+
+    /// Returns whether the condition holds in any process.
+    pub(crate) fn any(&self, condition: bool) -> Result<bool, SearchError> {
+        Ok(self.gather(&condition)?.contains(&true))
     }
 
     fn deliver<T: DeserializeOwned>(
@@ -149,8 +159,8 @@ impl Process {
     }
 
     /// The process that knows whether a fingerprint was met. Tables place it by other bits.
-    fn owner(&self, fingerprint: u64) -> usize {
-        (usize::from((fingerprint >> 8) as u16) * self.count) >> u16::BITS
+    fn owner(&self, fingerprint: Fingerprint) -> usize {
+        (usize::from((fingerprint.low >> 8) as u16) * self.count) >> u16::BITS
     }
 
     /// The process that has the steps out of a state, for liveness.
@@ -162,13 +172,14 @@ impl Process {
 /// Covers the space, and answers the questions about liveness.
 pub(crate) fn search(
     model: &mut dyn Reloading,
+    signer: &mut dyn Signer,
     setting: &Setting<'_>,
     questions: &[Liveness],
     process: &Process,
     identity: Identity,
 ) -> Result<(Vec<Answer>, Explored), SearchError> {
     process.attend(|| {
-        let explored = search::explore(model, setting, process, identity)?;
+        let explored = search::explore(model, signer, setting, process, identity)?;
         Ok((
             liveness::violations(&explored, questions, setting.clock, process)?,
             explored,
@@ -183,7 +194,7 @@ fn encode(message: &impl Serialize) -> bytes::Bytes {
 }
 
 /// What all processes panic with where the model did in one of them.
-struct ModelPanicked;
+struct ModelPanicked(String);
 
 /// Why all processes end early.
 enum End {

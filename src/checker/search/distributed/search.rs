@@ -8,18 +8,23 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Instant;
 
 use indexmap::IndexSet;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::{End, ModelPanicked, Process};
 use crate::search::backend::SearchError;
 use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{
-    Entry, Expansion, Identity, Reloading, SAVE_EVERY, Standing, Store, Sums, Tree,
+    Disk, Entry, Expansion, Identity, Reloading, SAVE_EVERY, Standing, Store, Sums, Tree,
 };
-use crate::search::edges::{Edges, Instance};
-use crate::search::limits::{Notice, Stop};
+use crate::search::edges::Edges;
+use crate::search::fairness::Instance;
+use crate::search::fingerprint::Fingerprint;
+use crate::search::invalid::panic_message;
+use crate::search::limits::{Clock, Limits, Notice, Stop};
 use crate::search::notes::Notes;
 use crate::search::progress::Reports;
+use crate::search::signature::{Signature, Signer};
 use crate::search::visited::Visited;
 
 /// States that a process expands in a round, and at once.
@@ -29,14 +34,11 @@ const TURN: usize = 2048;
 /// Successors that a process remembers, and so need not ask for again.
 const REMEMBERED: usize = 1 << 20;
 
-/// One layer in so many is kept by all if it is small, since ways to later states begin there.
-const KEEP_EVERY: usize = 8;
-const MAX_KEPT: usize = 2048;
-
 /// As [`explore`](crate::search::bfs::explore) in one process. Steps and predicates are kept for the states whose
 /// [home](Process::home) this is.
 pub(super) fn explore(
     model: &mut dyn Reloading,
+    signer: &mut dyn Signer,
     setting: &Setting<'_>,
     process: &Process,
     identity: Identity,
@@ -55,6 +57,7 @@ pub(super) fn explore(
     };
     let mut search = Search {
         model,
+        signer,
         setting,
         process,
         store,
@@ -70,7 +73,7 @@ pub(super) fn explore(
         explored,
     };
     search.explored.stop = End::apart(search.run(standing))?.err();
-    search.save()?;
+    search.explored.complete &= search.explored.stop.is_none();
     search.explored.instances = search.instances.into_iter().collect();
     Ok(search.explored)
 }
@@ -100,6 +103,7 @@ fn agree_on_search(
         "limits of states and depth",
         format!("{:?}", (setting.limits.max_states, setting.max_depth)),
     ));
+    fields.push(("fail-fast setting", setting.fails_fast.to_string()));
     let values: Vec<String> = fields.iter().map(|(_, value)| value.clone()).collect();
     for (process, theirs) in process.gather(&values)?.into_iter().enumerate() {
         if let Some(((what, expected), found)) = fields
@@ -141,6 +145,7 @@ struct Findings {
     /// The child that settles each claim.
     found: Vec<Option<usize>>,
     actions: Vec<u64>,
+    cut: u64,
     /// Of the fingerprints of what it expanded, and of the children.
     sums: Sums,
     notes: Notes,
@@ -157,23 +162,43 @@ struct Child {
 }
 
 /// Why a process could not expand its share.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 enum Trouble {
     Unstable,
-    Panicked,
+    Panicked(String),
+}
+
+/// Calls the model. `None` means that a step is no longer there.
+fn attempt<T>(call: impl FnOnce() -> Option<T>) -> Result<T, Trouble> {
+    let result = catch_unwind(AssertUnwindSafe(call));
+    let result = result.map_err(|panic| Trouble::Panicked(panic_message(&*panic)))?;
+    result.ok_or(Trouble::Unstable)
+}
+
+/// Returns the result of every process. If one had trouble, all fail alike.
+fn gather_all<T: Serialize + DeserializeOwned>(
+    process: &Process,
+    own: &Result<T, Trouble>,
+) -> Result<Vec<T>, SearchError> {
+    match process.gather(own)?.into_iter().collect() {
+        Ok(all) => Ok(all),
+        Err(Trouble::Unstable) => Err(SearchError::Unstable),
+        Err(Trouble::Panicked(message)) => resume_unwind(Box::new(ModelPanicked(message))),
+    }
 }
 
 /// What an owner was asked in a round.
 #[derive(Default)]
 struct Asked {
     /// The fingerprints that were new, in their order.
-    new: Vec<u64>,
+    new: Vec<Fingerprint>,
     /// What each process asked for, by numbers of [`Search::owned`].
     numbers: Vec<Vec<u32>>,
 }
 
 struct Search<'a> {
     model: &'a mut dyn Reloading,
+    signer: &'a mut dyn Signer,
     setting: &'a Setting<'a>,
     process: &'a Process,
     store: Option<Store<'a>>,
@@ -195,21 +220,37 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
-        match standing {
-            Some(standing) => self.resume(standing)?,
-            None => self.round(1, true, |search| {
+        if let Some(standing) = standing {
+            // An unverified checkpoint decides nothing.
+            self.resume(standing)
+                .inspect_err(|_| self.explored.found.fill(None))?;
+        }
+        let expanded = End::apart(self.expand_layers())?;
+        self.save()?;
+        if self.explored.complete {
+            self.agree_on_signature(Some(self.setting.clock))?;
+        }
+        expanded.map_err(End::Limit)
+    }
+
+    fn expand_layers(&mut self) -> Result<(), End> {
+        if self.explored.ancestry.families() == 0 {
+            self.round(1, true, |search| {
                 if search.process.index == 0 {
                     search
                         .expansion
                         .begin(search.model.frontier(), search.setting.compiled);
                 }
                 Some(0)
-            })?,
+            })?;
         }
+        let memory = self
+            .setting
+            .limits
+            .memory
+            .unwrap_or_else(|| Limits::default_memory(Disk::DEFAULT_MEMORY));
         while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
-            let is_kept = is_whole
-                && layer.len() <= MAX_KEPT
-                && self.explored.depth().is_multiple_of(KEEP_EVERY);
+            let is_kept = is_whole && self.model.is_worth_keeping(layer.len(), memory);
             self.model.enter(layer.start, is_kept);
             self.explored.ancestry.index(&mut self.index);
             let length = SHARE * self.process.count as u32;
@@ -218,21 +259,31 @@ impl Search<'_> {
                 self.round(end + 1, end == layer.end, |search| {
                     search.expand(first..end, is_kept)
                 })?;
-                let Setting {
-                    clock, observer, ..
-                } = self.setting;
-                self.reports.tell(
-                    &self.explored,
-                    self.explored.states() - end as usize,
-                    clock,
-                    *observer,
-                );
+                let queue = self.explored.states() - end as usize;
+                self.reports.tell(&self.explored, queue, self.setting);
             }
         }
         Ok(())
     }
 
-    fn resume(&mut self, mut standing: Standing) -> Result<(), SearchError> {
+    /// Returns the signature of the explored states, unless another process has a model that behaves differently.
+    fn agree_on_signature(&mut self, clock: Option<&Clock<'_>>) -> Result<Signature, End> {
+        let own = attempt(|| Some(self.signer.sign(&self.explored, clock)));
+        let all: Result<Vec<_>, _> = gather_all(self.process, &own)?.into_iter().collect();
+        let all = all.map_err(End::Limit)?;
+        let own = all[self.process.index];
+        match all.iter().position(|theirs| *theirs != own) {
+            None => Ok(own),
+            Some(process) => Err(End::Failed(SearchError::Unlike {
+                process,
+                what: Signature::NAME.to_owned(),
+                found: all[process].to_string(),
+                expected: own.to_string(),
+            })),
+        }
+    }
+
+    fn resume(&mut self, mut standing: Standing) -> Result<(), End> {
         if let Some(store) = &mut self.store {
             store.each_known(|fingerprint, id| {
                 self.owned.insert(fingerprint);
@@ -243,7 +294,12 @@ impl Search<'_> {
         self.instances
             .extend(standing.instances.take().unwrap_or_default());
         self.sums = standing.sums;
+        let saved = standing.signature;
         standing.restore(&mut self.explored, self.setting.notes);
+        let own = self.agree_on_signature(Some(self.setting.clock))?;
+        self.store
+            .iter()
+            .try_for_each(|store| store.verify(saved, own))?;
         let notice = Notice::Resumed {
             states: self.explored.states(),
             depth: self.explored.depth(),
@@ -264,6 +320,7 @@ impl Search<'_> {
         self.expansion.families = own.start + 1;
         self.expansion.found.clone_from(&self.explored.found);
         self.expansion.actions.fill(0);
+        self.expansion.cut = 0;
         let tree = Tree {
             ancestry: &self.explored.ancestry,
             index: &self.index,
@@ -294,15 +351,10 @@ impl Search<'_> {
         ends_layer: bool,
         expand: impl FnOnce(&mut Self) -> Option<u64>,
     ) -> Result<(), End> {
-        let expanded = catch_unwind(AssertUnwindSafe(|| expand(self)));
-        let expanded = expanded.map_or(Err(Trouble::Panicked), |sum| sum.ok_or(Trouble::Unstable));
+        let expanded = attempt(|| expand(self));
         let (are_new, asked) = self.ask_owners()?;
         let findings = expanded.map(|sum| self.findings(&are_new, sum));
-        let all: Vec<Findings> = match self.process.gather(&findings)?.into_iter().collect() {
-            Ok(all) => all,
-            Err(Trouble::Unstable) => return Err(SearchError::Unstable.into()),
-            Err(Trouble::Panicked) => resume_unwind(Box::new(ModelPanicked)),
-        };
+        let all = gather_all(self.process, &findings)?;
         let new: usize = all.iter().map(|findings| findings.children.len()).sum();
         if self.explored.states() + new > self.setting.limits.state_limit() {
             return Err(End::Limit(Stop::States));
@@ -385,6 +437,7 @@ impl Search<'_> {
             instances: self.model.frontier().instances(),
             found: found.collect(),
             actions: actions.clone(),
+            cut: self.expansion.cut,
             notes: self.setting.notes.lock().clone(),
             stop: clock.stop().or_else(|| clock.memory().stop()),
             wants_save: self.saved.elapsed() >= SAVE_EVERY,
@@ -404,13 +457,13 @@ impl Search<'_> {
             findings
                 .bits
                 .extend(graph.as_ref().map(|(bits, _)| bits[at]));
-            findings.sums.next = findings.sums.next.wrapping_add(new.fingerprint);
+            findings.sums.next = findings.sums.next.wrapping_add(new.fingerprint.low);
         }
         findings
     }
 
     /// Adds what the next process has found. `owned` are the fingerprints of the children that this one owns.
-    fn take(&mut self, findings: &Findings, owned: &mut impl Iterator<Item = u64>) {
+    fn take(&mut self, findings: &Findings, owned: &mut impl Iterator<Item = Fingerprint>) {
         let first = self.explored.states();
         for (at, child) in findings.children.iter().enumerate() {
             let (id, bits) = ((first + at) as u32, findings.bits.get(at));
@@ -433,7 +486,8 @@ impl Search<'_> {
             *all += of_these;
             self.explored.transitions += of_these;
         }
-        self.instances.extend(&findings.instances);
+        self.explored.cut += findings.cut;
+        self.instances.extend(findings.instances.iter().cloned());
         self.setting.notes.lock().merge(&findings.notes);
         self.sums.current = self.sums.current.wrapping_sub(findings.sums.current);
         self.sums.next = self.sums.next.wrapping_add(findings.sums.next);
@@ -478,23 +532,20 @@ impl Search<'_> {
         }
     }
 
-    fn save(&mut self) -> Result<(), SearchError> {
-        let (Some(store), 1..) = (&mut self.store, self.explored.ancestry.families()) else {
+    fn save(&mut self) -> Result<(), End> {
+        if self.store.is_none() || self.explored.ancestry.families() == 0 {
             return Ok(());
-        };
-        let instances = self.instances.iter().copied().collect();
-        let standing = Standing::of(
-            &self.explored,
-            instances,
-            self.sums,
-            self.setting.notes.lock().clone(),
-        );
-        store
-            .written()
-            .and_then(|()| store.save(standing))
-            .map_err(SearchError::io(store.directory()))?;
+        }
+        let signature = self.agree_on_signature(None)?;
+        let instances = self.instances.iter().cloned().collect();
+        let notes = self.setting.notes.lock().clone();
+        let standing = Standing::of(&self.explored, instances, self.sums, signature, notes);
+        if let Some(store) = &mut self.store {
+            let saved = store.written().and_then(|()| store.save(standing));
+            saved.map_err(SearchError::io(store.directory()))?;
+        }
         self.saved = Instant::now();
         // Nobody saves again before all have saved.
-        self.process.gather(&()).map(drop)
+        Ok(self.process.gather(&()).map(drop)?)
     }
 }

@@ -8,7 +8,7 @@ pub(crate) struct Move {
     pub(crate) kind: u16,
     /// What fairness is owed to, or [`PLAIN`].
     ///
-    /// [`PLAIN`]: crate::search::edges::PLAIN
+    /// [`PLAIN`]: crate::search::fairness::PLAIN
     pub(crate) label: u32,
     /// What becomes of each part that changes.
     pub(crate) changes: Vec<(u8, Becomes)>,

@@ -14,11 +14,12 @@ pub(crate) use tables::{Asked, Missing, Question, View};
 
 use super::audit;
 use super::defects::{Defect, has};
-use super::edges::{Instance, PLAIN};
+use super::fairness::{Instance, PLAIN};
 use super::frontier::{Detail, Frontier, PIECE, Steps};
+use super::identifier::Identifier;
 use super::limits::Clock;
 use super::pool::ThreadPool;
-use super::visited::{UNKNOWN, Visited, fingerprint};
+use super::visited::{UNKNOWN, Visited};
 
 /// Pieces that each thread expands before their successors are numbered.
 const PIECES: usize = 8;
@@ -60,6 +61,7 @@ pub(crate) struct Sample {
 /// The layers of a search, as rows.
 pub(crate) struct Memoized<'a> {
     known: Known<'a>,
+    identifier: &'a Identifier,
     width: usize,
     has_liveness: bool,
     pool: ThreadPool,
@@ -109,6 +111,7 @@ impl<'a> Memoized<'a> {
     pub(crate) fn new(
         learner: Box<dyn Learner + 'a>,
         machine: Machine,
+        identifier: &'a Identifier,
         pool: ThreadPool,
         detail: Detail,
         is_audited: bool,
@@ -116,6 +119,7 @@ impl<'a> Memoized<'a> {
         Memoized {
             width: learner.width(),
             known: Known { machine, learner },
+            identifier,
             has_liveness: detail == Detail::Graph,
             pool,
             layer: VecDeque::new(),
@@ -279,7 +283,7 @@ impl Frontier for Memoized<'_> {
         let unknown = self.known.learner.initial(&mut self.known.machine);
         let fingerprints = unknown
             .chunks_exact(self.width)
-            .map(|row| fingerprint(&row));
+            .map(|row| self.identifier.identify(row));
         let steps = Steps::beginning(fingerprints.collect());
         self.block = vec![Expanded {
             from: Piece::default(),
@@ -327,9 +331,9 @@ impl Frontier for Memoized<'_> {
         for (piece, moves) in &complete {
             self.audit(piece, moves);
         }
-        let has_liveness = self.has_liveness;
+        let (identifier, has_liveness) = (self.identifier, self.has_liveness);
         let looked_up = self.pool.share(complete, |(piece, moves)| {
-            look_up(visited, piece, moves, width, has_liveness)
+            look_up(visited, identifier, piece, moves, width, has_liveness)
         });
         let (steps, block) = looked_up.into_iter().unzip();
         self.block = block;
@@ -410,13 +414,14 @@ fn expand(machine: &Machine, rows: &[u32], width: usize) -> Moves {
 
 fn look_up(
     visited: &Visited,
+    identifier: &Identifier,
     from: Piece,
     moves: Moves,
     width: usize,
     has_liveness: bool,
 ) -> (Steps, Expanded) {
     let rows = moves.targets.chunks_exact(width);
-    let fingerprints: Vec<u64> = rows.map(|row| fingerprint(&row)).collect();
+    let fingerprints: Vec<_> = rows.map(|row| identifier.identify(row)).collect();
     let mut steps = Steps {
         counts: moves.counts,
         kinds: moves.kinds,

@@ -1,0 +1,160 @@
+//! Finds the steps of a saved counterexample in a model that may have changed since.
+//!
+//! No part of a saved step identifies it: positions and client numbers shift, texts get reworded or leave out fields,
+//! and state digests change with every new field. So every plausible reading is tried, and a counterexample counts as
+//! repaired only if none violates the property.
+
+use std::collections::HashSet;
+
+use super::format::Counterexample;
+use super::path::Path;
+use crate::model::{Action, Description, RecordedAction, State};
+use crate::readable;
+
+/// The maximum number of steps that are tried beyond the length of the counterexample.
+const MAX_DETOURS: usize = 20_000;
+
+/// The evidence that an action is the saved one, strongest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    TextAndIdentity,
+    Text,
+    /// It has the saved JSON form or, without one, leads to the saved state.
+    Identity,
+    /// Nothing matches, and states have changed too, so any action may be the saved one under a new name.
+    Guess,
+}
+
+pub(super) enum Reading {
+    /// A path that violates the property.
+    Violating(Path),
+    /// No reading violates the property. The path is the most plausible one, up to a step that is not enabled.
+    Harmless(Path),
+    /// There are too many readings to try.
+    Ambiguous,
+}
+
+pub(super) struct Matcher<'a> {
+    pub(super) model: &'a Description<'a>,
+    pub(super) recorded: &'a Counterexample,
+    pub(super) actions: &'a [RecordedAction],
+}
+
+impl Matcher<'_> {
+    /// Tries the readings from each initial state that may be the saved one. Returns `None` if there is no such state.
+    pub(super) fn read(&self, violates: &dyn Fn(&Path) -> bool) -> Option<Reading> {
+        let mut initial = self.model.initial();
+        let is_saved = |state: &State| self.model.has_digest(state, &self.recorded.init);
+        if initial.iter().any(is_saved) {
+            initial.retain(is_saved);
+        }
+        let search = |weakest| {
+            let readings = initial
+                .iter()
+                .map(|first| self.search(first, weakest, violates));
+            readings.min_by_key(|reading| match reading {
+                Reading::Violating(_) => 0,
+                Reading::Ambiguous => 1,
+                Reading::Harmless(path) => usize::MAX - path.actions.len(),
+            })
+        };
+        let reading = search(Evidence::Identity)?;
+        let is_stuck =
+            matches!(&reading, Reading::Harmless(path) if path.actions.len() < self.actions.len());
+        let guessed = is_stuck.then(|| search(Evidence::Guess)).flatten();
+        guessed
+            .filter(|it| matches!(it, Reading::Violating(_)))
+            .or(Some(reading))
+    }
+
+    /// Searches depth first, most plausible step first.
+    fn search(
+        &self,
+        initial: &State,
+        weakest: Evidence,
+        violates: &dyn Fn(&Path) -> bool,
+    ) -> Reading {
+        let mut path = Path::new(initial.clone());
+        let (mut longest, mut pending, mut seen) = (path.clone(), Vec::new(), HashSet::new());
+        for _ in 0..self.actions.len() + MAX_DETOURS {
+            let (at, before) = (path.actions.len(), pending.len());
+            // Only a liveness violation depends on how a state was reached.
+            let is_new = self.recorded.kind.is_liveness() || seen.insert((at, path.last().clone()));
+            if at < self.actions.len() && is_new {
+                let steps = self.candidates(path.last(), at, weakest).into_iter();
+                pending.extend(steps.rev().map(|step| (at, step)));
+            }
+            if pending.len() == before {
+                if violates(&path) {
+                    return Reading::Violating(path);
+                }
+                if at > longest.actions.len() {
+                    longest = path.clone();
+                }
+            }
+            let Some((at, (action, next))) = pending.pop() else {
+                return Reading::Harmless(longest);
+            };
+            path.actions.truncate(at);
+            path.states.truncate(at + 1);
+            path.push(action, next);
+        }
+        Reading::Ambiguous
+    }
+
+    /// Returns the transitions that may be the saved step with this index, most plausible first.
+    fn candidates(&self, state: &State, at: usize, weakest: Evidence) -> Vec<(Action, State)> {
+        let (model, saved, steps) = (self.model, &self.actions[at], &self.recorded.steps);
+        let listed = model.listed(state);
+        let texts: Vec<_> = listed
+            .iter()
+            .map(|it| self.new_text(it, at).is_none())
+            .collect();
+        let is_position = matches!(saved, RecordedAction::Position(_));
+        let may_be_renamed = is_position && !texts.contains(&true);
+        let source = at
+            .checked_sub(1)
+            .map_or(&self.recorded.init, |at| &steps[at].state);
+        let may_guess =
+            may_be_renamed && weakest == Evidence::Guess && !model.has_digest(state, source);
+        let mut candidates = Vec::new();
+        for (action, has_text) in listed.into_iter().zip(texts) {
+            let has_value = !is_position && saved.matches(&action);
+            let next =
+                (has_text || has_value || may_be_renamed).then(|| model.successor(state, &action));
+            let Some(next) = next.flatten() else {
+                continue;
+            };
+            let has_identity =
+                has_value || is_position && model.has_digest(&next, &steps[at].state);
+            let evidence = match (has_text, has_identity) {
+                (true, true) => Evidence::TextAndIdentity,
+                (true, false) => Evidence::Text,
+                (false, true) => Evidence::Identity,
+                (false, false) if may_guess => Evidence::Guess,
+                (false, false) => continue,
+            };
+            candidates.push((evidence, (action, next)));
+        }
+        candidates.sort_by_key(|(evidence, (action, _))| (*evidence, !saved.matches(action)));
+        candidates.into_iter().map(|(_, step)| step).collect()
+    }
+
+    /// Returns the action's text, unless it is that of the saved step with this index.
+    pub(super) fn new_text(&self, action: &Action, at: usize) -> Option<String> {
+        let saved = &self.recorded.steps[at].text;
+        let text = readable::visible(&self.model.describe(action));
+        // The last step to a failure has the reason after its text.
+        let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));
+        let is_reordered =
+            || text.len() == saved.len() && text.contains('{') && items(&text) == items(saved);
+        (text != *saved && !has_reason && !is_reordered()).then_some(text)
+    }
+}
+
+/// Returns the parts of a text in sorted order, because hash sets and maps print theirs in any order.
+fn items(text: &str) -> Vec<&str> {
+    let mut items: Vec<_> = text.split(['{', ',', '}']).map(str::trim).collect();
+    items.sort_unstable();
+    items
+}

@@ -1,0 +1,59 @@
+//! Errors and warnings for checks that prove nothing, or less than they seem to.
+
+use super::findings::Job;
+use super::report::Run;
+use crate::model::{COMPUTABLE, Description, Kind};
+use crate::search::bfs::Explored;
+use crate::search::invalid::refuse;
+
+/// The property that a warning violates in a strict check.
+pub(super) const NO_WARNINGS: &str = "no_warnings";
+
+/// Refuses a model that cannot be checked.
+pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
+    let schema = model.schema();
+    if let Some(why) = model.mistake() {
+        refuse(why);
+    }
+    let (variant, violates) = job.variant.unwrap_or_default();
+    for name in violates {
+        let mut all = schema
+            .properties
+            .iter()
+            .chain(&schema.skipped)
+            .chain(&schema.omitted);
+        let why = match all.find(|p| p.doc.name == *name).map(|p| p.kind) {
+            None if *name != COMPUTABLE => "which is none of its properties",
+            Some(Kind::Sometimes) => "but no path violates a `sometimes`",
+            _ => continue,
+        };
+        refuse(format_args!(
+            "variant `{variant}` must violate `{name}`, {why}"
+        ));
+    }
+}
+
+/// Returns the warnings about a search. A variant has none, because its pass is a counterexample.
+pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if run.is_correct() && model.properties.is_empty() {
+        warnings.push("no property is checked".to_owned());
+    }
+    if !run.is_correct() || !run.complete {
+        return warnings;
+    }
+    for (property, trigger) in model.properties.iter().zip(&explored.found) {
+        if property.kind == Kind::LeadsTo && trigger.is_none() {
+            warnings.push(format!(
+                "`{}` is never triggered: its premise holds in no state",
+                property.doc.name
+            ));
+        }
+    }
+    let untaken = run.actions.iter().filter(|(_, count)| **count == 0);
+    let untaken: Vec<_> = untaken.map(|(kind, _)| kind.as_str()).collect();
+    if !untaken.is_empty() {
+        warnings.push(format!("actions never taken: {}", untaken.join(", ")));
+    }
+    warnings
+}

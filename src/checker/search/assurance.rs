@@ -1,0 +1,59 @@
+//! The conditions under which a search reached its verdicts.
+
+use std::fmt;
+
+use serde::Serialize;
+
+/// How a search decided whether two states are equal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Comparison {
+    /// By `==`, on every fingerprint hit.
+    Exact,
+    /// By fingerprint, and by `==` for a sample of states.
+    Sampled,
+}
+
+/// The conditions under which a search reached its verdicts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Assurance {
+    /// How states were compared.
+    pub comparison: Comparison,
+    /// 64 or 128.
+    pub fingerprint_bits: u32,
+    /// The seed of the hash function.
+    pub fingerprint_seed: u64,
+    /// Whether symmetry reduction was on.
+    pub symmetry: bool,
+    /// Transitions that `within_boundary` cut off. `None` unless the search was complete.
+    pub cut_transitions: Option<u64>,
+    /// Signs that the check is vacuous.
+    pub warnings: Vec<String>,
+}
+
+/// Writes one line, without the warnings.
+impl fmt::Display for Assurance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let bits = self.fingerprint_bits;
+        match self.comparison {
+            Comparison::Exact => write!(f, "states compared exactly")?,
+            Comparison::Sampled => write!(
+                f,
+                "states compared by {bits}-bit fingerprint, and a sample by Eq"
+            )?,
+        }
+        if self.fingerprint_seed != 0 {
+            write!(f, "; fingerprint seed {}", self.fingerprint_seed)?;
+        }
+        if self.symmetry {
+            write!(f, "; symmetry reduction on")?;
+        }
+        match self.cut_transitions {
+            None | Some(0) => Ok(()),
+            Some(1) => write!(f, "; 1 transition cut by the boundary"),
+            Some(cut) => write!(f, "; {cut} transitions cut by the boundary"),
+        }
+    }
+}

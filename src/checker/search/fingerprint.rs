@@ -1,0 +1,193 @@
+//! Fingerprints: XXH3 over the bytes that `Hash` writes.
+
+use std::hash::{Hash, Hasher};
+
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+/// The longest input that XXH3 hashes without setting up its accumulators.
+const BLOCK: usize = 240;
+
+/// A hash of 64 or 128 bits that stands for a state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Fingerprint {
+    pub(crate) low: u64,
+    /// Zero in a 64-bit fingerprint, and only there.
+    pub(crate) high: u64,
+}
+
+/// The choice of a hash function.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Hashing {
+    pub(crate) seed: u64,
+    pub(crate) is_wide: bool,
+}
+
+impl Hashing {
+    #[inline(always)]
+    pub(crate) fn fingerprint<S: Hash + ?Sized>(self, value: &S) -> Fingerprint {
+        let mut hasher = BlockHasher {
+            block: [0; BLOCK],
+            len: 0,
+            // XXH3 only adds the seed to its key, so small seeds would give closely related functions.
+            seed: self.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15),
+        };
+        value.hash(&mut hasher);
+        let hash = hasher.digest();
+        let high = ((hash >> 64) as u64).max(1);
+        Fingerprint {
+            low: hash as u64,
+            high: if self.is_wide { high } else { 0 },
+        }
+    }
+
+    pub(crate) fn bits(self) -> u32 {
+        if self.is_wide { 128 } else { 64 }
+    }
+}
+
+/// Returns a 64-bit hash that is equal in every run and process.
+pub(crate) fn hash<S: Hash + ?Sized>(value: &S) -> u64 {
+    Hashing::default().fingerprint(value).low
+}
+
+/// Hashes one block at a time, each starting with the hash of the one before. XXH3's streaming hasher costs more to
+/// set up than a small state costs to compute.
+struct BlockHasher {
+    block: [u8; BLOCK],
+    len: usize,
+    seed: u64,
+}
+
+impl BlockHasher {
+    #[inline(always)]
+    fn digest(&self) -> u128 {
+        xxh3_128_with_seed(&self.block[..self.len], self.seed)
+    }
+
+    #[inline(never)]
+    fn write_across_blocks(&mut self, mut bytes: &[u8]) {
+        while let Some((head, rest @ [_, ..])) = bytes.split_at_checked(BLOCK - self.len) {
+            self.write(head);
+            let chained = self.digest();
+            self.len = 0;
+            self.write_u128(chained);
+            bytes = rest;
+        }
+        self.write(bytes);
+    }
+}
+
+impl Hasher for BlockHasher {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) {
+        let end = self.len.wrapping_add(bytes.len());
+        match self.block.get_mut(self.len..end) {
+            Some(room) => {
+                room.copy_from_slice(bytes);
+                self.len = end;
+            }
+            None => self.write_across_blocks(bytes),
+        }
+    }
+
+    /// Lengths and discriminants are small and frequent, so they get a short, prefix-free encoding.
+    #[inline]
+    fn write_usize(&mut self, number: usize) {
+        self.write_u8(number.min(0xff) as u8);
+        if number >= 0xff {
+            self.write_across_blocks(&number.to_le_bytes());
+        }
+    }
+
+    fn finish(&self) -> u64 {
+        self.digest() as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STATES: usize = 1 << 18;
+
+    fn colliding_pairs(hashes: impl Iterator<Item = u64>) -> f64 {
+        let mut hashes = Vec::from_iter(hashes);
+        hashes.sort_unstable();
+        let runs = hashes.chunk_by(|a, b| a == b).map(<[_]>::len);
+        runs.map(|run| run * (run - 1) / 2).sum::<usize>() as f64
+    }
+
+    /// Whole halves must not collide, and windows of 26 bits must collide as often as random numbers do.
+    fn assert_birthday_bound<S: Hash>(state: impl Fn(usize) -> S) {
+        let expected = (STATES * STATES / 2) as f64 / f64::from(1 << 26);
+        for seed in [0, 1] {
+            let hashing = Hashing {
+                seed,
+                is_wide: true,
+            };
+            let all = (0..STATES).map(|n| hashing.fingerprint(&state(n)));
+            let halves: (Vec<_>, Vec<_>) = all.map(|it| (it.low, it.high)).unzip();
+            for half in <[_; 2]>::from(halves) {
+                assert_eq!(colliding_pairs(half.iter().copied()), 0.0, "seed {seed}");
+                for shift in [0, 19, 38] {
+                    let pairs = colliding_pairs(half.iter().map(|hash| hash << shift >> 38));
+                    let deviations = (pairs - expected).abs() / expected.sqrt();
+                    assert!(
+                        deviations < 5.0,
+                        "seed {seed}: {pairs} pairs, not {expected}"
+                    );
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn signed_states_meet_the_birthday_bound() {
+        let digits = |n: usize| [0, 6, 12].map(|shift| (n >> shift & 63) as i64 - 32);
+        assert_birthday_bound(|n| <(_, _, _)>::from(digits(n)));
+        assert_birthday_bound(|n| digits(n).map(|digit| digit as i32));
+        assert_birthday_bound(|n| n as i64 - 100_000);
+    }
+
+    #[test]
+    fn sparse_states_of_several_blocks_meet_the_birthday_bound() {
+        assert_birthday_bound(|n| {
+            let mut bytes = [0_u8; 512];
+            bytes[n % 512] |= 0x01;
+            bytes[n / 512] |= 0x80;
+            bytes
+        });
+    }
+
+    #[test]
+    fn nested_states_meet_the_birthday_bound() {
+        // Every way to split 19 equal elements into lists.
+        assert_birthday_bound(|n| {
+            let places = Vec::from_iter(0..19);
+            let lists = places.chunk_by(|place, _| n >> place & 1 == 1);
+            Vec::from_iter(lists.map(|list| vec![Some(255_usize); list.len()]))
+        });
+    }
+
+    #[test]
+    fn permuted_states_meet_the_birthday_bound() {
+        assert_birthday_bound(|mut n| {
+            let mut items = [0_u64, 1, 2, 3, 4, 5, 6, 7, 8];
+            for last in (1..9).rev() {
+                items.swap(last, n % (last + 1));
+                n /= last + 1;
+            }
+            items
+        });
+    }
+
+    #[test]
+    fn seed_changes_the_fingerprint() {
+        let hashing = Hashing {
+            seed: 1,
+            is_wide: false,
+        };
+        assert_ne!(hashing.fingerprint(&7).low, hash(&7));
+    }
+}

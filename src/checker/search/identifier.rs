@@ -1,0 +1,166 @@
+//! Gives unequal states different fingerprints, even where `Hash` is coarser than `Eq`.
+//!
+//! The first states are all kept, and compared on every fingerprint hit. Later ones are sampled by fingerprint, so both
+//! states of a collision are in the sample or neither is. After a collision, all states are kept.
+
+use std::any::{Any, TypeId};
+use std::borrow::Borrow;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{OnceLock, PoisonError, RwLock};
+
+use foldhash::HashMap;
+
+use super::defects::{Defect, has};
+use super::fingerprint::{Fingerprint, Hashing};
+use super::invalid::refuse;
+
+/// A space of up to this many states is checked completely, and a larger one by sample.
+pub(crate) const SMALL_SPACE: usize = 10_000;
+/// The sample starts at one fingerprint in `FIRST_INTERVAL`, and thins by half after every `SAMPLES` states.
+const FIRST_INTERVAL: u64 = 64;
+const SAMPLES: usize = 2048;
+
+/// Why a collision cannot be resolved.
+pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot resolve that";
+
+/// A table of values by fingerprint.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Identifier {
+    hashing: Hashing,
+    is_exact: bool,
+    /// Whether a collision is an error: its resolution depends on the order in which values arrive.
+    is_shared: bool,
+    /// A fingerprint is in the sample if it has none of these bits.
+    mask: AtomicU64,
+    kept: RwLock<HashMap<Fingerprint, Box<dyn Kept>>>,
+    collision: OnceLock<String>,
+}
+
+trait Kept: Any + Debug + Send + Sync {}
+
+impl<T: Any + Debug + Send + Sync> Kept for T {}
+
+/// A borrowed value of any type.
+trait Probe: Debug {
+    fn equals(&self, kept: &dyn Any) -> bool;
+    fn keep(&self) -> Box<dyn Kept>;
+}
+
+impl<S: PartialEq + Debug + ToOwned<Owned: Kept> + ?Sized> Probe for &S {
+    fn equals(&self, kept: &dyn Any) -> bool {
+        kept.downcast_ref::<S::Owned>().map(Borrow::borrow) == Some(*self)
+    }
+
+    fn keep(&self) -> Box<dyn Kept> {
+        Box::new(S::to_owned(self))
+    }
+}
+
+/// Unwinds a search whose sample had a collision: states outside the sample may have been merged.
+struct Restart;
+
+impl Identifier {
+    pub(crate) fn new(hashing: Hashing, is_exact: bool, is_shared: bool) -> Self {
+        Identifier {
+            hashing,
+            is_exact,
+            is_shared,
+            ..Identifier::default()
+        }
+    }
+
+    /// Returns the state's fingerprint. Must be called within [`restarting`], unless the table is exact or shared.
+    #[inline(always)]
+    pub(crate) fn identify<S>(&self, state: &S) -> Fingerprint
+    where
+        S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
+    {
+        let mut fingerprint = self.hashing.fingerprint(state);
+        if has(Defect::MergedStates) {
+            fingerprint.low <<= 56;
+        } else if fingerprint.low & self.mask.load(Ordering::Relaxed) == 0 {
+            return self.resolve(fingerprint, &state);
+        }
+        fingerprint
+    }
+
+    /// Returns a number that only equal keys of one type share. The table must be exact.
+    pub(crate) fn number<K>(&self, key: &K) -> u64
+    where
+        K: Hash + PartialEq + Clone + Any + Debug + Send + Sync,
+    {
+        let fingerprint = self.hashing.fingerprint(&(TypeId::of::<K>(), key));
+        self.resolve(fingerprint, &key).low
+    }
+
+    /// Returns the first two unequal values that had one fingerprint, as text.
+    pub(crate) fn collision(&self) -> Option<&str> {
+        self.collision.get().map(String::as_str)
+    }
+
+    pub(crate) fn is_exact(&self) -> bool {
+        self.is_exact || self.collision().is_some()
+    }
+
+    /// Probes linearly from `fingerprint` for one that is free or belongs to an equal value.
+    #[cold]
+    fn resolve(&self, mut fingerprint: Fingerprint, value: &dyn Probe) -> Fingerprint {
+        loop {
+            let table = self.kept.read().unwrap_or_else(PoisonError::into_inner);
+            while let Some(kept) = table.get(&fingerprint) {
+                if value.equals(&**kept) {
+                    return fingerprint;
+                }
+                self.collide(kept, value);
+                fingerprint.low = fingerprint.low.wrapping_add(0x9e37_79b9_7f4a_7c15);
+            }
+            drop(table);
+            if self.insert(fingerprint, value.keep()) {
+                return fingerprint;
+            }
+        }
+    }
+
+    /// Returns false if another thread took the fingerprint first.
+    fn insert(&self, fingerprint: Fingerprint, value: Box<dyn Kept>) -> bool {
+        let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
+        let before = table.len();
+        table.entry(fingerprint).or_insert(value);
+        if table.len() > SMALL_SPACE && !self.is_exact() {
+            let halvings = (table.len() - SMALL_SPACE) / SAMPLES;
+            self.mask
+                .store((FIRST_INTERVAL << halvings) - 1, Ordering::Relaxed);
+        }
+        table.len() > before
+    }
+
+    fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
+        let both = self
+            .collision
+            .get_or_init(|| format!("  {one:?}\n  {other:?}"));
+        if self.is_shared {
+            refuse(format_args!(
+                "two unequal values have one fingerprint:\n{both}\n{SHARED}: make `Hash` cover all that `==` \
+                 compares or, if it does, change the fingerprint seed"
+            ));
+        }
+        if self.mask.swap(0, Ordering::Relaxed) != 0 {
+            resume_unwind(Box::new(Restart));
+        }
+    }
+}
+
+/// Runs `search`, and runs it again if an [`Identifier`] became exact after it had skipped states.
+pub(crate) fn restarting<T>(search: impl Fn() -> T) -> T {
+    loop {
+        match catch_unwind(AssertUnwindSafe(&search)) {
+            Ok(result) => return result,
+            Err(panic) if panic.is::<Restart>() => {}
+            Err(panic) => resume_unwind(panic),
+        }
+    }
+}

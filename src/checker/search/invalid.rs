@@ -1,0 +1,54 @@
+//! Mistakes in a model that turn up deep inside a search.
+//!
+//! They unwind, so that the search loop needs no error path. The payload is a string, as that of any panic.
+
+use std::any::Any;
+use std::fmt::Display;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use super::backend::SearchError;
+
+const INVALID: &str = "invalid model: ";
+const PANICKED: &str = "the model panicked in ";
+
+/// Unwinds with the reason why the model cannot be checked.
+pub(crate) fn refuse(why: impl Display) -> ! {
+    resume_unwind(Box::new(format!("{INVALID}{why}")))
+}
+
+/// Returns the reason that was passed to [`refuse`].
+pub(crate) fn refusal(message: &str) -> Option<&str> {
+    message.strip_prefix(INVALID)
+}
+
+/// Calls the model's code, and attributes a panic to that part of it.
+pub(crate) fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
+    catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| attribute(part, panic))
+}
+
+fn attribute(part: &str, panic: Box<dyn Any + Send>) -> ! {
+    resume_unwind(match SearchError::of_panic(&*panic) {
+        Some(_) => panic,
+        None => Box::new(format!("{PANICKED}{part}: {}", panic_message(&*panic))),
+    })
+}
+
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+    text.unwrap_or("without a message").to_owned()
+}
+
+impl SearchError {
+    /// Returns the error behind a panic that the model caused. For `concord-cli`; not part of the public API.
+    #[doc(hidden)]
+    pub fn of_panic(panic: &(dyn Any + Send)) -> Option<Self> {
+        let message = panic.downcast_ref::<String>()?;
+        let why = refusal(message).or(message.starts_with(PANICKED).then_some(message))?;
+        Some(Self::invalid(why))
+    }
+
+    pub(crate) fn invalid(why: impl Into<String>) -> Self {
+        SearchError::Invalid { why: why.into() }
+    }
+}

@@ -1,0 +1,42 @@
+//! The document `concord.check/1`: a [`Report`] with the fields that its exhaustive public types cannot gain.
+
+use concord_checker::checker::{Assurance, Judgement, Report, Run};
+use serde::Serialize;
+
+use super::Finished;
+
+#[derive(Serialize)]
+pub(super) struct Document<'a> {
+    schema: &'a str,
+    verdict: Judgement,
+    seconds: f64,
+    runs: Vec<AssuredRun<'a>>,
+    /// The warnings that concern no single run.
+    warnings: Vec<&'a str>,
+}
+
+#[derive(Serialize)]
+struct AssuredRun<'a> {
+    #[serde(flatten)]
+    run: &'a Run,
+    #[serde(flatten)]
+    assurance: &'a Option<Assurance>,
+}
+
+pub(super) fn of<'a>(
+    report: &'a Report,
+    done: &'a [Finished],
+    warning: Option<&'a str>,
+) -> Document<'a> {
+    let runs = done.iter().map(|done| AssuredRun {
+        run: &done.outcome.run,
+        assurance: &done.assurance,
+    });
+    Document {
+        schema: &report.schema,
+        verdict: report.verdict,
+        seconds: report.seconds,
+        runs: runs.collect(),
+        warnings: Vec::from_iter(warning),
+    }
+}

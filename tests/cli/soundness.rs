@@ -1,0 +1,199 @@
+//! The flags, warnings and errors that qualify a pass.
+
+use std::sync::Arc;
+
+use concord::models::check::Named;
+use concord::stateright::Model;
+use concord::{Check, cli, model};
+use serde_json::json;
+
+use crate::schemas::assert_valid;
+use crate::support::{Ran, with_console};
+
+/// Counts from `start` to `end`. The boundary excludes 7777.
+struct Count {
+    start: fn() -> Vec<u64>,
+    end: u64,
+}
+
+impl Model for Count {
+    type State = u64;
+    type Action = &'static str;
+
+    fn init_states(&self) -> Vec<u64> {
+        (self.start)()
+    }
+
+    fn actions(&self, count: &u64, actions: &mut Vec<&'static str>) {
+        actions.extend(["one", "two"].into_iter().filter(|_| *count < self.end));
+    }
+
+    fn next_state(&self, count: &u64, action: &'static str) -> Option<u64> {
+        Some(self.end.min(count + 1 + u64::from(action == "two")))
+    }
+
+    fn within_boundary(&self, count: &u64) -> bool {
+        *count != 7777
+    }
+}
+
+fn count_to(end: u64) -> Check<Count> {
+    let start = || vec![0];
+    Check::new(Count { start, end }).always_step("grows", |_, from, _, to| from < to)
+}
+
+fn small(end: u64) -> Check<Count> {
+    count_to(end).always("small", |_, count| *count < 4)
+}
+
+#[track_caller]
+fn command(models: &[Named], arguments: &str, code: i32, says: &str) -> Ran {
+    let ran = with_console(arguments, &Arc::default(), |arguments, console| {
+        cli::command_with(models.to_vec(), arguments, console)
+    });
+    let is_said = ran.output.contains(says) || ran.errors.contains(says);
+    assert!(ran.code == code && is_said, "{arguments}: {ran:?}");
+    ran
+}
+
+#[test]
+fn report_states_the_comparison_and_the_cuts() {
+    let models = [model("count", count_to(11_000))];
+    command(
+        &models,
+        "check",
+        0,
+        "64-bit fingerprint, and a sample by Eq; 2 transitions cut",
+    );
+    command(&models, "check --exact", 0, "states compared exactly");
+    let arguments = "check --wide-fingerprints --fingerprint-seed 5 --format json";
+    let document = command(&models, arguments, 0, "").document();
+    assert_valid(&document);
+    let fields = [
+        "comparison",
+        "fingerprint_bits",
+        "fingerprint_seed",
+        "symmetry",
+        "cut_transitions",
+    ];
+    let values = fields.map(|field| &document["runs"][0][field]);
+    assert_eq!(json!(values), json!(["sampled", 128, 5, false, 2]));
+}
+
+#[test]
+fn violation_is_reported_when_found_or_ends_the_search() {
+    let models = [model("count", small(u64::MAX))];
+    let ran = command(&models, "check --max-states 50", 1, "");
+    assert!(
+        ran.errors.contains("small is violated in 2 steps"),
+        "{ran:?}"
+    );
+    for backend in ["", " --disk 1G", " --workers 2"] {
+        let ran = command(
+            &models,
+            &format!("check --fail-fast --format json{backend}"),
+            1,
+            "",
+        );
+        assert_eq!(ran.runs()[0]["states"], 5);
+    }
+}
+
+#[test]
+fn property_selects_the_runs_that_it_decides() {
+    let first = model("first", small(9)).variant("bug", &["small"], small(9));
+    let models = [first, model("second", count_to(9))];
+    command(&models, "check --property grows", 0, "2 runs, 2 hold");
+    command(
+        &models,
+        "check --property small",
+        1,
+        "2 runs, 1 caught, 1 VIOLATED",
+    );
+    command(&models, "check --property smal", 2, "did you mean `small`");
+    command(&models, "simulate first --walks 9 --property grows", 3, "");
+}
+
+#[test]
+fn deadlock_is_found_on_request_and_replays() {
+    let folder = tempfile::tempdir().unwrap();
+    let (models, folder) = ([model("count", count_to(4))], folder.path().display());
+    command(&models, "check", 0, "");
+    command(
+        &models,
+        &format!("check --deadlock --out {folder}"),
+        1,
+        "no_deadlock is violated in 2 steps",
+    );
+    command(&models, &format!("rerun {folder}"), 0, "confirmed");
+    command(
+        &models,
+        "simulate count --deadlock",
+        1,
+        "no_deadlock is violated",
+    );
+    let models = [model(
+        "count",
+        count_to(4).terminates_when(|_, count| *count == 4),
+    )];
+    command(&models, "check --deadlock --property no_deadlock", 0, "");
+    command(
+        &models,
+        &format!("rerun {folder} --expect holds"),
+        0,
+        "no longer violated",
+    );
+}
+
+#[test]
+fn warnings_are_in_text_and_json_and_fail_under_strict() {
+    let models = [model(
+        "count",
+        count_to(4).leads_to("idle", |_, _| false, |_, _| false),
+    )];
+    let ran = command(
+        &models,
+        "check --format json",
+        0,
+        "warning: count: `idle` is never triggered",
+    );
+    assert!(ran.runs()[0]["warnings"][0].is_string());
+    command(&models, "check --strict", 1, "no_warnings is violated");
+    command(&models, "check --strict --property grows", 0, "");
+    let ran = command(
+        &models,
+        "check --partition 2/2 --format json",
+        0,
+        "warning: no run is selected",
+    );
+    assert!(ran.document()["warnings"][0].is_string());
+    command(
+        &models,
+        "check --partition 2/2 --strict",
+        2,
+        "error: no run is selected",
+    );
+}
+
+#[test]
+fn mistakes_are_usage_errors() {
+    let count = || model("count", small(9));
+    let variant = |named: Named, name| named.variant(name, &["small"], small(9));
+    let starting = |start| model("count", Count { start, end: 1 });
+    for (models, why) in [
+        (vec![count(), count()], "two models are named `count`"),
+        (vec![variant(variant(count(), "bug"), "bug")], "`count@bug`"),
+        (vec![variant(count(), "correct")], "`count@correct`"),
+        (vec![starting(Vec::new)], "no initial state"),
+        (vec![starting(|| panic!("oops"))], "`init_states`: oops"),
+    ] {
+        for arguments in [
+            "check",
+            "check --workers 2",
+            "simulate count",
+            "cases count",
+        ] {
+            command(&models, arguments, 2, why);
+        }
+    }
+}
