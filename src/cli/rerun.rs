@@ -5,13 +5,16 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Reproduction, RerunVerdict, Saved};
+use concord_checker::checker::{Limits, Reproduction, RerunVerdict, Saved, Verdict};
 use concord_checker::registry::Subject;
 
 use crate::options::{Format, StatesShown};
 use crate::registry::Registry;
 use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained};
 use crate::{Console, exit};
+
+/// The maximum size of the search that confirms a repair.
+const MAX_STATES: usize = 5_000_000;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -59,15 +62,29 @@ impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let files = self.all_files()?;
         let is_shown = files.len() == 1 || self.states.is_some();
-        let mut worst = exit::HOLDS;
+        let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
         let mut all = Vec::new();
         for path in &files {
             let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
-            let reproduction = match &found {
+            let mut reproduction = match &found {
                 Ok(found) => found.reproduce(),
                 Err(why) => Reproduction::unusable(why),
             };
+            if let (Expected::Holds, Ok(found), RerunVerdict::NotReproduced) =
+                (self.expect, &found, reproduction.verdict())
+            {
+                match found.recheck() {
+                    Some(Verdict::Violated) => reproduction = Reproduction::OtherPath,
+                    Some(Verdict::Unknown) => {
+                        is_inconclusive = true;
+                        console.note(format_args!(
+                            "{file}: the search for other steps was inconclusive; use `check`"
+                        ));
+                    }
+                    _ => {}
+                }
+            }
             match self.format {
                 Format::Json => {
                     console.print_line(&reproduction.document(&file))?;
@@ -92,7 +109,10 @@ impl Rerun {
         if self.format == Format::Human && all.len() > 1 {
             console.print(summary(&all))?;
         }
-        Ok(worst)
+        Ok(match worst {
+            exit::HOLDS if is_inconclusive => exit::INCONCLUSIVE,
+            worst => worst,
+        })
     }
 
     /// The files, those of a folder in the order of their names.
@@ -152,7 +172,7 @@ impl Rerun {
 fn word(reproduction: &Reproduction) -> &'static str {
     match reproduction {
         Reproduction::Confirmed => "confirmed",
-        Reproduction::StatesDiffer { .. } => "still violated",
+        Reproduction::StatesDiffer { .. } | Reproduction::OtherPath => "still violated",
         Reproduction::NotViolated { .. } => "no longer violated",
         Reproduction::NotPossible { .. } => "no longer possible",
         _ => "unusable",
@@ -204,6 +224,16 @@ impl Loaded {
         subject.reproduce(recorded, self.saved.explanation.as_ref())
     }
 
+    fn recheck(&self) -> Option<Verdict> {
+        let limits = Limits {
+            max_states: Some(MAX_STATES),
+            ..Limits::default()
+        };
+        self.subject
+            .as_ref()?
+            .recheck(&self.saved.counterexample, &limits)
+    }
+
     /// What is violated, and by which steps: as the model takes them now, or else as they were recorded.
     fn text(
         &self,
@@ -223,7 +253,7 @@ impl Loaded {
         let explanation = now.as_ref().or(self.saved.explanation.as_ref());
         let property = &*recorded.property;
         let (tense, violates) = match reproduction {
-            Reproduction::NotViolated { .. } => ("once violated", None),
+            Reproduction::NotViolated { .. } | Reproduction::OtherPath => ("once violated", None),
             Reproduction::Confirmed | Reproduction::StatesDiffer { .. } => {
                 ("violates", Some(property))
             }

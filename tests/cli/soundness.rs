@@ -146,6 +146,27 @@ fn deadlock_is_found_on_request_and_replays() {
 }
 
 #[test]
+fn way_out_of_a_final_state_is_no_repair() {
+    let models = |end| {
+        let check = count_to(end).eventually("ends", |_, count| *count == 9);
+        [model(
+            "count",
+            check.no_deadlock().terminates_when(|_, count| *count >= 9),
+        )]
+    };
+    let folder = tempfile::tempdir().unwrap();
+    command(
+        &models(4),
+        &format!("check --out {}", folder.path().display()),
+        1,
+        "",
+    );
+    let rerun = format!("rerun {} --expect holds", folder.path().display());
+    command(&models(6), &rerun, 1, "2 still violated");
+    command(&models(9), &rerun, 0, "2 no longer violated");
+}
+
+#[test]
 fn warnings_are_in_text_and_json_and_fail_under_strict() {
     let models = [model(
         "count",

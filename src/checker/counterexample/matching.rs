@@ -6,6 +6,8 @@
 
 use std::collections::HashSet;
 
+use serde_json::Value;
+
 use super::format::Counterexample;
 use super::path::Path;
 use crate::model::{Action, Description, RecordedAction, State};
@@ -120,6 +122,10 @@ impl Matcher<'_> {
         let mut candidates = Vec::new();
         for (action, has_text) in listed.into_iter().zip(texts) {
             let has_value = !is_position && saved.matches(&action);
+            let has_text = has_text
+                && (is_position
+                    || has_value
+                    || is_renumbered(&model.encode(&action, false), &steps[at].action));
             let next =
                 (has_text || has_value || may_be_renamed).then(|| model.successor(state, &action));
             let Some(next) = next.flatten() else {
@@ -157,4 +163,10 @@ fn items(text: &str) -> Vec<&str> {
     let mut items: Vec<_> = text.split(['{', ',', '}']).map(str::trim).collect();
     items.sort_unstable();
     items
+}
+
+/// Returns whether two actions in JSON form differ only in numbers, which may be positions in some list.
+fn is_renumbered(one: &Value, other: &Value) -> bool {
+    let shape = |action: &Value| action.to_string().replace(|c: char| c.is_ascii_digit(), "");
+    shape(one) == shape(other)
 }

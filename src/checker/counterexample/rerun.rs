@@ -52,6 +52,8 @@ pub enum Reproduction {
         /// What that state has that the recorded one had not, as far as that was recorded.
         changes: Vec<String>,
     },
+    /// The steps no longer violate the property, but a search found others that do.
+    OtherPath,
     /// The steps can be taken, and the property holds.
     NotViolated {
         /// The last step.
@@ -106,7 +108,9 @@ impl Reproduction {
     #[must_use]
     pub fn verdict(&self) -> RerunVerdict {
         match self {
-            Reproduction::Confirmed | Reproduction::StatesDiffer { .. } => RerunVerdict::Confirmed,
+            Reproduction::Confirmed
+            | Reproduction::OtherPath
+            | Reproduction::StatesDiffer { .. } => RerunVerdict::Confirmed,
             Reproduction::NotViolated { .. } | Reproduction::NotPossible { .. } => {
                 RerunVerdict::NotReproduced
             }
@@ -122,7 +126,7 @@ impl Reproduction {
             | Reproduction::NotViolated { step, .. }
             | Reproduction::Unusable { step, .. } => *step,
             Reproduction::NotPossible { step, .. } => Some(*step),
-            Reproduction::Confirmed => None,
+            Reproduction::Confirmed | Reproduction::OtherPath => None,
         }
     }
 
@@ -131,6 +135,7 @@ impl Reproduction {
     pub fn message(&self) -> Option<String> {
         match self {
             Reproduction::Confirmed => None,
+            Reproduction::OtherPath => Some("by other steps, which `check` shows".to_owned()),
             Reproduction::StatesDiffer { step, changes } => {
                 let place = match step {
                     Some(step) => format!("from step {} on", step + 1),
@@ -160,7 +165,7 @@ impl Reproduction {
             step: self.step(),
             result: Some(match self {
                 Reproduction::Confirmed => "confirmed",
-                Reproduction::StatesDiffer { .. } => "states_differ",
+                Reproduction::StatesDiffer { .. } | Reproduction::OtherPath => "states_differ",
                 Reproduction::NotViolated { .. } => "not_violated",
                 Reproduction::NotPossible { .. } => "not_possible",
                 Reproduction::Unusable { .. } => "unusable",
@@ -306,7 +311,7 @@ fn compare(matcher: &Matcher<'_>, path: &Path, explanation: Option<&Explanation>
 
 /// Decodes recorded actions, and returns them with a model that stutters if they do. Fails with the index of the first
 /// unknown action.
-pub(super) fn decode<'a>(
+pub(crate) fn decode<'a>(
     model: &Description<'a>,
     values: &[Value],
     by_position: bool,

@@ -25,7 +25,7 @@ use crate::engine::simulation::{Simulated, Walks};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::model::baseline::Peer;
-use crate::model::{Bounds, FairKinds, Kind};
+use crate::model::{Bounds, FairKinds, Kind, Verdict};
 use crate::search::backend::SearchError;
 use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
@@ -276,6 +276,13 @@ pub trait Subject: Send + Sync {
         _explanation: Option<&Explanation>,
     ) -> Reproduction {
         self.rerun(recorded).into()
+    }
+    /// Checks the property of a counterexample on the whole model, if a replay cannot show that it was repaired.
+    ///
+    /// That is so for liveness and deadlocks: any new action, however unrelated, leads out of the saved cycle or final
+    /// state. Returns `None` for other properties.
+    fn recheck(&self, _recorded: &Counterexample, _limits: &Limits) -> Option<Verdict> {
+        None
     }
     /// What people are shown of a counterexample that was found on this model.
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::{Budget, CheckOptions, Reduction, Variant, VariantOf};
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::{CORRECT, Counterexample};
-use crate::counterexample::rerun::{Reproduction, RerunVerdict};
+use crate::counterexample::rerun::{Reproduction, RerunVerdict, decode};
 use crate::counterexample::walk::explain_found;
 use crate::engine::check::Check;
 use crate::engine::findings::Job;
@@ -13,7 +13,7 @@ use crate::engine::reproduce;
 use crate::engine::run::Search;
 use crate::model::{
     Description, DynModel, NO_DEADLOCK, Options, Property, SYMMETRY_WITH_LIVENESS, Searchable,
-    Settings,
+    Settings, Verdict,
 };
 use crate::readable;
 use crate::search::invalid::in_model;
@@ -241,6 +241,24 @@ impl Named {
             Ok(changed @ Reproduction::StatesDiffer { .. }) => changed,
             _ => result,
         }
+    }
+
+    /// Returns the verdict under the first budget that has the counterexample's bounds and can take its steps.
+    pub(super) fn check_again(
+        &self,
+        recorded: &Counterexample,
+        limits: &Limits,
+    ) -> Option<Verdict> {
+        if !recorded.kind.is_liveness() && recorded.property != NO_DEADLOCK {
+            return None;
+        }
+        let mut models = self.candidates(recorded).ok()?.into_iter();
+        let model = models.find(|model| explain_found(model, recorded).is_some())?;
+        let (model, _) = decode(&model, &recorded.actions(), false).ok()?;
+        let model = model.with(|options| options.fails_fast = false);
+        let outcome = Search::new(self.job(None), limits, &()).outcome_in_memory(&model);
+        let mut properties = outcome.run.properties.iter();
+        Some(properties.find(|it| it.name == recorded.property)?.verdict)
     }
 
     pub(super) fn explanation(&self, found: &Counterexample) -> Option<Explanation> {

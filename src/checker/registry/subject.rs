@@ -21,7 +21,7 @@ use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::graph::{drawing, picture};
 use crate::model::baseline::Peer;
-use crate::model::{Bounds, Property};
+use crate::model::{Bounds, Property, Verdict};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
 use crate::search::limits::{Limits, Observer};
@@ -146,6 +146,10 @@ impl<T: Registered> Subject for T {
 
     fn reproduce(&self, recorded: &Counterexample, saved: Option<&Explanation>) -> Reproduction {
         self.named().replay(recorded, saved)
+    }
+
+    fn recheck(&self, recorded: &Counterexample, limits: &Limits) -> Option<Verdict> {
+        self.named().check_again(recorded, limits)
     }
 
     fn explain(&self, found: &Counterexample) -> Option<Explanation> {

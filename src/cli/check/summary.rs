@@ -129,8 +129,12 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
     let mut text = weakest.map_or_else(String::new, |it| format!("{DIM}{it}{DIM:#}\n"));
     if with_odds {
         let odds = all.map(collision_odds).fold(0.0, |sum, odds| sum + odds);
-        text +=
-            &format!("{DIM}odds that a collision of fingerprints hid a state: {odds:.0e}{DIM:#}\n");
+        let odds = if odds > 0.0 {
+            format!("{odds:.0e}")
+        } else {
+            "0".to_owned()
+        };
+        text += &format!("{DIM}odds that a collision of fingerprints hid a state: {odds}{DIM:#}\n");
     }
     text
 }

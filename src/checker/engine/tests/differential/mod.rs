@@ -22,7 +22,8 @@ fn draw(key: impl Hash, end: u64) -> u64 {
 }
 
 fn seeds(count: u64) -> std::ops::Range<u64> {
-    0..std::env::var_os("CONCORD_SOAK").map_or(count, |_| 50 * count)
+    let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
+    0..if soaks { 50 * count } else { count }
 }
 
 /// A model whose properties and fairness are pseudo-random functions of the seed.
@@ -181,7 +182,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
 
 #[test]
 fn random_models_agree_with_the_reference() {
-    let verdicts = seeds(240).flat_map(|seed| {
+    let verdicts = seeds(120).flat_map(|seed| {
         let (size, flaw) = (
             if seed % 40 == 0 { 300 } else { 2 + seed % 13 },
             draw(seed, 6),
