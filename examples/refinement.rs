@@ -5,6 +5,7 @@
 use std::process::ExitCode;
 
 use concord::Check;
+use concord::models::check::Named;
 use concord::models::cluster::{
     ClientProgram, Cluster, ClusterBounds, Faults, Publications, State, Timers,
 };
@@ -104,22 +105,32 @@ fn check(generations: Generations) -> Check<Cluster<Counter>> {
         .fail_fast()
 }
 
-fn main() -> ExitCode {
+fn model() -> Named {
     let correct = concord::model("counter", check(Generations::Fresh));
-    concord::command([correct.variant(
+    correct.variant(
         "generation_reused",
         &["pn_counter"],
         check(Generations::Reused),
-    )])
+    )
+}
+
+fn main() -> ExitCode {
+    concord::command([model()])
 }
 
 #[test]
 fn counter_refines_the_textbook_unless_generations_are_reused() {
-    check(Generations::Fresh).run().assert_holds();
-    assert!(
-        check(Generations::Reused)
-            .run()
-            .counterexample("pn_counter")
-            .is_some()
-    );
+    use concord::models::checker::{Judgement, Limits};
+    use concord::models::registry::{Budget, Subject as _};
+
+    let assert_passes = |model: &Named, variant| {
+        let run = model
+            .check(variant, Budget::Quick, &Limits::default(), &())
+            .run;
+        assert_eq!(run.judgement(), Judgement::Pass, "{run:?}");
+    };
+    let mut model = model();
+    assert_passes(&model, Some("generation_reused"));
+    assert_eq!(model.set_bound("calls", common::soak(2, 4)), Ok(()));
+    assert_passes(&model, None);
 }

@@ -4,6 +4,7 @@ pub mod cases;
 mod history;
 mod oracle;
 mod properties;
+mod steps;
 mod text;
 mod threads;
 mod variants;
@@ -14,6 +15,7 @@ use concord_systems::broadcast::{Strategies, trace};
 use concord_systems::replay::Replayed;
 
 use crate::check::{Check, model_with};
+use crate::lockstep;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::properties;
@@ -54,6 +56,7 @@ fn models() -> Vec<Box<dyn Subject>> {
     let models = [
         model("broadcast/capacity_one", capacity_one, variants(ONE)),
         model("broadcast/capacity_two", capacity_two, variants(TWO)),
+        lockstep::model::<steps::Steps>(),
     ];
     models.map(Into::into).into()
 }

@@ -2,6 +2,7 @@
 
 mod commits;
 mod engine;
+mod large_store;
 pub mod nodes;
 mod records;
 pub mod store;
@@ -9,6 +10,7 @@ pub mod store;
 use concord_systems::catalog::trace;
 use concord_systems::replay::Replayed;
 
+use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
 
 /// The catalog.
@@ -27,6 +29,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         commits::models(),
         store::models(),
         records::models(),
+        vec![lockstep::model::<large_store::LargeStore>()],
     ]
     .into_iter()
     .flatten()

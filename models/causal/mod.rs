@@ -5,11 +5,13 @@ mod incarnations;
 mod variants;
 
 mod calls;
+mod delivery;
 pub mod oracle;
 mod properties;
 mod protocol;
 mod records;
 mod text;
+mod wire;
 pub mod workload;
 
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use concord_systems::replay::Replayed;
 use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Faults, Timers};
+use crate::lockstep;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
 use properties::{Cluster, properties};
@@ -54,6 +57,8 @@ fn models() -> Vec<Box<dyn Subject>> {
             incarnations::check,
             incarnations::variants(),
         ),
+        lockstep::model::<delivery::Delivery>(),
+        lockstep::model::<wire::Wire>(),
     ];
     models.map(Into::into).into()
 }

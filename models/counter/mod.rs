@@ -1,10 +1,12 @@
 //! Models of the counter: replicas on a cluster, and the reads of one process.
 
+mod calls;
 mod grouped;
 mod oracle;
 mod properties;
 mod protocol;
 mod reads;
+mod store;
 mod variants;
 pub mod workload;
 
@@ -14,6 +16,7 @@ use concord_systems::replay::Replayed;
 use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::{ClientProgram, ClusterBounds, Publications};
+use crate::lockstep;
 use crate::merkle::pair;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
@@ -74,6 +77,8 @@ fn models() -> Vec<Box<dyn Subject>> {
             |budget| Check::declared(reads::correct(budget)).documented(reads::properties),
             reads::variants(),
         ),
+        lockstep::model::<calls::Calls>(),
+        lockstep::model::<store::Replica>(),
     ];
     models.map(Into::into).into()
 }

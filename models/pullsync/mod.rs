@@ -2,11 +2,14 @@
 
 pub mod chain;
 mod intervals;
+mod large_intervals;
 mod stream;
+mod wire;
 
 use concord_systems::pullsync::trace;
 use concord_systems::replay::Replayed;
 
+use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
 
 /// Pullsync.
@@ -22,6 +25,8 @@ fn models() -> Vec<Box<dyn Subject>> {
     let mut models = chain::models();
     models.push(stream::model());
     models.push(intervals::model());
+    models.push(lockstep::model::<large_intervals::LargeSet>());
+    models.push(lockstep::model::<wire::Wire>());
     models.into_iter().map(Into::into).collect()
 }
 

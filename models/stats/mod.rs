@@ -5,6 +5,7 @@
 //! this design: `stats/documented@total_loss` opens its budget on the unchanged core (T-3), and the
 //! same workload on the counter is harmless.
 
+mod calls;
 mod oracle;
 mod properties;
 mod protocol;
@@ -17,6 +18,7 @@ use concord_systems::stats::{Layout, Op, Strategies, trace};
 use crate::check::{Check, model_with};
 use crate::checker::claims;
 use crate::cluster::ClusterBounds;
+use crate::lockstep;
 use crate::merkle::pair;
 use crate::registry::{Budget, NotExpressible, Source, Subject, System};
 
@@ -54,6 +56,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         model_with("stats/documented", documented, variants::documented()),
         model_with("stats/shipped", shipped, variants::shipped()),
         model_with("stats/repositories", repositories, repositories::variants()),
+        lockstep::model::<calls::Calls>(),
     ];
     models.map(Into::into).into()
 }

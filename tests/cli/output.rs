@@ -15,7 +15,7 @@ fn the_table_for_people() {
 #[test]
 fn a_line_for_each_system_where_nobody_reads_along() {
     let ran = toys("check tank pair");
-    let lines = "tank  1 holds, 2 caught\npair  2 hold\nPASS  5 runs, 3 hold, 2 caught in 0.0 s\n";
+    let lines = "tank  1 holds, 2 caught\npair  2 hold\nstates compared exactly\nPASS  5 runs, 3 hold, 2 caught in 0.0 s\n";
     assert_eq!(without_times(&ran.output), lines);
     let quiet = toys("check tank pair -q");
     assert_eq!(
@@ -94,13 +94,20 @@ fn the_list_as_a_document() {
 #[test]
 fn the_check_as_a_document() {
     let document = toys("check tank --format json").document();
-    assert_eq!(keys(&document), ["runs", "schema", "seconds", "verdict"]);
+    assert_eq!(
+        keys(&document),
+        ["runs", "schema", "seconds", "verdict", "warnings"]
+    );
     let run = &document["runs"][0];
     let expected = [
         "actions",
         "bounds",
+        "comparison",
         "complete",
+        "cut_transitions",
         "depth",
+        "fingerprint_bits",
+        "fingerprint_seed",
         "model",
         "peak_bytes",
         "properties",
@@ -108,10 +115,12 @@ fn the_check_as_a_document() {
         "states",
         "states_per_second",
         "strategy",
+        "symmetry",
         "system",
         "threads",
         "transitions",
         "variant",
+        "warnings",
     ];
     assert_eq!(keys(run), expected);
     assert_eq!((&run["states"], &run["depth"]), (&json!(16), &json!(6)));

@@ -72,3 +72,27 @@ fn disks_that_differ_in_one_part_have_different_hashes() {
     hashes.dedup();
     assert_eq!(hashes.len(), disks.len());
 }
+
+/// Saved counterexamples and traces contain these names.
+#[test]
+fn events_have_stable_names_and_keys_know_their_node() {
+    use concord::systems::counter::{Generation, Space, Text};
+
+    assert_eq!(
+        [(0, 0), (2, 3)].map(|(life, nth)| Small::event(&life, nth)),
+        [0x80, 0xa3]
+    );
+    let mut expected = [7; 16];
+    expected[14..].copy_from_slice(&[6, 4]);
+    assert_eq!(
+        Text::<u32>::event(&Generation([7; 16]), 0x0103),
+        Generation(expected)
+    );
+    let key = SmallKey {
+        direction: Direction::Incr,
+        key: 0,
+        node: 1,
+        generation: 0,
+    };
+    assert_eq!([0, 1].map(|node| Small::is_of(&key, &node)), [false, true]);
+}

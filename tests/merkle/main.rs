@@ -2,6 +2,7 @@
 //!
 //! The oracle knows the blocks of each replica as sets, and follows from them what the store keeps step by step.
 
+mod images;
 mod working;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -1,0 +1,194 @@
+//! Models that run real code in lockstep with a simple reference, over every action sequence up to a bound.
+//!
+//! The cluster models check protocol invariants on tiny data. These models check exact results, and start from data
+//! that is large enough for the fast paths.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use stateright::Model;
+
+use crate::check::{Check, Named, model_with};
+use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind, Stated};
+use crate::registry::{Budget, VariantOf};
+
+/// The result of a comparison. An error describes the first difference.
+pub(crate) type Comparison = Result<(), String>;
+
+/// Returns from the enclosing function with a description if the first value differs from the expected second one.
+macro_rules! compare {
+    ($actual:expr, $expected:expr $(,)?) => {
+        match (&$actual, &$expected) {
+            (actual, expected) if actual == expected => {}
+            (actual, expected) => {
+                return Err($crate::lockstep::mismatch(actual, expected));
+            }
+        }
+    };
+}
+pub(crate) use compare;
+
+#[cold]
+pub(crate) fn mismatch(actual: &dyn Debug, expected: &dyn Debug) -> String {
+    format!("got {actual:?}, expected {expected:?}")
+}
+
+/// The real code together with its reference.
+pub(crate) trait Pair:
+    Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
+{
+    /// The choices that a variant changes. The default is the correct code.
+    type Strategies: Copy + Default + Send + Sync;
+    type Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync;
+
+    const NAME: &'static str;
+    /// The statement of the property `matches_reference`.
+    const STATEMENT: &'static str;
+    /// The name and the statement of the witness.
+    const WITNESS: (&'static str, &'static str);
+    /// The name and the statement of the variant.
+    const VARIANT: (&'static str, &'static str);
+    /// The names of the configurations that a run can start from.
+    const SETUPS: &'static [&'static str];
+    /// Every name that [`Pair::kind`] returns.
+    const KINDS: &'static [&'static str];
+    /// The maximum number of steps in the quick budget. The full budget has one more.
+    const STEPS: u8;
+
+    /// Applies the variant's defect.
+    fn seed_defect(strategies: &mut Self::Strategies);
+
+    fn new(setup: &str, strategies: Self::Strategies) -> Self;
+
+    fn actions(&self) -> Vec<Self::Action>;
+
+    fn kind(action: &Self::Action) -> &'static str;
+
+    /// Applies an enabled action to both sides and compares them.
+    fn step(&mut self, action: Self::Action) -> Comparison;
+
+    fn is_witness(&self) -> bool;
+}
+
+/// Returns the registry entry for a pair.
+pub(crate) fn model<P: Pair>() -> Named {
+    let check = |budget| {
+        let model = Lockstep::<P> {
+            strategies: P::Strategies::default(),
+            steps: P::STEPS + u8::from(budget == Budget::Full),
+        };
+        Check::declared(model).documented(properties)
+    };
+    let (name, statement) = P::VARIANT;
+    let seed = |model: &mut Lockstep<P>| P::seed_defect(&mut model.strategies);
+    let variant = VariantOf::mutant(name, &["matches_reference"], statement, seed);
+    model_with(P::NAME, check, vec![variant])
+}
+
+struct Lockstep<P: Pair> {
+    strategies: P::Strategies,
+    steps: u8,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+struct Run<P> {
+    pair: Option<P>,
+    steps: u8,
+    mismatch: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action<A> {
+    Start(String),
+    Step(A),
+}
+
+impl<P: Pair> Model for Lockstep<P> {
+    type State = Run<P>;
+    type Action = Action<P::Action>;
+
+    fn init_states(&self) -> Vec<Run<P>> {
+        vec![Run {
+            pair: None,
+            steps: 0,
+            mismatch: None,
+        }]
+    }
+
+    fn actions(&self, run: &Run<P>, actions: &mut Vec<Self::Action>) {
+        match &run.pair {
+            None => actions.extend(P::SETUPS.iter().map(|&setup| Action::Start(setup.into()))),
+            Some(pair) if run.steps < self.steps && run.mismatch.is_none() => {
+                actions.extend(pair.actions().into_iter().map(Action::Step));
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn next_state(&self, last: &Run<P>, action: Self::Action) -> Option<Run<P>> {
+        let mut run = last.clone();
+        match action {
+            Action::Start(setup) => run.pair = Some(P::new(&setup, self.strategies)),
+            Action::Step(action) => {
+                run.mismatch = run.pair.as_mut()?.step(action).err();
+                // A step without an effect is a self-loop, which keeps the space small.
+                run.steps += u8::from(run != *last);
+            }
+        }
+        Some(run)
+    }
+}
+
+impl<P: Pair> Checkable for Lockstep<P> {
+    fn bounds(&self) -> Bounds {
+        checker::bounds([("setups", P::SETUPS.len()), ("steps", self.steps.into())])
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        [&["start"], P::KINDS].concat()
+    }
+
+    fn kind_of(&self, action: &Self::Action) -> &'static str {
+        match action {
+            Action::Start(_) => "start",
+            Action::Step(action) => P::kind(action),
+        }
+    }
+
+    fn describe(&self, action: &Self::Action) -> String {
+        match action {
+            Action::Start(setup) => format!("start {setup}"),
+            Action::Step(action) => format!("{action:?}"),
+        }
+    }
+
+    fn mark(&self, _: &Self::Action) -> Option<Mark> {
+        Some(Mark::new(MarkKind::Local, "caller".to_owned()))
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        vec![("steps", Bound::number(&mut self.steps))]
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        checker::claims(properties(self))
+    }
+}
+
+fn properties<P: Pair>(_: &Lockstep<P>) -> Vec<Stated<Lockstep<P>>> {
+    let (witness, statement) = P::WITNESS;
+    vec![
+        Claim::always("matches_reference", |_, run: &Run<P>| {
+            run.mismatch.is_none()
+        })
+        .stated(P::STATEMENT)
+        .witness(witness),
+        Claim::sometimes(witness, |_, run: &Run<P>| {
+            run.pair.as_ref().is_some_and(P::is_witness)
+        })
+        .stated(statement),
+    ]
+}
