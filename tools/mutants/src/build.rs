@@ -15,6 +15,12 @@ use crate::write::{Written, write};
 
 const SWITCH: &str = include_str!("switch.rs");
 
+/// A constant overflow in one mutant must not fail the build of all.
+const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic)]";
+
+/// The key in [`Built::tests`] of the cores' unit tests.
+pub(crate) const UNIT_TESTS: &str = "concord_systems";
+
 /// Where things are.
 #[derive(Debug)]
 pub(crate) struct Folders {
@@ -52,6 +58,7 @@ struct Line {
 #[derive(Deserialize)]
 struct Target {
     name: String,
+    kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -76,6 +83,7 @@ pub(crate) fn build(
     judges: &BTreeSet<&str>,
 ) -> Result<Built> {
     let mut arguments = vec!["test", "--no-run", "--message-format=json"];
+    arguments.extend(["-p", "concord", "-p", "concord-systems", "--lib"]);
     arguments.extend(judges.iter().flat_map(|judge| ["--test", judge]));
     let mut unviable = BTreeSet::new();
     loop {
@@ -131,7 +139,7 @@ fn write_copy(
     let mut changed: BTreeMap<_, _> = texts.collect();
     let library = PathBuf::from("src/systems/lib.rs");
     let text = fs::read_to_string(folders.root.join(&library))?;
-    changed.insert(library, format!("{text}\npub mod mutant;\n"));
+    changed.insert(library, format!("{LINTS}\n{text}\npub mod mutant;\n"));
     let switch = format!("{SWITCH}\nconst MUTANTS: usize = {};\n", mutants.len());
     changed.insert("src/systems/mutant.rs".into(), switch);
     copy::copy(&folders.root, &folders.copy(), &changed)?;
@@ -164,9 +172,11 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
 
 /// The programs that cargo made, by the name of the target.
 fn programs(lines: Vec<Line>) -> BTreeMap<String, PathBuf> {
-    let programs = lines
-        .into_iter()
-        .filter_map(|line| Some((line.target?.name, line.executable?)));
+    let programs = lines.into_iter().filter_map(|line| {
+        let Target { name, kind } = line.target?;
+        // The root library's unit tests have the same name as the command.
+        (kind != ["lib"] || name == UNIT_TESTS).then_some((name, line.executable?))
+    });
     programs.collect()
 }
 

@@ -1,4 +1,4 @@
-//! Judges mutants: first by models, then by tests, until one of them finds something.
+//! Judges mutants: by models until a property is violated, and by tests if no model finds anything.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -8,7 +8,7 @@ use std::time::Instant;
 use anyhow::Result;
 use serde::Serialize;
 
-use crate::build::{Built, Folders};
+use crate::build::{Built, Folders, UNIT_TESTS};
 use crate::model::{self, Model};
 use crate::parallel;
 use crate::test::{self, Test};
@@ -27,17 +27,34 @@ pub(crate) enum Outcome {
     Unviable,
 }
 
-/// What a model or a test found.
+/// The way in which a mutant was caught, strongest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Evidence {
+    /// A model has a counterexample to a safety or liveness property.
+    ViolatedProperty,
+    /// The check of a model panicked or aborted.
+    Panic,
+    /// A `sometimes` property is no longer reached, or an action kind is no longer taken.
+    UnreachedWitness,
+    /// A model has another number of states or transitions, or another depth.
+    ChangedCount,
+    /// A test failed.
+    FailedTest,
+    /// A model or a test exceeded its time limit.
+    Timeout,
+}
+
+/// The result of a model or test that caught a mutant.
 #[derive(Debug)]
 pub(crate) struct Finding {
     /// The model or the test.
     pub(crate) by: String,
     pub(crate) what: String,
-    /// Whether it did not end.
-    pub(crate) is_timeout: bool,
+    pub(crate) evidence: Evidence,
 }
 
-/// The outcome of a mutant, with the first finding.
+/// The outcome of a mutant, with the strongest finding.
 #[derive(Debug)]
 pub(crate) struct Judgement {
     pub(crate) outcome: Outcome,
@@ -95,7 +112,7 @@ impl<'a> Judges<'a> {
         })?;
         models.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
         let mut listed = Vec::new();
-        for judge in judges {
+        for judge in judges.iter().chain([&UNIT_TESTS]) {
             listed.extend(Test::list(judge, built, folders)?);
         }
         let tests = parallel::each(jobs, &listed, |test| test.baseline(folders))?;
@@ -116,32 +133,81 @@ impl<'a> Judges<'a> {
     pub(crate) fn judge(&self, mutant: usize) -> Result<Judgement> {
         let started = Instant::now();
         let (outcome, finding) = self.find(mutant)?;
-        let by_models = self
-            .models
-            .iter()
-            .any(|model| model.reached.contains(&mutant));
-        let by_tests = self.tests.iter().any(|test| test.reached.contains(&mutant));
         Ok(Judgement {
             outcome,
             finding,
-            is_reached: by_models || by_tests,
+            is_reached: self.coverage(mutant) != (0, 0),
             seconds: started.elapsed().as_secs_f64(),
         })
     }
 
+    /// Returns the numbers of models and of tests that execute the mutant's place.
+    pub(crate) fn coverage(&self, mutant: usize) -> (usize, usize) {
+        let tests = self.tests.iter();
+        let tests = tests.filter(|test| test.reached.contains(&mutant));
+        (self.models_reaching(mutant).count(), tests.count())
+    }
+
+    fn models_reaching(&self, mutant: usize) -> impl Iterator<Item = &Model> {
+        let models = self.models.iter();
+        models.filter(move |model| model.reached.contains(&mutant))
+    }
+
     fn find(&self, mutant: usize) -> Result<(Outcome, Option<Finding>)> {
-        for model in self
-            .models
-            .iter()
-            .filter(|model| model.reached.contains(&mutant))
-        {
-            if let Some(finding) = model.find(mutant, self.built, self.folders)? {
-                return Ok((Outcome::CaughtByModels, Some(finding)));
-            }
+        let models = self.models_reaching(mutant);
+        let findings = models.map(|model| model.find(mutant, self.built, self.folders));
+        if let Some(finding) = strongest(findings)? {
+            return Ok((Outcome::CaughtByModels, Some(finding)));
         }
         Ok(match test::find(&self.tests, mutant, self.folders)? {
             Some(finding) => (Outcome::CaughtByTests, Some(finding)),
             None => (Outcome::Missed, None),
         })
+    }
+}
+
+/// Returns the strongest finding. Stops at a violated property, and at a timeout, because an infinite loop would
+/// use up the time limit of every other model too.
+fn strongest(findings: impl Iterator<Item = Result<Option<Finding>>>) -> Result<Option<Finding>> {
+    let mut found = Vec::new();
+    for finding in findings {
+        let Some(finding) = finding? else { continue };
+        let evidence = finding.evidence;
+        found.push(finding);
+        if matches!(evidence, Evidence::ViolatedProperty | Evidence::Timeout) {
+            break;
+        }
+    }
+    Ok(found.into_iter().min_by_key(|finding| finding.evidence))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Evidence::{ChangedCount, Panic, Timeout, ViolatedProperty};
+    use super::*;
+
+    #[test]
+    fn a_weak_finding_does_not_hide_a_later_violation() {
+        for (found, expected) in [
+            (
+                [Some(ChangedCount), Some(Panic), Some(ViolatedProperty)],
+                Some(ViolatedProperty),
+            ),
+            (
+                [None, Some(ChangedCount), Some(Timeout)],
+                Some(ChangedCount),
+            ),
+            ([None; 3], None),
+        ] {
+            let findings = found.into_iter().map(|evidence| {
+                Ok(evidence.map(|evidence| Finding {
+                    by: String::new(),
+                    what: String::new(),
+                    evidence,
+                }))
+            });
+            let strongest = strongest(findings).expect("no model fails to start");
+            assert_eq!(strongest.map(|finding| finding.evidence), expected);
+        }
     }
 }

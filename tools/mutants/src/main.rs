@@ -21,12 +21,13 @@ mod write;
 
 use std::collections::BTreeSet;
 use std::env;
+use std::fs;
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::thread;
 use std::time::Instant;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use clap::{Parser, ValueEnum};
 
 use build::Folders;
@@ -43,8 +44,8 @@ Exit codes:
 
 /// Runs models and tests against small faults in the cores.
 ///
-/// Draws mutants, builds them all at once, and judges each by the correct models and then by the fast tests,
-/// until one of them finds something.
+/// Draws mutants, builds them all at once, and judges each by the correct models until a property is
+/// violated. The fast tests run if no model finds anything.
 #[derive(Parser)]
 #[command(name = "mutants", after_long_help = EXIT_CODES)]
 struct Arguments {
@@ -56,9 +57,13 @@ struct Arguments {
     #[arg(long, default_value_t = 40)]
     count: usize,
 
-    /// Another seed draws others.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
+    /// Seed of the sample; may be repeated, and all samples share one build.
+    #[arg(long, default_values_t = [1])]
+    seed: Vec<u64>,
+
+    /// Builds every mutant, drawn or not, and writes target/mutants/coverage.txt.
+    #[arg(long)]
+    coverage: bool,
 
     /// Judges this mutant alone; may be repeated.
     #[arg(long, value_name = "ID")]
@@ -121,7 +126,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
         return Ok(true);
     }
     let judged = judge(arguments, &folders, drawn)?;
-    let report = Report::new(&judged, arguments.seed, started.elapsed().as_secs_f64());
+    let report = Report::new(&judged, &arguments.seed, started.elapsed().as_secs_f64());
     match arguments.format {
         Format::Human => print!("{report}"),
         Format::Json => println!("{}", serde_json::to_string_pretty(&report)?),
@@ -136,27 +141,29 @@ fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
     let mut stale: BTreeSet<&str> = equivalent.keys().map(String::as_str).collect();
     let mut drawn = Vec::new();
     for system in SYSTEMS {
-        let all = mutants::all(&folders.root, system)?;
-        for mutant in &all {
+        let mut all = mutants::all(&folders.root, system)?;
+        for mutant in &mut all {
             stale.remove(mutant.id.as_str());
-        }
-        let mut selected = Vec::new();
-        let mut systems = arguments.system.iter();
-        if arguments.system.is_empty() || systems.any(|asked| asked.name == system.name) {
-            let mut drawable = all.clone();
-            drawable.retain(|mutant| !equivalent.contains_key(&mutant.id));
-            selected = mutants::draw(&drawable, arguments.seed, arguments.count);
-        }
-        for mutant in all {
-            let is_asked = arguments.only.contains(&mutant.id);
             unknown.remove(mutant.id.as_str());
-            if is_asked && selected.iter().all(|other| other.id != mutant.id) {
-                selected.push(mutant);
+            mutant.is_equivalent = equivalent.contains_key(&mutant.id);
+        }
+        let mut systems = arguments.system.iter();
+        let is_selected =
+            arguments.system.is_empty() || systems.any(|asked| asked.name == system.name);
+        if is_selected {
+            for seed in &arguments.seed {
+                mutants::draw(&mut all, *seed, arguments.count);
             }
         }
-        selected
-            .sort_by_key(|mutant| (mutant.file.clone(), mutant.place.line, mutant.place.column));
-        drawn.extend(selected);
+        all.retain(|mutant| {
+            is_selected && arguments.coverage
+                || !mutant.seeds.is_empty()
+                || arguments.only.contains(&mutant.id)
+        });
+        // The order must not depend on the seeds, or a build for coverage could not be reused.
+        mutants::draw(&mut all, 1, 0);
+        all.sort_by_key(|mutant| (mutant.file.clone(), mutant.place.line, mutant.place.column));
+        drawn.extend(all);
     }
     if let Some(id) = unknown.first() {
         bail!("there is no mutant {id}: `--list` shows them");
@@ -175,25 +182,39 @@ fn judge(
     folders: &Folders,
     drawn: Vec<Mutant>,
 ) -> Result<Vec<(Mutant, Judgement)>> {
-    let is_wanted =
-        |mutant: &Mutant| arguments.only.is_empty() || arguments.only.contains(&mutant.id);
+    let is_wanted = |mutant: &Mutant| match arguments.only.is_empty() {
+        true => !mutant.seeds.is_empty(),
+        false => arguments.only.contains(&mutant.id),
+    };
     let wanted: Vec<_> = (0..drawn.len())
         .filter(|number| is_wanted(&drawn[*number]))
         .collect();
-    let judges = wanted
+    let covered = drawn
         .iter()
-        .flat_map(|number| drawn[*number].system.judges);
+        .filter(|mutant| arguments.coverage || is_wanted(mutant));
+    let judges = covered.flat_map(|mutant| mutant.system.judges);
     let judges: BTreeSet<_> = judges.copied().collect();
     let cores = thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let jobs = arguments.jobs.unwrap_or(cores);
 
-    eprintln!("{} mutants, seed {}", drawn.len(), arguments.seed);
+    eprintln!("{} mutants, seeds {:?}", wanted.len(), arguments.seed);
     let built = build::build(folders, &drawn, &judges)?;
     let names: Vec<_> = judges.iter().copied().collect();
     eprintln!("unmutated baseline of {}", names.join(", "));
     let judges = Judges::baseline(&judges, &built, folders, jobs)?;
     for test in &judges.slow {
         eprintln!("note: {test} takes long and is left out");
+    }
+    if arguments.coverage {
+        let mut text = "models tests mutant\n".to_owned();
+        for (number, mutant) in drawn.iter().enumerate() {
+            if !built.unviable.contains(&number) {
+                let (models, tests) = judges.coverage(number);
+                text += &format!("{models} {tests} {} {mutant}\n", mutant.id);
+            }
+        }
+        let file = folders.work.join("coverage.txt");
+        fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))?;
     }
     let judgements = parallel::each(jobs, &wanted, |number| {
         let judgement = match built.unviable.contains(number) {

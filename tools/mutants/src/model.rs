@@ -9,8 +9,11 @@ use anyhow::{Context, Result, bail};
 use serde::Deserialize;
 
 use crate::build::{Built, Folders};
-use crate::judge::Finding;
+use crate::judge::{Evidence, Finding};
 use crate::process::{End, Ended, Program};
+
+/// The property under which the checker reports a panic.
+const NO_PANIC: &str = "every step can be computed";
 
 /// How large the space of a model is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -32,7 +35,7 @@ pub(crate) struct Model {
 /// What is read of `concord.check/1`.
 #[derive(Deserialize)]
 struct Report {
-    runs: Vec<Run>,
+    runs: [Run; 1],
 }
 
 #[derive(Deserialize)]
@@ -46,7 +49,6 @@ struct Run {
 struct Property {
     name: String,
     verdict: String,
-    expected: Option<String>,
 }
 
 /// The models of these systems, with the spaces that are recorded in `reports/state-space.json`.
@@ -82,7 +84,7 @@ impl Model {
             reached: BTreeSet::new(),
         };
         let ended = model.run(None, built, folders)?;
-        if let Some(found) = model.judge(&ended) {
+        if let Some((_, found)) = model.judge(&ended) {
             bail!(
                 "the unmutated baseline fails: {name} {found}\n{}",
                 ended.errors
@@ -101,16 +103,16 @@ impl Model {
         folders: &Folders,
     ) -> Result<Option<Finding>> {
         let ended = self.run(Some(mutant), built, folders)?;
-        Ok(self.judge(&ended).map(|what| Finding {
+        Ok(self.judge(&ended).map(|(evidence, what)| Finding {
             by: self.name.clone(),
             what,
-            is_timeout: ended.end == End::Timeout,
+            evidence,
         }))
     }
 
     fn run(&self, mutant: Option<usize>, built: &Built, folders: &Folders) -> Result<Ended> {
-        // More states than recorded are found as soon as there are some more.
-        let states = self.space.states + 1000;
+        // A mutant may make the space infinite, but liveness is only decided in a complete one.
+        let states = 2 * self.space.states + 1000;
         let model = format!("{}@correct", self.name);
         let arguments = [
             "check",
@@ -119,6 +121,7 @@ impl Model {
             "json",
             "--threads",
             "1",
+            "--fail-fast",
             "--max-states",
         ];
         let program = Program {
@@ -130,31 +133,36 @@ impl Model {
                 .collect(),
             folders,
             mutant,
-            timeout: Duration::from_secs_f64(20.0 + 5.0 * self.seconds),
+            timeout: Duration::from_secs_f64(4.0 + 8.0 * self.seconds),
             stop: None,
         };
         program.run()
     }
 
-    fn judge(&self, ended: &Ended) -> Option<String> {
-        match ended.end {
-            End::Timeout => return Some("takes too long".to_owned()),
-            End::Code(0 | 1 | 3) => {}
-            _ => return Some(format!("fails: {}", failure(&ended.errors))),
+    fn judge(&self, ended: &Ended) -> Option<(Evidence, String)> {
+        if ended.end == End::Timeout {
+            return Some((Evidence::Timeout, "takes too long".to_owned()));
         }
-        let Ok(Report { runs }) = serde_json::from_str(&ended.output) else {
-            return Some("gives no report".to_owned());
+        let Ok(Report { runs: [run] }) = serde_json::from_str(&ended.output) else {
+            return Some((
+                Evidence::Panic,
+                format!("fails: {}", failure(&ended.errors)),
+            ));
         };
-        let [run] = runs.as_slice() else {
-            return Some("gives another report".to_owned());
-        };
-        let settled = run.properties.iter().find(|property| {
-            let expected = property.expected.as_deref();
-            expected.is_some_and(|expected| expected != property.verdict)
-                && property.verdict != "unknown"
-        });
-        if let Some(property) = settled {
-            return Some(format!("finds {} {}", property.name, property.verdict));
+        let failed = run
+            .properties
+            .iter()
+            .filter_map(|Property { name, verdict }| {
+                let evidence = match verdict.as_str() {
+                    "violated" if name == NO_PANIC => Evidence::Panic,
+                    "violated" => Evidence::ViolatedProperty,
+                    "unreached" => Evidence::UnreachedWitness,
+                    _ => return None,
+                };
+                Some((evidence, format!("finds {name} {verdict}")))
+            });
+        if let Some(failed) = failed.min() {
+            return Some(failed);
         }
         let Space {
             states,
@@ -162,11 +170,14 @@ impl Model {
             depth,
         } = run.space;
         if run.space != self.space {
-            return Some(format!(
-                "has another space: {states} states, {transitions} transitions, depth {depth}"
+            return Some((
+                Evidence::ChangedCount,
+                format!(
+                    "has another space: {states} states, {transitions} transitions, depth {depth}"
+                ),
             ));
         }
-        (ended.end != End::Code(0)).then(|| "fails".to_owned())
+        (ended.end != End::Code(0)).then(|| (Evidence::UnreachedWitness, "fails".to_owned()))
     }
 }
 
@@ -178,4 +189,71 @@ pub(crate) fn failure(errors: &str) -> &str {
     message
         .or(errors.lines().last())
         .unwrap_or("without a word")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_counterexample_counts_as_a_violated_property() {
+        let model = Model {
+            name: "a/b".to_owned(),
+            space: Space {
+                states: 5,
+                transitions: 6,
+                depth: 2,
+            },
+            seconds: 1.0,
+            reached: BTreeSet::new(),
+        };
+        let report = |states: usize, name: &str, verdict: &str| {
+            let properties = [json!({"name": name, "verdict": verdict})];
+            let run =
+                json!({"states": states, "transitions": 6, "depth": 2, "properties": properties});
+            json!({"runs": [run]}).to_string()
+        };
+        for (end, output, expected) in [
+            (End::Code(0), report(5, "p", "holds"), None),
+            (
+                End::Code(0),
+                report(4, "p", "holds"),
+                Some(Evidence::ChangedCount),
+            ),
+            (
+                End::Code(3),
+                report(9, "p", "unknown"),
+                Some(Evidence::ChangedCount),
+            ),
+            (
+                End::Code(1),
+                report(4, "p", "violated"),
+                Some(Evidence::ViolatedProperty),
+            ),
+            (
+                End::Code(1),
+                report(4, "p", "unreached"),
+                Some(Evidence::UnreachedWitness),
+            ),
+            (
+                End::Code(1),
+                report(4, NO_PANIC, "violated"),
+                Some(Evidence::Panic),
+            ),
+            (End::Signal(6), String::new(), Some(Evidence::Panic)),
+            (End::Timeout, String::new(), Some(Evidence::Timeout)),
+        ] {
+            let ended = Ended {
+                end,
+                seconds: 1.0,
+                output,
+                errors: String::new(),
+                reached: BTreeSet::new(),
+            };
+            let found = model.judge(&ended).map(|(evidence, _)| evidence);
+            assert_eq!(found, expected, "{ended:?}");
+        }
+    }
 }

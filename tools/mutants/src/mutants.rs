@@ -21,6 +21,10 @@ pub(crate) struct Mutant {
     /// Relative to the workspace.
     pub(crate) file: PathBuf,
     pub(crate) place: Place,
+    /// The seeds that drew this mutant.
+    pub(crate) seeds: BTreeSet<u64>,
+    /// Whether `equivalent.txt` lists this mutant.
+    pub(crate) is_equivalent: bool,
 }
 
 impl Display for Mutant {
@@ -69,18 +73,20 @@ pub(crate) fn all(root: &Path, system: &'static System) -> Result<Vec<Mutant>> {
                 system,
                 file: file.clone(),
                 place,
+                seeds: BTreeSet::new(),
+                is_equivalent: false,
             });
         }
     }
     Ok(mutants)
 }
 
-/// Draws `count` of `mutants`. Each has a rank of its own, so a change of the code moves few of them.
-pub(crate) fn draw(mutants: &[Mutant], seed: u64, count: usize) -> Vec<Mutant> {
-    let mut drawn = mutants.to_vec();
-    drawn.sort_by_cached_key(|mutant| digest(&format!("{seed} {}", mutant.id)));
-    drawn.truncate(count);
-    drawn
+/// Marks `count` of `mutants` as drawn by `seed`. Each has its own rank, so a code change moves few of them.
+pub(crate) fn draw(mutants: &mut [Mutant], seed: u64, count: usize) {
+    mutants.sort_by_cached_key(|mutant| digest(&format!("{seed} {}", mutant.id)));
+    for mutant in mutants.iter_mut().take(count) {
+        mutant.seeds.insert(seed);
+    }
 }
 
 /// Eight digits are enough for the few thousand places there are.

@@ -95,6 +95,7 @@ impl Program<'_> {
             .env("TMPDIR", scratch)
             // The first failure is enough.
             .env("PROPTEST_MAX_SHRINK_ITERS", "0")
+            .env("RUST_BACKTRACE", "0")
             .env("INSTA_UPDATE", "no")
             .env("INSTA_WORKSPACE_ROOT", self.folders.copy())
             .current_dir(scratch)

@@ -4,23 +4,34 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::Serialize;
 
-use crate::judge::{Judgement, Outcome};
+use crate::judge::{Evidence, Judgement, Outcome};
 use crate::mutants::Mutant;
 
 /// Per cent of the mutants that must be caught.
 const CAUGHT: f64 = 95.0;
-/// Per cent that models must catch.
-const CAUGHT_BY_MODELS: f64 = 70.0;
+/// Per cent that must violate a property.
+const CAUGHT_BY_PROPERTIES: f64 = 60.0;
 
 /// `concord.mutants/1`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     schema: &'static str,
+    /// The first seed.
     seed: u64,
     seconds: f64,
     goal_met: bool,
+    /// A mutant counts once here, even if several seeds drew it.
     systems: Vec<Row>,
+    seeds: Vec<Sample>,
     mutants: Vec<Entry>,
+}
+
+/// The totals of one seed.
+#[derive(Debug, Serialize)]
+struct Sample {
+    seed: u64,
+    #[serde(flatten)]
+    total: Row,
 }
 
 /// How many mutants became what.
@@ -32,7 +43,14 @@ struct Row {
     caught_by_models: usize,
     caught_by_tests: usize,
     missed: usize,
-    /// Of those caught: by what did not end.
+    /// Missed mutants that are listed as equivalent. They count against the score.
+    equivalent: usize,
+    // Each caught mutant counts in exactly one of the next six fields.
+    violated_properties: usize,
+    panics: usize,
+    unreached_witnesses: usize,
+    changed_counts: usize,
+    failed_tests: usize,
     timeouts: usize,
     unviable: usize,
 }
@@ -46,7 +64,10 @@ struct Entry {
     column: usize,
     function: String,
     change: String,
+    seeds: Vec<u64>,
     outcome: Outcome,
+    evidence: Option<Evidence>,
+    equivalent: bool,
     /// Whether a model or a test came by.
     reached: bool,
     found_by: Option<String>,
@@ -55,7 +76,21 @@ struct Entry {
 }
 
 impl Row {
-    fn add(&mut self, judgement: &Judgement) {
+    fn new<'a>(
+        system: &'static str,
+        judged: impl IntoIterator<Item = &'a (Mutant, Judgement)>,
+    ) -> Self {
+        let mut row = Row {
+            system,
+            ..Row::default()
+        };
+        for (mutant, judgement) in judged {
+            row.add(mutant, judgement);
+        }
+        row
+    }
+
+    fn add(&mut self, mutant: &Mutant, judgement: &Judgement) {
         match judgement.outcome {
             Outcome::Unviable => {
                 self.unviable += 1;
@@ -66,19 +101,40 @@ impl Row {
             Outcome::Missed => self.missed += 1,
         }
         self.mutants += 1;
-        let is_timeout = judgement
-            .finding
-            .as_ref()
-            .is_some_and(|found| found.is_timeout);
-        self.timeouts += usize::from(is_timeout);
+        match judgement.finding.as_ref().map(|found| found.evidence) {
+            Some(Evidence::ViolatedProperty) => self.violated_properties += 1,
+            Some(Evidence::Panic) => self.panics += 1,
+            Some(Evidence::UnreachedWitness) => self.unreached_witnesses += 1,
+            Some(Evidence::ChangedCount) => self.changed_counts += 1,
+            Some(Evidence::FailedTest) => self.failed_tests += 1,
+            Some(Evidence::Timeout) => self.timeouts += 1,
+            None => self.equivalent += usize::from(mutant.is_equivalent),
+        }
+    }
+
+    fn columns(&self) -> [(&'static str, String); 12] {
+        [
+            ("mutants", self.mutants.to_string()),
+            ("property", self.violated_properties.to_string()),
+            ("panic", self.panics.to_string()),
+            ("witness", self.unreached_witnesses.to_string()),
+            ("count", self.changed_counts.to_string()),
+            ("test", self.failed_tests.to_string()),
+            ("timeout", self.timeouts.to_string()),
+            ("missed", self.missed.to_string()),
+            ("(equivalent)", self.equivalent.to_string()),
+            ("% property", format!("{:.1}", self.by_properties())),
+            ("% caught", format!("{:.1}", self.by_all())),
+            ("unviable", self.unviable.to_string()),
+        ]
     }
 
     fn percent(&self, caught: usize) -> f64 {
         100.0 * caught as f64 / self.mutants.max(1) as f64
     }
 
-    fn by_models(&self) -> f64 {
-        self.percent(self.caught_by_models)
+    fn by_properties(&self) -> f64 {
+        self.percent(self.violated_properties)
     }
 
     fn by_all(&self) -> f64 {
@@ -87,28 +143,27 @@ impl Row {
 }
 
 impl Report {
-    pub(crate) fn new(judged: &[(Mutant, Judgement)], seed: u64, seconds: f64) -> Self {
-        let mut systems: Vec<Row> = Vec::new();
-        let mut total = Row {
-            system: "all",
-            ..Row::default()
-        };
-        for (mutant, judgement) in judged {
-            let system = mutant.system.name;
-            if systems.last().is_none_or(|row| row.system != system) {
-                systems.push(Row {
-                    system,
-                    ..Row::default()
-                });
+    pub(crate) fn new(judged: &[(Mutant, Judgement)], seeds: &[u64], seconds: f64) -> Self {
+        let systems = judged.chunk_by(|(a, _), (b, _)| a.system.name == b.system.name);
+        let mut systems: Vec<_> = systems
+            .map(|judged| Row::new(judged[0].0.system.name, judged))
+            .collect();
+        let samples = seeds.iter().map(|&seed| {
+            let drawn = judged
+                .iter()
+                .filter(|(mutant, _)| mutant.seeds.contains(&seed));
+            Sample {
+                seed,
+                total: Row::new("all", drawn),
             }
-            systems.last_mut().expect("there is one").add(judgement);
-            total.add(judgement);
-        }
-        let goal_met = total.by_all() >= CAUGHT && total.by_models() >= CAUGHT_BY_MODELS;
+        });
+        let total = Row::new("all", judged);
+        let goal_met = total.by_all() >= CAUGHT && total.by_properties() >= CAUGHT_BY_PROPERTIES;
         systems.push(total);
         Report {
             schema: "concord.mutants/1",
-            seed,
+            seed: seeds[0],
+            seeds: samples.collect(),
             seconds,
             goal_met,
             systems,
@@ -131,7 +186,10 @@ fn entry((mutant, judgement): &(Mutant, Judgement)) -> Entry {
         column: mutant.place.column,
         function: mutant.place.function.clone(),
         change: mutant.place.change.clone(),
+        seeds: mutant.seeds.iter().copied().collect(),
         outcome: judgement.outcome,
+        evidence: finding.map(|finding| finding.evidence),
+        equivalent: mutant.is_equivalent,
         reached: judgement.is_reached,
         found_by: finding.map(|finding| finding.by.clone()),
         found: finding.map(|finding| finding.what.clone()),
@@ -141,25 +199,18 @@ fn entry((mutant, judgement): &(Mutant, Judgement)) -> Entry {
 
 impl Display for Report {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        writeln!(
-            f,
-            "{:<10} {:>7} {:>9} {:>8} {:>7} {:>8} {:>7} {:>7}  unviable",
-            "system", "mutants", "by models", "by tests", "missed", "timeouts", "models", "all",
-        )?;
-        for row in &self.systems {
-            writeln!(
-                f,
-                "{:<10} {:>7} {:>9} {:>8} {:>7} {:>8} {:>5.0} % {:>5.0} %  {:>8}",
-                row.system,
-                row.mutants,
-                row.caught_by_models,
-                row.caught_by_tests,
-                row.missed,
-                row.timeouts,
-                row.by_models(),
-                row.by_all(),
-                row.unviable,
-            )?;
+        let titles = Row::default().columns().map(|(title, _)| title);
+        writeln!(f, "{:<12}  {}", "system", titles.join("  "))?;
+        let systems = self.systems.iter().map(|row| (row.system.to_owned(), row));
+        let seeds = self
+            .seeds
+            .iter()
+            .map(|Sample { seed, total }| (format!("seed {seed}"), total));
+        for (name, row) in systems.chain(seeds) {
+            let cells = row
+                .columns()
+                .map(|(title, cell)| format!("{cell:>0$}", title.len()));
+            writeln!(f, "{name:<12}  {}", cells.join("  "))?;
         }
         let missed = self
             .mutants
@@ -178,14 +229,14 @@ impl Display for Report {
                 function,
                 ..
             } = entry;
-            let unreached = if entry.reached {
-                ""
-            } else {
-                " (never reached)"
+            let note = match (entry.equivalent, entry.reached) {
+                (true, _) => " (equivalent)",
+                (false, false) => " (never reached)",
+                (false, true) => "",
             };
             writeln!(
                 f,
-                "  {id} {file}:{line}:{column}: {change} in {function}{unreached}"
+                "  {id} {file}:{line}:{column}: {change} in {function}{note}"
             )?;
         }
         let verdict = if self.goal_met {
@@ -195,8 +246,8 @@ impl Display for Report {
         };
         writeln!(
             f,
-            "\n{verdict}: {CAUGHT} % caught, {CAUGHT_BY_MODELS} % by models; seed {}, {:.0} s",
-            self.seed, self.seconds,
+            "\n{verdict}: {CAUGHT} % caught, {CAUGHT_BY_PROPERTIES} % by a violated property; {:.0} s",
+            self.seconds,
         )
     }
 }
@@ -208,7 +259,7 @@ mod tests {
     use crate::places::Place;
     use crate::systems::SYSTEMS;
 
-    fn judged(outcomes: &[(usize, Outcome)]) -> Vec<(Mutant, Judgement)> {
+    fn judged(outcomes: &[(usize, Option<Evidence>)]) -> Vec<(Mutant, Judgement)> {
         let place = Place {
             function: "State::step".to_owned(),
             change: "delete !".to_owned(),
@@ -222,16 +273,18 @@ mod tests {
             system: &SYSTEMS[0],
             file: "a.rs".into(),
             place,
+            seeds: [1].into(),
+            is_equivalent: false,
         };
-        let each = outcomes.iter().flat_map(|(count, outcome)| {
+        let each = outcomes.iter().flat_map(|(count, evidence)| {
             (0..*count).map(|_| {
-                let finding = (*outcome == Outcome::CaughtByModels).then(|| Finding {
+                let finding = evidence.map(|evidence| Finding {
                     by: "a/b".to_owned(),
-                    what: "takes too long".to_owned(),
-                    is_timeout: true,
+                    what: "fails".to_owned(),
+                    evidence,
                 });
                 let judgement = Judgement {
-                    outcome: *outcome,
+                    outcome: evidence.map_or(Outcome::Missed, |_| Outcome::CaughtByModels),
                     finding,
                     is_reached: true,
                     seconds: 1.0,
@@ -244,25 +297,38 @@ mod tests {
 
     #[test]
     fn both_goals_must_be_met() {
-        use Outcome::{CaughtByModels, CaughtByTests, Missed, Unviable};
-        for (outcomes, is_met) in [
-            (
-                vec![(70, CaughtByModels), (25, CaughtByTests), (5, Missed)],
-                true,
-            ),
-            (vec![(69, CaughtByModels), (31, CaughtByTests)], false),
-            (vec![(94, CaughtByModels), (6, Missed)], false),
-            (vec![(1, CaughtByModels), (9, Unviable)], true),
-        ] {
-            let report = Report::new(&judged(&outcomes), 1, 2.0);
-            assert_eq!(report.is_goal_met(), is_met, "{report}");
+        use Evidence::{
+            ChangedCount, FailedTest, Panic, Timeout, UnreachedWitness, ViolatedProperty,
+        };
+        for weak in [Panic, UnreachedWitness, ChangedCount, FailedTest, Timeout] {
+            for (violated, missed, is_met) in [(60, 5, true), (59, 0, false), (90, 6, false)] {
+                let mut judged = judged(&[
+                    (violated, Some(ViolatedProperty)),
+                    (100 - violated - missed, Some(weak)),
+                    (missed, None),
+                ]);
+                // Neither an equivalent nor an unviable mutant changes the score.
+                judged[99].0.is_equivalent = true;
+                judged.push((judged[0].0.clone(), Judgement::unviable()));
+                let report = Report::new(&judged, &[1], 2.0);
+                assert_eq!(report.is_goal_met(), is_met, "{report}");
+            }
         }
     }
 
     #[test]
-    fn what_is_missed_is_named() {
-        let judged = judged(&[(1, Outcome::CaughtByModels), (1, Outcome::Missed)]);
-        let text = Report::new(&judged, 1, 2.0).to_string();
+    fn a_mutant_counts_for_each_of_its_seeds_and_once_in_total() {
+        let mut judged = judged(&[(3, None)]);
+        judged[0].0.seeds.insert(2);
+        let Report { systems, seeds, .. } = Report::new(&judged, &[1, 2], 2.0);
+        let rows = [&systems[1], &seeds[0].total, &seeds[1].total];
+        assert_eq!(rows.map(|row| row.missed), [3, 3, 1]);
+    }
+
+    #[test]
+    fn missed_mutants_are_listed() {
+        let judged = judged(&[(1, Some(Evidence::Panic)), (1, None)]);
+        let text = Report::new(&judged, &[1], 2.0).to_string();
         let line = "\nmissed:\n  0a1b2c3d a.rs:3:7: delete ! in State::step\n";
         assert!(text.contains(line), "{text}");
     }

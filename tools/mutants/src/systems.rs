@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 /// A core.
 #[derive(Debug)]
 pub(crate) struct System {
-    /// Of its folder in `src/systems`.
+    /// The name of its module in `src/systems`.
     pub(crate) name: &'static str,
     /// The systems whose models and tests run it.
     pub(crate) judges: &'static [&'static str],
@@ -43,6 +43,10 @@ pub(crate) const SYSTEMS: &[System] = &[
         name: "catalog",
         judges: &["catalog"],
     },
+    System {
+        name: "proto",
+        judges: &["causal", "pullsync"],
+    },
 ];
 
 /// Files and folders beside a core that are no part of it.
@@ -56,12 +60,12 @@ const BESIDE: &[&str] = &[
 
 /// The files of a core, relative to `root`, in the order of their names.
 pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
+    let module = Path::new("src/systems").join(system.name);
+    if !root.join(&module).is_dir() {
+        return Ok(vec![module.with_extension("rs")]);
+    }
     let mut files = Vec::new();
-    collect(
-        root,
-        &Path::new("src/systems").join(system.name),
-        &mut files,
-    )?;
+    collect(root, &module, &mut files)?;
     files.sort();
     Ok(files)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 
 use crate::build::{Built, Folders};
-use crate::judge::Finding;
+use crate::judge::{Evidence, Finding};
 use crate::model::failure;
 use crate::process::{End, Ended, Program};
 
@@ -85,9 +85,10 @@ pub(crate) fn find(tests: &[Test], mutant: usize, folders: &Folders) -> Result<O
                 .filter(|test| test.program == *program)
                 .collect();
             let names = tests.iter().map(|test| test.name.clone());
-            let arguments = ["--exact".to_owned()].into_iter().chain(names).collect();
+            let options = ["--exact", "--test-threads=1"].map(str::to_owned);
+            let arguments = options.into_iter().chain(names).collect();
             let seconds: f64 = tests.iter().map(|test| test.seconds).sum();
-            let timeout = 20.0 + 3.0 * seconds;
+            let timeout = 10.0 + 4.0 * seconds;
             let ended = run(program, arguments, Some(mutant), timeout, folders)?;
             if ended.end != End::Code(0) {
                 return Ok(Some(judge(&ended, &tests[0].judge)));
@@ -111,7 +112,10 @@ fn judge(ended: &Ended, judge: &str) -> Finding {
     Finding {
         by: format!("{judge} {}", name.unwrap_or("tests")),
         what,
-        is_timeout: ended.end == End::Timeout,
+        evidence: match ended.end {
+            End::Timeout => Evidence::Timeout,
+            _ => Evidence::FailedTest,
+        },
     }
 }
 
