@@ -2,7 +2,7 @@
 
 use super::findings::Job;
 use super::report::Run;
-use crate::model::{COMPUTABLE, Description, Kind};
+use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo};
 use crate::search::bfs::Explored;
 use crate::search::invalid::refuse;
 
@@ -14,6 +14,10 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     let schema = model.schema();
     if let Some(why) = model.mistake() {
         refuse(why);
+    }
+    let is_reserved = |p: &PropertyInfo| p.doc.name == NO_WARNINGS;
+    if model.options.denies_warnings && schema.properties.iter().any(is_reserved) {
+        refuse(format_args!("two properties are named `{NO_WARNINGS}`"));
     }
     let (variant, violates) = job.variant.unwrap_or_default();
     for name in violates {
@@ -46,6 +50,12 @@ pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) 
         if property.kind == Kind::LeadsTo && trigger.is_none() {
             warnings.push(format!(
                 "`{}` is never triggered: its premise holds in no state",
+                property.doc.name
+            ));
+        }
+        if property.is_transition && run.transitions == 0 {
+            warnings.push(format!(
+                "`{}` constrains no transition: the model has none",
                 property.doc.name
             ));
         }

@@ -88,6 +88,10 @@ fn duplicate_and_unknown_names_are_refused() {
         &|| check().sometimes("p", |_, _| true),
         "two properties are named `p`",
     );
+    assert_refused(
+        &|| check().always("no_warnings", |_, _| true).strict(),
+        "two properties are named `no_warnings`",
+    );
     assert_refused(&|| check().only("q"), "no property `q`");
     let named = crate::model("m", check()).variant("bug", &["p", "q"], check());
     let run = named
@@ -102,11 +106,15 @@ fn warnings_fail_only_a_strict_check() {
     let premise = |x| Check::new(grid(2)).leads_to("p", move |_, point| point.0 == x, |_, _| true);
     let stuck =
         || Check::new(plane(|_| vec![go(0, "Leave", at(OUTSIDE))])).always("p", |_, _| true);
-    let cases: [(&(dyn Fn() -> _ + Sync), _); 4] = [
+    let cases: [(&(dyn Fn() -> _ + Sync), _); 5] = [
         (&|| Check::new(grid(1)), "warning: no property"),
         (&|| premise(2).safety_only(), "warning: no property"),
         (&|| premise(3), "warning: `p` is never triggered"),
         (&stuck, "warning: actions never taken: Leave"),
+        (
+            &|| Check::new(grid(0)).always_step("p", |_, _, _, _| false),
+            "warning: `p` constrains no transition",
+        ),
     ];
     for (check, warning) in cases {
         for checked in everywhere(check) {
