@@ -66,6 +66,7 @@ impl<M: Checkable> Hooks<M> {
 pub(crate) trait Declared {
     fn bounds(&self) -> Bounds;
     fn kinds(&self) -> Vec<&'static str>;
+    fn kind_of(&self, action: &dyn AnyValue) -> &'static str;
     fn knows(&self, kind: &str) -> bool;
     fn may_log(&self, kind: &str) -> bool;
     fn describe(&self, action: &dyn AnyValue) -> String;
@@ -90,6 +91,10 @@ impl<M: Checkable> Declared for M {
 
     fn kinds(&self) -> Vec<&'static str> {
         Checkable::kinds(self)
+    }
+
+    fn kind_of(&self, action: &dyn AnyValue) -> &'static str {
+        Checkable::kind_of(self, action.get())
     }
 
     fn knows(&self, kind: &str) -> bool {

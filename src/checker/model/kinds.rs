@@ -7,7 +7,7 @@ use std::mem::Discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::declared::Declared;
-use super::{Description, DynModel, PropertyInfo};
+use super::{Action, Description, DynModel, PropertyInfo};
 use crate::search::invalid::refuse;
 use crate::search::notes::UNNAMED;
 
@@ -50,6 +50,15 @@ impl Kinds {
     }
 
     #[inline]
+    fn position(&self, name: &str) -> Option<u16> {
+        let kinds = || self.declared.iter();
+        // Most models name a kind by one literal, so comparing addresses suffices.
+        let kind = kinds().position(|kind| std::ptr::eq(*kind, name));
+        let kind = kind.or_else(|| kinds().position(|kind| *kind == name));
+        kind.map(|kind| kind as u16)
+    }
+
+    #[inline]
     pub(crate) fn is_fair(&self, kind: u16) -> bool {
         self.fair.get(usize::from(kind)) == Some(&true)
     }
@@ -58,16 +67,22 @@ impl Kinds {
 impl Description<'_> {
     #[inline]
     pub(super) fn declared_kind(&self, name: &str, action: &dyn Debug) -> u16 {
-        let kinds = || self.kinds.declared.iter();
-        // Most models name a kind by one literal, so comparing addresses suffices.
-        let kind = kinds().position(|kind| std::ptr::eq(*kind, name));
-        match kind.or_else(|| kinds().position(|kind| *kind == name)) {
-            Some(kind) => kind as u16,
+        match self.kinds.position(name) {
+            Some(kind) => kind,
             None if !self.schema().is_strict => self.kinds.pseudo(),
             None => refuse(format_args!(
                 "{action:?} is of kind {name}, which is not declared"
             )),
         }
+    }
+
+    /// Returns the kind of an action that may be disabled. A model need not declare a kind that is never enabled.
+    pub(crate) fn listed_kind(&self, action: &Action) -> u16 {
+        let Some((model, value)) = self.model.declared().zip(action.value()) else {
+            return self.kind(action);
+        };
+        let kind = self.kinds.position(model.kind_of(value));
+        kind.unwrap_or(self.kinds.pseudo())
     }
 
     #[inline]

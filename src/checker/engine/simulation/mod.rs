@@ -73,13 +73,25 @@ pub(crate) fn simulate(
     limits: &Limits,
     observer: &dyn Observer,
 ) -> Simulated {
-    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| vacuity::validate(model, job))) {
+    let run = || make_walks(model, job, walks, limits, observer);
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
         let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
-        return Simulated {
+        Simulated {
             outcome: Findings::invalid(model, job, &error).outcome(model, job, observer),
             coverage: Covered::new(0).coverage(),
-        };
-    }
+        }
+    })
+}
+
+/// Unwinds if the model has a mistake.
+fn make_walks(
+    model: &Description<'_>,
+    job: Job<'_>,
+    walks: Walks,
+    limits: &Limits,
+    observer: &dyn Observer,
+) -> Simulated {
+    vacuity::validate(model, job);
     let model = &model.with(|options| options.symmetry = false);
     let clock = &Clock::start(limits);
     let mut simulation = Simulation {

@@ -104,7 +104,7 @@ pub(super) fn make(
             break;
         }
         let (actions, last) = (model.listed(&state), walk.kinds.last().copied());
-        let kinds = actions.iter().map(|action| model.kind(action));
+        let kinds = actions.iter().map(|action| model.listed_kind(action));
         weights.clear();
         weights.extend(kinds.map(|kind| policy.weight(last, kind)));
         next = policy.draw(&mut weights, |at| model.successor(&state, &actions[at]));

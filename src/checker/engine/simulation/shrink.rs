@@ -48,7 +48,7 @@ fn without(model: &Description<'_>, claim: usize, path: &Path, gap: Range<usize>
         let (kind, text) = (model.kind(wanted), model.describe(wanted));
         let mut alike = model.listed(shorter.last());
         alike.retain(|action| {
-            action == wanted || model.kind(action) == kind && model.describe(action) == text
+            action == wanted || model.listed_kind(action) == kind && model.describe(action) == text
         });
         if let Some(action) = alike.into_iter().min_by_key(|action| action != wanted)
             && shorter.take(model, action)

@@ -1,7 +1,7 @@
 //! Wrong symmetries, vacuous checks and other mistakes get an error or a warning.
 
 use super::*;
-use crate::checker::{Judgement, Limits, Walks};
+use crate::checker::{Bounds, Checkable, Claim, Judgement, Limits, Walks};
 use crate::registry::{Budget, Subject as _};
 
 #[track_caller]
@@ -158,5 +158,60 @@ fn panics_outside_transitions_are_reported() {
     for checked in everywhere(&|| Check::new(grid(2)).symmetry_fn(partial)) {
         assert_eq!(checked.steps("every step can be computed"), Some(2));
         assert_says(checked, "the representative panics: oops");
+    }
+}
+
+#[test]
+fn random_walks_need_a_declared_kind_only_for_an_enabled_action() {
+    /// Counts to 3. It always lists a reset, which is enabled at this count.
+    struct Count(u8);
+
+    impl Model for Count {
+        type State = u8;
+        type Action = bool;
+
+        fn init_states(&self) -> Vec<u8> {
+            vec![0]
+        }
+
+        fn actions(&self, _: &u8, resets: &mut Vec<bool>) {
+            resets.extend([false, true]);
+        }
+
+        fn next_state(&self, count: &u8, is_reset: bool) -> Option<u8> {
+            match is_reset {
+                true => (*count == self.0).then_some(0),
+                false => (*count < 3).then_some(count + 1),
+            }
+        }
+    }
+
+    impl Checkable for Count {
+        fn bounds(&self) -> Bounds {
+            Bounds::default()
+        }
+
+        fn kinds(&self) -> Vec<&'static str> {
+            vec!["count"]
+        }
+
+        fn kind_of(&self, is_reset: &bool) -> &'static str {
+            if *is_reset { "reset" } else { "count" }
+        }
+
+        fn describe(&self, is_reset: &bool) -> String {
+            self.kind_of(is_reset).to_owned()
+        }
+
+        fn claims(&self) -> Vec<Claim<Self>> {
+            vec![Claim::always("small", |_, count| *count < 3)]
+        }
+    }
+
+    for (reset_at, failure) in [(9, "small"), (3, "reset, which is not declared")] {
+        let (walks, limits) = (Walks::new(1, 4, 9), Limits::default());
+        let named = crate::model("m", Check::declared(Count(reset_at)));
+        let walked = named.simulate(None, Budget::Quick, walks, &limits, &());
+        assert_says(walked.unwrap().outcome.run.failures().concat(), failure);
     }
 }
