@@ -147,6 +147,11 @@ impl<P: Pair> Checkable for Lockstep<P> {
         checker::bounds([("setups", P::SETUPS.len()), ("steps", self.steps.into())])
     }
 
+    fn may_terminate(&self, run: &Run<P>) -> bool {
+        // The caller never waits, so it can only run out of steps or of inputs.
+        run.pair.is_some()
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         [&["start"], P::KINDS].concat()
     }

@@ -5,7 +5,7 @@ use concord_systems::broadcast::{Choice, NextStep, ReceiveStep};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
 
 use super::properties;
-use super::threads::{Action, Call, Threads};
+use super::threads::{Action, Call, Process, Threads};
 
 const KINDS: [&str; 10] = [
     "begin_receive",
@@ -39,6 +39,10 @@ impl Checkable for Threads {
             ("cancellations", count(|call| matches!(call, Call::Cancel))),
             ("signals", count(|call| matches!(call, Call::Signal(_)))),
         ])
+    }
+
+    fn may_terminate(&self, process: &Process) -> bool {
+        process.threads.iter().all(|thread| thread.end.is_some())
     }
 
     fn kinds(&self) -> Vec<&'static str> {

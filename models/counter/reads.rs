@@ -260,6 +260,10 @@ impl Checkable for Reads {
         ])
     }
 
+    fn may_terminate(&self, process: &Process) -> bool {
+        process.bumps == 0 && process.reads == 0 && process.reading.is_none()
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         let mut kinds = vec!["increment", "decrement", "read", "query"];
         if self.closes {

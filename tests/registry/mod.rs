@@ -15,10 +15,10 @@ use std::sync::OnceLock;
 
 use concord::models::SYSTEMS;
 use concord::models::checker::{
-    Counterexample, Disk, Kind, Limits, Outcome, Process, Reproduction, Run, Trial, Verdict,
+    Counterexample, Disk, Kind, Limits, Outcome, Process, Reproduction, Run, Trial, Verdict, Walks,
 };
 use concord::models::conformance::{Cases, Log};
-use concord::models::registry::{Budget, Listing, Subject};
+use concord::models::registry::{Budget, CheckOptions, Listing, Subject};
 use mimalloc::MiMalloc;
 
 /// The command's allocator: search threads free states that other threads allocated.
@@ -101,6 +101,22 @@ fn correct_models_hold_and_are_covered() {
             };
             assert_eq!(property.verdict, wanted, "{} {}", run.name(), property.name);
         }
+    }
+}
+
+/// Random walks reach the final states of large models sooner than a search does.
+#[test]
+fn correct_models_end_only_in_marked_states() {
+    let mut options = CheckOptions::default();
+    options.no_deadlock = true;
+    options.only = vec!["no_deadlock".to_owned()];
+    let seed = 1;
+    for mut subject in SYSTEMS.iter().flat_map(|system| (system.models)()) {
+        subject.set_options(&options).unwrap();
+        let walks = Walks::new(seed, common::soak(10, 10_000), 100);
+        let walked = subject.simulate(None, Budget::Quick, walks, &limits(1), &());
+        let found = walked.unwrap().outcome.counterexamples;
+        assert_eq!(found, [], "{}, seed {seed}", subject.name());
     }
 }
 

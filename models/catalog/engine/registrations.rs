@@ -150,6 +150,10 @@ impl Checkable for Registry {
         ])
     }
 
+    fn may_terminate(&self, process: &Process) -> bool {
+        process.registered.len() == self.registrations && process.given.len() == self.timestamps
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         let mut kinds = vec!["register", "next_timestamp"];
         if self.restarts > 0 {

@@ -542,6 +542,10 @@ impl Checkable for Nodes {
         self.printed_bounds()
     }
 
+    fn may_terminate(&self, state: &Cluster) -> bool {
+        (0..self.clients.len() as u8).all(|client| self.edit(state, client).is_none())
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         let has = |is: bool, kind| is.then_some(kind);
         let watches = self.watchers.contains(&true);

@@ -334,6 +334,14 @@ impl Checkable for Records {
         ])
     }
 
+    fn may_terminate(&self, writing: &Writing) -> bool {
+        match &writing.outcome {
+            Outcome::Nothing => false,
+            Outcome::Written(record) => record.read.is_some(),
+            Outcome::Refused(..) => true,
+        }
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         let mut kinds = vec![
             "set",

@@ -237,6 +237,10 @@ impl Checkable for Stream {
         checker::bounds([("uploads", self.uploads), ("cuts", self.cuts)])
     }
 
+    fn may_terminate(&self, state: &State) -> bool {
+        properties::has_ended(self, state)
+    }
+
     fn kinds(&self) -> Vec<&'static str> {
         vec!["upload", "request", "early_want", "deliver", "end", "cut"]
     }

@@ -64,7 +64,7 @@ fn has_begun(_: &Stream, state: &State) -> bool {
     state.client.line.stage != Stage::Idle
 }
 
-fn has_ended(_: &Stream, state: &State) -> bool {
+pub(super) fn has_ended(_: &Stream, state: &State) -> bool {
     state.client.line.has_ended() && state.serving.line.has_ended()
 }
 
