@@ -6,8 +6,8 @@ use std::num::NonZeroU64;
 
 use common::cases;
 use concord::systems::broadcast::{
-    Abort, CallId, Choice, Close, Drained, Input, Losses, Output, Overflow, Publication, Reason,
-    Receipt, Shutdown, State, Stop, Strategies, Taken, Waiting,
+    Abort, CallId, Channel, Choice, Close, Drained, Input, Losses, Output, Overflow, Publication,
+    Reason, Receipt, Shutdown, State, Stop, Strategies, Taken, Waiting,
 };
 use concord::systems::machine::Machine;
 use proptest::prelude::*;
@@ -76,6 +76,102 @@ fn inputs_for_calls_that_are_not_in_progress_are_ignored() {
     {
         is_ignored(state, input.clone());
     }
+}
+
+#[test]
+fn channel_is_ordinary_only_while_nothing_interferes() {
+    let channel = |overflow| {
+        Channel::<u8>::new(
+            NonZeroU64::MIN,
+            Strategies {
+                overflow,
+                ..Strategies::CORRECT
+            },
+        )
+    };
+    let mut all = [Strategies::CORRECT.overflow; 3].map(channel);
+    all[1].cancel();
+    assert!(all[2].try_lock());
+    assert_eq!(
+        all.map(|channel| channel.is_ordinary()),
+        [true, false, false]
+    );
+    assert!(!channel(Overflow::Newest).is_ordinary());
+}
+
+/// Advances a call until it has returned or cannot go on, and returns the outputs.
+fn finish(state: &mut State<u8>, call: CallId) -> Vec<Output<u8>> {
+    let mut outputs = Vec::new();
+    while state.can_advance(call) {
+        let choice = state.choices(call).iter().next();
+        outputs.extend(step(state, Input::Advance { call, choice }));
+    }
+    outputs
+}
+
+#[test]
+fn consumer_learns_of_dropped_messages_unless_losses_are_silent() {
+    for (losses, missed) in [(Losses::Told, 2), (Losses::Silent, 0)] {
+        let mut state = state(
+            1,
+            Strategies {
+                losses,
+                ..Strategies::CORRECT
+            },
+        );
+        for message in 1..=3 {
+            step(&mut state, receive(0, message));
+            finish(&mut state, 0);
+        }
+        step(&mut state, Input::Next { call: 1 });
+        let message = Some(3);
+        assert_eq!(
+            finish(&mut state, 1),
+            [Output::Taken(1, Ok(Taken { message, missed }))]
+        );
+    }
+}
+
+#[test]
+fn publication_under_the_mutex_blocks_the_next_one_until_it_ends() {
+    let publication = Publication::Locked;
+    let mut state = state(
+        1,
+        Strategies {
+            publication,
+            ..Strategies::CORRECT
+        },
+    );
+    let mut broadcast = |call| {
+        step(&mut state, Input::Broadcast { call, message: 7 });
+        finish(&mut state, call)
+    };
+    let published = |call| vec![Output::Publish { call, message: 7 }];
+    assert_eq!([broadcast(0), broadcast(1)], [published(0), vec![]]);
+    step(&mut state, Input::Published { call: 0, ok: true });
+    assert_eq!(finish(&mut state, 1), published(1));
+}
+
+#[test]
+fn blocking_removal_waits_if_a_consumer_took_the_message() {
+    let overflow = Overflow::OldestBlocking;
+    let mut state = state(
+        1,
+        Strategies {
+            overflow,
+            ..Strategies::CORRECT
+        },
+    );
+    step(&mut state, receive(0, 1));
+    finish(&mut state, 0);
+    step(&mut state, receive(0, 2));
+    while step(&mut state, advance(0)) != [Output::Full(0)] {
+        assert!(state.can_advance(0));
+    }
+    step(&mut state, Input::Next { call: 1 });
+    finish(&mut state, 1);
+    assert!(!state.can_advance(0));
+    assert_eq!(step(&mut state, advance(0)), [Output::Blocked(0)]);
 }
 
 #[test]

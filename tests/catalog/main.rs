@@ -12,5 +12,6 @@ mod index;
 mod kill;
 mod shell;
 mod store;
+mod summary;
 mod traces;
 mod watcher;

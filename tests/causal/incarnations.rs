@@ -13,19 +13,19 @@ use proptest::prelude::*;
 
 use crate::files::{Sim, settings};
 
-const A: Node = Node(0);
-const B: Node = Node(1);
-const C: Node = Node(2);
+pub(crate) const A: Node = Node(0);
+pub(crate) const B: Node = Node(1);
+pub(crate) const C: Node = Node(2);
 
 /// A member whose directory is new.
-fn fresh(name: &str, incarnation: u64) -> Member {
+pub(crate) fn fresh(name: &str, incarnation: u64) -> Member {
     let settings = settings(name);
     let disk = Disk::new(&settings);
     let (state, _) = State::recover(settings, disk, &mut Vec::new()).expect("it is new");
     Member::new(state, Incarnations::new(3), incarnation)
 }
 
-fn create(mailbox: &str) -> Input {
+pub(crate) fn create(mailbox: &str) -> Input {
     Input::Submit(Request::Framed(FramedRequest::Create {
         user: "u".into(),
         mailbox: mailbox.into(),
@@ -33,7 +33,7 @@ fn create(mailbox: &str) -> Input {
     }))
 }
 
-fn ask(member: &mut Member, input: Input) -> Output {
+pub(crate) fn ask(member: &mut Member, input: Input) -> Output {
     let mut outputs = Vec::new();
     member.step(input, &mut outputs);
     outputs.pop().expect("a node answers every input")
@@ -44,14 +44,14 @@ fn node_of(member: &Member) -> Node {
 }
 
 /// `from` greets `to` and takes in the answer.
-fn greet(from: &mut Member, to: &mut Member) -> Result<Vec<Save>, TakeOverError> {
+pub(crate) fn greet(from: &mut Member, to: &mut Member) -> Result<Vec<Save>, TakeOverError> {
     let peer = node_of(to);
     let (welcome, _) = to.greeted(&from.greeting(peer))?;
     from.welcomed(peer, Some(&welcome))
 }
 
 /// Everything that `from` has for `to` arrives there and is applied.
-fn catch_up(from: &mut Member, to: &mut Member) {
+pub(crate) fn catch_up(from: &mut Member, to: &mut Member) {
     let peer = node_of(to);
     if from.must_greet(peer) {
         greet(from, to).expect("nobody lost anything for good");
@@ -74,7 +74,7 @@ fn catch_up(from: &mut Member, to: &mut Member) {
     assert!(matches!(acked, Output::Acked(Ok(_))), "{acked:?}");
 }
 
-fn mailboxes(member: &Member) -> Vec<String> {
+pub(crate) fn mailboxes(member: &Member) -> Vec<String> {
     let sets = member.state().record().payload.user(&"u".into());
     let names = sets.into_iter().flat_map(|sets| sets.structure.values());
     names.map(ToString::to_string).collect()

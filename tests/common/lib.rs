@@ -12,6 +12,8 @@ pub mod served;
 pub mod simulated;
 
 use std::env;
+use std::fmt::Debug;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
@@ -38,5 +40,20 @@ pub fn cases(short: u32) -> Config {
         failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("regressions"))),
         rng_seed: RngSeed::Fixed(seed()),
         ..Config::default()
+    }
+}
+
+/// Asserts that each value equals its clone, and differs from every other one by both `==` and `Hash`.
+///
+/// A search misses states that `==` confuses, and a checkpoint refuses states that `Hash` confuses.
+#[track_caller]
+pub fn assert_distinct<T: Clone + Eq + Hash + Debug>(values: &[T]) {
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let clones = values.to_vec();
+    for (i, one) in values.iter().enumerate() {
+        for (j, other) in clones.iter().enumerate() {
+            let found = [one == other, hasher.hash_one(one) == hasher.hash_one(other)];
+            assert_eq!(found, [i == j; 2], "{one:?}\n{other:?}");
+        }
     }
 }

@@ -15,6 +15,7 @@ mod replica;
 mod runs;
 mod shared;
 mod small;
+mod steps;
 mod storage;
 mod storage_errors;
 mod traces;

@@ -1,6 +1,5 @@
 //! The small ids and values with which models run the counter.
 
-use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use concord::systems::counter::{Direction, Small, SmallAddress, SmallKey};
@@ -66,11 +65,7 @@ fn disks_that_differ_in_one_part_have_different_hashes() {
     disks[6]
         .blocks
         .insert(SmallAddress::of(&other), Arc::new(other));
-    let hasher = foldhash::fast::FixedState::default();
-    let mut hashes: Vec<u64> = disks.iter().map(|disk| hasher.hash_one(disk)).collect();
-    hashes.sort_unstable();
-    hashes.dedup();
-    assert_eq!(hashes.len(), disks.len());
+    common::assert_distinct(&disks);
 }
 
 /// Saved counterexamples and traces contain these names.
@@ -95,4 +90,8 @@ fn events_have_stable_names_and_keys_know_their_node() {
         generation: 0,
     };
     assert_eq!([0, 1].map(|node| Small::is_of(&key, &node)), [false, true]);
+    assert!(!Text::<u32>::is_of(
+        &"/STATS/incr/k/b/00".into(),
+        &"a".into()
+    ));
 }

@@ -7,9 +7,10 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 
 use concord::systems::machine::Machine as _;
-use concord::systems::merkle::driver::{Backend, mixed};
+use concord::systems::merkle::driver::{Backend, Interner, mixed};
 use concord::systems::merkle::{
-    Block, Disk, Entry, Ids, Input, Memory, Records, Store, Strategies, Write,
+    Block, Disk, Entry, Fetched, Ids, Input, Memory, Output, Records, Store, Strategies,
+    Unreadable, Write, key,
 };
 use serde::Serialize;
 
@@ -151,4 +152,107 @@ fn memory_hands_a_stopped_image_to_the_next_process_unless_it_is_stale() {
 #[test]
 fn addresses_of_models_are_stable() {
     assert_eq!(mixed([1, 2, u64::MAX]), 0x2736_37c1_7936_dd55);
+}
+
+/// Runs an exchange in which a fetch of block 9 ends as `failure`, and returns its writes.
+fn exchange(
+    store: &mut Store<Bytes>,
+    input: Input<Bytes>,
+    failure: &Fetched<Bytes>,
+) -> Vec<Write<Bytes>> {
+    let (mut next, mut writes) = (Some(input), Vec::new());
+    while let Some(input) = next.take() {
+        let mut outputs = Vec::new();
+        store.step(input, &mut outputs);
+        for output in outputs {
+            match output {
+                Output::Write(write) => writes.push(write),
+                Output::Fetch { address, .. } => {
+                    let outcome = match block(address) {
+                        Write::Block(_, block) if address != 9 => Fetched::Block(block),
+                        _ => failure.clone(),
+                    };
+                    next = Some(Input::Fetched { address, outcome });
+                }
+                _ => {}
+            }
+        }
+    }
+    writes
+}
+
+#[test]
+fn exchange_marks_the_image_before_its_first_write_and_clears_it_once() {
+    for (writes, input) in [
+        (vec![], Input::Announced(vec![1])),
+        (vec![block(1)], Input::Announced(vec![1])),
+        (
+            vec![merged(1), head(1), block(2)],
+            Input::Announced(vec![2]),
+        ),
+        (vec![block(1), head(1)], Input::Repair),
+    ] {
+        let written = exchange(&mut open(&writes), input, &Fetched::Unavailable);
+        let [Write::Dirty(true), between @ .., Write::Dirty(false)] = &written[..] else {
+            panic!("{writes:?}: {written:?}");
+        };
+        let is_flag = |write: &Write<_>| matches!(write, Write::Dirty(_));
+        assert!(!between.iter().any(is_flag), "{writes:?}: {written:?}");
+    }
+}
+
+#[test]
+fn empty_replica_makes_every_announced_block_a_head_before_it_merges() {
+    let written = exchange(
+        &mut open(&[]),
+        Input::Announced(vec![1, 3]),
+        &Fetched::Unavailable,
+    );
+    assert_eq!(written[1..5], [block(1), head(1), block(3), head(3)]);
+}
+
+#[test]
+fn repair_that_misses_a_block_leaves_the_image_dirty() {
+    let mut store = open(&[block(1), head(1), merged(10), head(10)]);
+    exchange(&mut store, Input::Repair, &Fetched::Unavailable);
+    assert!(store.disk().processed.contains(&1) && store.needs_repair());
+}
+
+#[test]
+fn unreadable_parent_is_a_hole_unless_it_stays_reserved() {
+    for (unreadable, is_dirty) in [(Unreadable::Missing, true), (Unreadable::Reserved, false)] {
+        let strategies = Strategies {
+            unreadable,
+            ..Strategies::CORRECT
+        };
+        let mut store = Store::open(Disk::default(), strategies);
+        exchange(&mut store, Input::Announced(vec![10]), &Fetched::Unreadable);
+        assert_eq!(store.needs_repair(), is_dirty, "{unreadable:?}");
+    }
+}
+
+#[test]
+fn interner_numbers_blocks_by_content() {
+    use concord::systems::counter::Text;
+
+    let mut interner = Interner::<Text<u32>>::new();
+    let numbers = [7, 8, 7].map(|height| {
+        interner.address(&Arc::new(Block {
+            height,
+            parents: Vec::new(),
+            key: "k".into(),
+            value: Default::default(),
+        }))
+    });
+    assert_eq!(numbers, [(0, true), (1, true), (0, false)]);
+}
+
+#[test]
+fn keys_below_a_prefix_begin_with_its_floor() {
+    for (prefix, below) in [("/", "/!"), ("/a", "/a/!")] {
+        assert_eq!(
+            below.strip_prefix(&key::floor(prefix)),
+            key::below(prefix, below)
+        );
+    }
 }

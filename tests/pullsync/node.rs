@@ -9,11 +9,12 @@ use concord::systems::pullsync::strategy::{
 use concord::systems::pullsync::wire::Kind;
 use concord::systems::pullsync::{
     CursorsError, Delivery, Disk, ExchangeError, Exchanged, Failure, Input, IntervalSet, Message,
-    Mode, Neighbour, Output, Protocol, Purpose, Range, Reason, State, Storage as _, StoreError,
-    Strategies, Worker, Write,
+    Mode, Neighbour, Output, Protocol, Purpose, Range, Reason, SealError, State, Storage as _,
+    StoreError, Strategies, Worker, WorkerState, Write,
 };
 
 use super::network::{Net, Stream, chunk, settings};
+use super::server::Unreadable;
 
 const CORRECT: Strategies = Strategies::CORRECT;
 const MAX: u64 = u64::MAX;
@@ -478,6 +479,116 @@ fn a_failing_scan_resets_the_handler_that_waits() {
     assert_eq!(rig.put(0x21).last(), Some(&Output::Reset { stream }));
 }
 
+/// Steps a copy of the node on a storage that always fails. Returns the outputs and the state of the hist worker.
+fn step_unreadable(rig: &Rig, input: Input<Net>) -> (Outputs, Option<WorkerState>) {
+    let (mut node, mut outputs) = (rig.state.node().clone(), Vec::new());
+    node.step(&mut Unreadable, input, &mut outputs);
+    (outputs, node.puller().worker(&1, 2, Worker::Hist))
+}
+
+#[test]
+fn worker_fails_if_its_range_cannot_be_sealed() {
+    let (rig, stream) = Rig::pulling(CORRECT);
+    let message = offer(3, &[]);
+    let failure = Failure::Seal(SealError::Store(StoreError("unreadable".into())));
+    let outputs = vec![
+        Output::Finish { stream },
+        exchanged(hist(1, 3), &[], Err(failure)),
+    ];
+    assert_eq!(
+        step_unreadable(&rig, Input::Message { stream, message }),
+        (outputs, Some(WorkerState::Failed))
+    );
+}
+
+#[test]
+fn worker_fails_if_its_exchange_cannot_begin() {
+    let sealing = Sealing::ReadEarly;
+    let (rig, stream) = (Rig::knowing(3, Strategies { sealing, ..CORRECT }), (0, 9));
+    let opened = Input::Opened {
+        peer: 1,
+        purpose: hist(1, 3),
+        stream,
+        ruid: 7,
+    };
+    let failure = Failure::Exchange(ExchangeError::Store(StoreError("unreadable".into())));
+    let outputs = vec![
+        Output::Reset { stream },
+        exchanged(hist(1, 3), &[], Err(failure)),
+    ];
+    assert_eq!(
+        step_unreadable(&rig, opened),
+        (outputs, Some(WorkerState::Failed))
+    );
+}
+
+#[test]
+fn disconnection_ends_the_fetches_and_workers_that_wait_for_a_stream() {
+    let mut rig = Rig::new(CORRECT);
+    rig.change(2, &[1]);
+    rig.step(Input::Disconnected { peer: 1 });
+    assert_eq!(rig.change(2, &[1]), [open(1, Purpose::Fetch)]);
+    rig.cursor(1, 3);
+    rig.step(Input::Disconnected { peer: 1 });
+    assert_eq!(rig.change(2, &[1]), [open(1, hist(1, 3)), open(1, live(4))]);
+}
+
+#[test]
+fn range_whose_chunks_are_all_gone_gets_an_empty_offer() {
+    let mut disk = Disk::new(0, CORRECT);
+    disk.put(Mode::Upload, &[chunk(0x21)]).unwrap();
+    disk.delete(&0x21).unwrap();
+    let mut rig = Rig::on(disk, CORRECT);
+    let stream = rig.accepted(Protocol::Pullsync);
+    rig.message(stream, Message::Ruid { ruid: 7 });
+    assert_eq!(
+        rig.message(stream, get_range(1, 1)),
+        [send(stream, offer(1, &[])), Output::Finish { stream }]
+    );
+}
+
+#[test]
+fn request_that_finds_part_of_a_page_arms_the_idle_timer() {
+    let mut rig = Rig::new(CORRECT);
+    rig.put(0x21);
+    let stream = rig.accepted(Protocol::Pullsync);
+    rig.message(stream, Message::Ruid { ruid: 7 });
+    assert_eq!(
+        rig.message(stream, get_range(1, MAX)),
+        [Output::Arm { stream }]
+    );
+}
+
+#[test]
+fn waiting_handler_outlives_only_an_orderly_end_after_its_want() {
+    for (has_want, reason, outlives) in [
+        (true, Reason::Eof, true),
+        (true, Reason::Reset, false),
+        (false, Reason::Eof, false),
+    ] {
+        let (mut rig, stream) = Rig::waiting(CORRECT);
+        if has_want {
+            rig.message(stream, want(1));
+        }
+        rig.ended(stream, reason);
+        let handler = rig.state.node().server().handler(&stream);
+        assert_eq!(handler.is_some(), outlives, "{has_want}, {reason:?}");
+    }
+}
+
+#[test]
+fn finished_streams_and_consumed_cancels_leave_no_state() {
+    let mut rig = Rig::new(CORRECT);
+    let before = rig.state.clone();
+    let cursors = rig.accepted(Protocol::Cursors);
+    rig.message(cursors, Message::Syn);
+    let cancel = rig.accepted(Protocol::Cancel);
+    rig.message(cancel, Message::Cancel { ruid: 7 });
+    let canceled = rig.accepted(Protocol::Pullsync);
+    rig.message(canceled, Message::Ruid { ruid: 7 });
+    assert_eq!(rig.state, before);
+}
+
 #[test]
 fn cancels_end_handlers_whichever_comes_first() {
     let (mut rig, stream) = Rig::waiting(CORRECT);
@@ -764,6 +875,25 @@ fn d39_a_silent_peer_does_not_stall_the_fetches_of_others() {
     assert_eq!(rig.change(2, &[1, 3]), [], "the first is still waited for");
     let outputs = rig.ended(stream, Reason::Timeout);
     assert_eq!(outputs, [Output::Reset { stream }, fetch(3)]);
+
+    let endings: [fn(&mut Rig) -> Outputs; 3] = [
+        |rig| rig.cursor(1, 0),
+        |rig| rig.step(Input::Disconnected { peer: 1 }),
+        |rig| {
+            rig.step(Input::Unopened {
+                peer: 1,
+                purpose: Purpose::Fetch,
+            })
+        },
+    ];
+    for end in endings {
+        let mut rig = Rig::new(Strategies {
+            fetching,
+            ..CORRECT
+        });
+        rig.change(2, &[1, 3]);
+        assert_eq!(end(&mut rig).last(), Some(&fetch(3)));
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use common::cases;
 use concord::systems::pullsync::limits::MAX;
 use concord::systems::pullsync::{
     ArgumentError, Canceled, Disk, Ending, HandlerError, HandlerState, Mode, Opened, PageError,
-    Placed, Ranged, Scan, Server, Small, Storage, StoreError, process_want,
+    Placed, Ranged, Scan, Server, Small, Space, Storage, StoreError, process_want,
 };
 use concord::systems::pullsync::{Chunk, IntervalSet};
 use proptest::prelude::*;
@@ -203,41 +203,41 @@ fn what_vanished_since_the_offer_is_left_out() {
 }
 
 /// A disk of which nothing can be read.
-struct Unreadable;
+pub(crate) struct Unreadable;
 
 fn unreadable<T>() -> Result<T, StoreError> {
     Err(StoreError("unreadable".into()))
 }
 
-impl Storage<Small> for Unreadable {
-    fn has(&self, _: &u8) -> Result<bool, StoreError> {
+impl<S: Space> Storage<S> for Unreadable {
+    fn has(&self, _: &S::Address) -> Result<bool, StoreError> {
         unreadable()
     }
-    fn chunk(&self, _: &u8) -> Result<Option<Chunk<Small>>, StoreError> {
+    fn chunk(&self, _: &S::Address) -> Result<Option<Chunk<S>>, StoreError> {
         unreadable()
     }
-    fn scan(&self, _: u8, _: u64, _: u64, _: usize) -> Result<Scan<Small>, StoreError> {
+    fn scan(&self, _: u8, _: u64, _: u64, _: usize) -> Result<Scan<S>, StoreError> {
         unreadable()
     }
     fn cursors(&self) -> Result<Vec<u64>, StoreError> {
         unreadable()
     }
-    fn put(&mut self, _: Mode, _: &[Chunk<Small>]) -> Result<Vec<Placed>, StoreError> {
+    fn put(&mut self, _: Mode, _: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError> {
         unreadable()
     }
-    fn delete(&mut self, _: &u8) -> Result<bool, StoreError> {
+    fn delete(&mut self, _: &S::Address) -> Result<bool, StoreError> {
         unreadable()
     }
-    fn intervals(&self, _: &u8, _: u8) -> Result<Option<IntervalSet>, StoreError> {
+    fn intervals(&self, _: &S::Peer, _: u8) -> Result<Option<IntervalSet>, StoreError> {
         unreadable()
     }
-    fn set_intervals(&mut self, _: &u8, _: u8, _: &IntervalSet) -> Result<(), StoreError> {
+    fn set_intervals(&mut self, _: &S::Peer, _: u8, _: &IntervalSet) -> Result<(), StoreError> {
         unreadable()
     }
-    fn reset_intervals(&mut self, _: Option<&u8>, _: Option<u8>) -> Result<u64, StoreError> {
+    fn reset_intervals(&mut self, _: Option<&S::Peer>, _: Option<u8>) -> Result<u64, StoreError> {
         unreadable()
     }
-    fn remove_intervals(&mut self, _: &u8, _: u8) -> Result<bool, StoreError> {
+    fn remove_intervals(&mut self, _: &S::Peer, _: u8) -> Result<bool, StoreError> {
         unreadable()
     }
 }

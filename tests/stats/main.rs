@@ -7,4 +7,5 @@ mod remedies;
 mod renaming;
 mod rig;
 mod sentences;
+mod small;
 mod storage;

@@ -526,3 +526,10 @@ fn a_checkpoint_serves_as_often_as_wanted_and_in_any_order(store: &mut impl Stor
         assert_eq!(store.last_commit_ts(), Ok(1));
     }
 }
+
+#[test]
+fn range_is_empty_unless_its_end_is_above_its_start() {
+    let ends: [Option<&[u8]>; 4] = [Some(b"a"), Some(b"b"), Some(b"c"), None];
+    let empty = ends.map(|end| KeyRange::new(b"b", end).is_empty());
+    assert_eq!(empty, [true, true, false, false]);
+}

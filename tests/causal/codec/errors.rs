@@ -157,6 +157,30 @@ fn contents_need_not_be_utf8() {
 }
 
 #[test]
+fn errors_name_the_piece_in_every_kind_of_list() {
+    for (word, rest, piece) in [
+        ("create", "u|TQ==|!;t", 0),
+        ("append", "u|TQ==|!;t;TQ==", 0),
+        ("append", "u|TQ==|TQ==;t;!", 2),
+        ("copy", "u|TQ==|TQ==;t;TQ==;!;t;TQ==", 3),
+        ("copy", "u|TQ==|TQ==;t;TQ==;TQ==;t;!", 5),
+    ] {
+        let error = Operation::parse(word, rest.as_bytes()).expect("it is known");
+        let error = error.expect_err("a piece is no base64");
+        assert_eq!(error.place(), Place::Piece(piece), "{word} {rest}");
+    }
+}
+
+#[test]
+fn errors_name_the_expected_number_of_parts() {
+    for (word, parts) in [("create", 3), ("store", 4), ("rename", 5)] {
+        let error = Operation::parse(word, b"u").expect("it is known");
+        let error = error.expect_err("parts are missing");
+        assert_eq!(error.expected(), format!("{parts} parts between bars"));
+    }
+}
+
+#[test]
 fn errors_say_where() {
     let error = Operation::parse("delete", b"u|TQ==|TQ==;t;!;t").expect("it is known");
     let error = error.expect_err("a value is no base64");

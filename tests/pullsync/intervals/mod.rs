@@ -5,6 +5,13 @@ mod examples;
 mod large;
 mod window;
 
+#[test]
+fn sets_differ_by_limit_and_by_ranges() {
+    let texts = ["0", "1", "1;1,1", "1;1,2", "1;2,2", "0;2,2", "1;1,1;3,3"];
+    let decode = |text: &str| concord::systems::pullsync::IntervalSet::decode(text.as_bytes());
+    common::assert_distinct(&texts.map(|text| decode(text).unwrap()));
+}
+
 use concord::systems::pullsync::IntervalSet;
 
 /// A set with this limit to which these ranges were added.

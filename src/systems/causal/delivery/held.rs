@@ -238,3 +238,67 @@ fn chain(chains: usize, node: Node, seq: u64) -> usize {
     let chain = seq.wrapping_add(u64::from(node.0) * APART);
     chain as usize & (chains - 1)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// Appends an entry of member 0, and returns its place and whether places changed.
+    fn push(held: &mut Held<()>, id: u64) -> (usize, bool) {
+        let was_full = held.is_full();
+        if was_full {
+            held.make_room();
+        }
+        (held.push(id, (), Node(0), 0), was_full)
+    }
+
+    #[test]
+    fn memory_and_compactions_are_bounded_while_entries_pass_through() {
+        for waiting in 1..70 {
+            let (mut held, mut moved) = (Held::new(), 0);
+            for id in 0..2_000 {
+                let before = held.slots.len();
+                let (place, was_full) = push(&mut held, id);
+                moved += usize::from(was_full) * before;
+                if id >= waiting {
+                    held.take(place);
+                }
+            }
+            let capacity = held.slots.capacity();
+            assert!(capacity <= 8 * held.len(), "{waiting}: {capacity} slots");
+            assert!(moved <= 2_000 * 3 / 2, "{waiting}: {moved} slots visited");
+            assert!(held.chains.len() >= 2 * capacity);
+        }
+    }
+
+    #[test]
+    fn nothing_is_kept_or_copied_once_no_entry_waits() {
+        let mut held = Held::new();
+        let (place, _) = push(&mut held, 0);
+        held.take(place);
+        assert!(held.slots.is_empty() && held.clone().chains.is_empty());
+    }
+
+    #[test]
+    fn entry_is_in_line_only_while_it_waits_for_another_sender() {
+        let mut held = Held::new();
+        let (place, _) = push(&mut held, 0);
+        assert!(!held.is_in_line(Node(0)) && held.wake_in_line(Node(0)).is_empty());
+        held.wait(place, Node(1), 5);
+        assert!(held.is_in_line(Node(0)));
+        let slot = held.slot(place);
+        let waits = [(1, 5), (1, 6), (2, 5)].map(|(node, seq)| slot.waits_for(Node(node), seq));
+        assert_eq!(waits, [true, false, false]);
+        assert_eq!(held.wake_in_line(Node(0)), [place]);
+        assert!(!held.is_in_line(Node(0)));
+    }
+
+    #[test]
+    fn next_messages_of_all_members_have_different_chains() {
+        let messages = (0..8).flat_map(|node| (1..=8).map(move |seq| (Node(node), seq)));
+        let chains = BTreeSet::from_iter(messages.map(|(node, seq)| chain(256, node, seq)));
+        assert_eq!(chains.len(), 64);
+    }
+}
