@@ -1,4 +1,4 @@
-//! Judges mutants: by models until a property is violated, and by tests if no model finds anything.
+//! Judges mutants: by models until a property is violated, and else by tests and variants.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -12,6 +12,7 @@ use crate::build::{Built, Folders, UNIT_TESTS};
 use crate::model::{self, Model};
 use crate::parallel;
 use crate::test::{self, Test};
+use crate::variants::Variants;
 
 /// What became of a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -41,6 +42,8 @@ pub(crate) enum Evidence {
     ChangedCount,
     /// A test failed.
     FailedTest,
+    /// A variant is no longer caught.
+    EscapedVariant,
     /// A model or a test exceeded its time limit.
     Timeout,
 }
@@ -94,6 +97,8 @@ pub(crate) struct Judges<'a> {
     /// The quickest first.
     models: Vec<Model>,
     tests: Vec<Test>,
+    /// The quickest first.
+    variants: Vec<Variants>,
     /// Tests that are left out.
     pub(crate) slow: Vec<String>,
 }
@@ -111,6 +116,10 @@ impl<'a> Judges<'a> {
             Model::baseline(name, *space, built, folders)
         })?;
         models.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
+        let mut variants = parallel::each(jobs, &recorded, |(name, _)| {
+            Variants::baseline(name, built, folders)
+        })?;
+        variants.sort_by(|a, b| a.seconds.total_cmp(&b.seconds));
         let mut listed = Vec::new();
         for judge in judges.iter().chain([&UNIT_TESTS]) {
             listed.extend(Test::list(judge, built, folders)?);
@@ -122,6 +131,7 @@ impl<'a> Judges<'a> {
             folders,
             models,
             tests,
+            variants,
             slow: slow
                 .into_iter()
                 .map(|test| format!("{} {}", test.judge, test.name))
@@ -136,7 +146,8 @@ impl<'a> Judges<'a> {
         Ok(Judgement {
             outcome,
             finding,
-            is_reached: self.coverage(mutant) != (0, 0),
+            is_reached: self.coverage(mutant) != (0, 0)
+                || self.variants_reaching(mutant).next().is_some(),
             seconds: started.elapsed().as_secs_f64(),
         })
     }
@@ -153,16 +164,26 @@ impl<'a> Judges<'a> {
         models.filter(move |model| model.reached.contains(&mutant))
     }
 
+    fn variants_reaching(&self, mutant: usize) -> impl Iterator<Item = &Variants> {
+        let all = self.variants.iter();
+        all.filter(move |variants| variants.reached.contains(&mutant))
+    }
+
     fn find(&self, mutant: usize) -> Result<(Outcome, Option<Finding>)> {
         let models = self.models_reaching(mutant);
         let findings = models.map(|model| model.find(mutant, self.built, self.folders));
         if let Some(finding) = strongest(findings)? {
             return Ok((Outcome::CaughtByModels, Some(finding)));
         }
-        Ok(match test::find(&self.tests, mutant, self.folders)? {
-            Some(finding) => (Outcome::CaughtByTests, Some(finding)),
-            None => (Outcome::Missed, None),
-        })
+        if let Some(finding) = test::find(&self.tests, mutant, self.folders)? {
+            return Ok((Outcome::CaughtByTests, Some(finding)));
+        }
+        for variants in self.variants_reaching(mutant) {
+            if let Some(finding) = variants.find(mutant, self.built, self.folders)? {
+                return Ok((Outcome::CaughtByModels, Some(finding)));
+            }
+        }
+        Ok((Outcome::Missed, None))
     }
 }
 

@@ -17,6 +17,7 @@ mod systems;
 mod test;
 #[cfg(test)]
 mod tests;
+mod variants;
 mod write;
 
 use std::collections::BTreeSet;
@@ -45,7 +46,7 @@ Exit codes:
 /// Runs models and tests against small faults in the cores.
 ///
 /// Draws mutants, builds them all at once, and judges each by the correct models until a property is
-/// violated. The fast tests run if no model finds anything.
+/// violated. If no model finds anything, the fast tests run, and then the variants.
 #[derive(Parser)]
 #[command(name = "mutants", after_long_help = EXIT_CODES)]
 struct Arguments {

@@ -281,6 +281,17 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         self.visit_expr(&repeat.expr);
     }
 
+    /// A capacity changes no result, so its argument gets no mutants, as in `cargo-mutants`.
+    fn visit_expr_call(&mut self, call: &'ast syn::ExprCall) {
+        let Expr::Path(function) = &*call.func else {
+            return visit::visit_expr_call(self, call);
+        };
+        let name = function.path.segments.last();
+        if name.is_none_or(|name| name.ident != "with_capacity") {
+            visit::visit_expr_call(self, call);
+        }
+    }
+
     fn visit_expr_binary(&mut self, binary: &'ast syn::ExprBinary) {
         if let Some((old, new)) = operators(&binary.op)
             && !(has_let(&binary.left) || has_let(&binary.right))

@@ -45,12 +45,13 @@ struct Row {
     missed: usize,
     /// Missed mutants that are listed as equivalent. They count against the score.
     equivalent: usize,
-    // Each caught mutant counts in exactly one of the next six fields.
+    // Each caught mutant counts in exactly one of the next seven fields.
     violated_properties: usize,
     panics: usize,
     unreached_witnesses: usize,
     changed_counts: usize,
     failed_tests: usize,
+    escaped_variants: usize,
     timeouts: usize,
     unviable: usize,
 }
@@ -107,12 +108,13 @@ impl Row {
             Some(Evidence::UnreachedWitness) => self.unreached_witnesses += 1,
             Some(Evidence::ChangedCount) => self.changed_counts += 1,
             Some(Evidence::FailedTest) => self.failed_tests += 1,
+            Some(Evidence::EscapedVariant) => self.escaped_variants += 1,
             Some(Evidence::Timeout) => self.timeouts += 1,
             None => self.equivalent += usize::from(mutant.is_equivalent),
         }
     }
 
-    fn columns(&self) -> [(&'static str, String); 12] {
+    fn columns(&self) -> [(&'static str, String); 13] {
         [
             ("mutants", self.mutants.to_string()),
             ("property", self.violated_properties.to_string()),
@@ -120,6 +122,7 @@ impl Row {
             ("witness", self.unreached_witnesses.to_string()),
             ("count", self.changed_counts.to_string()),
             ("test", self.failed_tests.to_string()),
+            ("variant", self.escaped_variants.to_string()),
             ("timeout", self.timeouts.to_string()),
             ("missed", self.missed.to_string()),
             ("(equivalent)", self.equivalent.to_string()),

@@ -101,3 +101,10 @@ fn every_kind_of_change_is_made_and_can_be_switched_on() {
 fn what_is_written_without_mutants_is_the_source() {
     assert_eq!(write(SAMPLE, &[]).text, SAMPLE);
 }
+
+#[test]
+fn capacities_are_not_changed() {
+    let places = places_of("fn f() { g(Vec::with_capacity(2 + 3), (h)(7)) }");
+    let changes = Vec::from_iter(places.iter().map(|place| place.change.as_str()));
+    assert_eq!(changes, ["replace 7 with 6"]);
+}
