@@ -16,6 +16,8 @@ mod runs;
 mod shared;
 mod small;
 mod steps;
+#[cfg(unix)]
+mod stopping;
 mod storage;
 mod storage_errors;
 mod traces;

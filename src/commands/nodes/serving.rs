@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::process;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 use anyhow::{Context, Result};
@@ -48,8 +48,8 @@ impl Failure {
     }
 }
 
-/// Says that the node is `ready`, answers requests until there are no more, and stops the node. An
-/// interrupt or a termination of the process stops it, too, and a failure after which it can do nothing more.
+/// Reports that the node is `ready`, answers requests, and shuts the node down gracefully, however serving ends: at the
+/// end of the input, on a signal, on a fatal failure, or when a standard stream fails.
 pub(super) fn serve(
     node: impl Running,
     ready: &Value,
@@ -60,6 +60,38 @@ pub(super) fn serve(
     if console.owns_process {
         stop_on_signal(Arc::clone(&running))?;
     }
+    let served = answer_requests(ready, console, |op, args| {
+        let answer = perform(op, args);
+        // Once a shutdown has begun, its last commit may not cover this request, so it must not be acknowledged.
+        if lock(&running).is_none() {
+            await_exit();
+        }
+        answer
+    });
+    let Some(node) = take(&running) else {
+        await_exit()
+    };
+    let stopped = node.shutdown();
+    match served {
+        // The cause of a failed shutdown is already reported.
+        Ok(exit::INTERNAL) => served,
+        _ => stopped.and(served),
+    }
+}
+
+/// Blocks until the signal handler, which has taken the node, ends the process.
+fn await_exit() -> ! {
+    loop {
+        thread::park();
+    }
+}
+
+/// Answers requests until the input ends or a failure is fatal, and returns the exit code.
+fn answer_requests(
+    ready: &Value,
+    console: &mut Console<'_>,
+    mut perform: impl FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>,
+) -> Result<u8> {
     console.print_line(&json!({ "ready": ready }))?;
     let mut input = BufReader::with_capacity(1 << 14, &mut *console.input);
     // The buffer borrows the input while the other streams are written.
@@ -84,17 +116,8 @@ pub(super) fn serve(
         console.print_line(&json!({"fails": code, "message": message}))?;
         if failure.ends {
             console.error(message);
-            // That it does not stop in order is said already.
-            let _ = take(&running).map(Running::shutdown);
             return Ok(exit::INTERNAL);
         }
-    }
-    match take(&running) {
-        Some(node) => node.shutdown()?,
-        // A signal came first; it ends the process.
-        None => loop {
-            thread::park();
-        },
     }
     Ok(exit::HOLDS)
 }
@@ -127,11 +150,12 @@ fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     }
 }
 
+fn lock<N>(running: &Mutex<Option<N>>) -> MutexGuard<'_, Option<N>> {
+    running.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 fn take<N>(running: &Mutex<Option<N>>) -> Option<N> {
-    running
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .take()
+    lock(running).take()
 }
 
 /// The main thread may wait for input, so the signal's own ends the process.
