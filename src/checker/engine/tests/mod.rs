@@ -28,6 +28,12 @@ use crate::checker::{
     check, rerun,
 };
 
+/// As `common::soak`, whose crate depends on this one.
+fn soak<T>(short: T, long: T) -> T {
+    let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
+    if soaks { long } else { short }
+}
+
 /// Checks `model` as a correct one.
 fn run<M: Checkable>(model: &M, limits: &Limits) -> Outcome {
     let job = Job {

@@ -10,7 +10,7 @@ use proptest::test_runner::RngSeed;
 use super::disk::on_disk;
 use super::distributed::{outcomes, together};
 use super::graph::{Arrow, Form, Graph, KINDS};
-use super::{assert_reproduces, counterexample, oracle, run, stable, threads, verdict};
+use super::{assert_reproduces, counterexample, oracle, run, soak, stable, threads, verdict};
 use crate::Check;
 use crate::checker::{Disk, Fairness, Process, Trial, Verdict, trial};
 use crate::search::components::Partition;
@@ -78,13 +78,34 @@ fn graphs() -> impl Strategy<Value = Graph> {
     })
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 3000,
+fn cases(cases: u32) -> ProptestConfig {
+    ProptestConfig {
+        cases,
         failure_persistence: None,
         rng_seed: RngSeed::Fixed(1),
         ..ProptestConfig::default()
-    })]
+    }
+}
+
+proptest! {
+    // Starting the workers takes far longer than these searches.
+    #![proptest_config(cases(soak(300, 3000)))]
+
+    #[test]
+    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
+        let expected = stable(&run(&graph, &threads(1)));
+        let processes = Process::workers(count);
+        for outcome in outcomes(&graph, &threads(1), &processes) {
+            prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
+        }
+        let stays = || Check::new(graph.clone()).eventually_always("stays", |graph, at| graph.p.contains(at));
+        let told = together(&processes, |_, process| stays().run_distributed(process).unwrap().to_string());
+        prop_assert_eq!(told, vec![stays().run().to_string(); count]);
+    }
+}
+
+proptest! {
+    #![proptest_config(cases(3000))]
 
     #[test]
     fn verdicts_and_lassos_agree_with_the_oracle(graph in graphs()) {
@@ -103,18 +124,6 @@ proptest! {
         prop_assert_eq!(stable(&outcome), stable(&run(&graph, &threads(2))));
         let spilled = on_disk(&graph, &threads(1), &Disk::temporary().spill_at(2));
         prop_assert_eq!(stable(&outcome), stable(&spilled));
-    }
-
-    #[test]
-    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
-        let expected = stable(&run(&graph, &threads(1)));
-        let processes = Process::workers(count);
-        for outcome in outcomes(&graph, &threads(1), &processes) {
-            prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
-        }
-        let stays = || Check::new(graph.clone()).eventually_always("stays", |graph, at| graph.p.contains(at));
-        let told = together(&processes, |_, process| stays().run_distributed(process).unwrap().to_string());
-        prop_assert_eq!(told, vec![stays().run().to_string(); count]);
     }
 
     #[test]

@@ -22,8 +22,7 @@ fn draw(key: impl Hash, end: u64) -> u64 {
 }
 
 fn seeds(count: u64) -> std::ops::Range<u64> {
-    let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
-    0..if soaks { 50 * count } else { count }
+    0..super::soak(count, 50 * count)
 }
 
 /// A model whose properties and fairness are pseudo-random functions of the seed.
