@@ -10,6 +10,8 @@ use crate::simd::raise;
 /// and a generation, is the caller's affair, who numbers these in any order. 32 bits are enough: so
 /// many sub-counters of a single data key would take 48 GiB.
 ///
+/// Nodes do not use this type: they merge [`Entries`](super::transfer::Entries).
+///
 /// Ids and totals stand in arrays of their own, so sums and merges of equal sets of ids run through
 /// memory in order, many at a time. Ids are half as long as totals, as what large merges take is the
 /// time to fetch their bytes: two replicas of up to 87 000 sub-counters fit into a cache of 2 MiB.

@@ -10,6 +10,10 @@ use super::space::Space;
 /// Names a call until it returns; chosen by the caller, unique among the calls of a process life.
 pub type CallId = u32;
 
+/// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
+/// (CTR-7).
+pub const MAX_AMOUNT: u64 = 1 << 40;
+
 /// Which of the two sums a bump raises.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -5,6 +5,8 @@
 //! L4); with grouped commits ([`Commit::Grouped`]) none that a completed flush covers. Assumed:
 //! generations are never drawn twice, addresses are collision-free, a block that some running replica
 //! holds can be fetched in the end. Source: `docs/spec/counter.md`. Models: `counter/*`.
+//!
+//! [`State`] writes one block per change, as upstream does. [`transfer`] replicates the same entries without history.
 
 mod dense;
 mod faulty;
@@ -16,9 +18,10 @@ mod state;
 mod step;
 mod strategy;
 pub mod trace;
+pub mod transfer;
 
 pub use dense::Totals;
-pub use message::{CallId, Direction, Failure, Input, Output, QueryEnd};
+pub use message::{CallId, Direction, Failure, Input, MAX_AMOUNT, Output, QueryEnd};
 pub use space::{DataKey, Generation, Place, Small, SmallAddress, SmallKey, Space, Text};
 pub use state::State;
 pub use strategy::{

@@ -185,11 +185,7 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
     }
 
     fn place(view: &Arc<str>, full: &Arc<str>) -> Place {
-        match full.strip_prefix(view.as_ref()) {
-            None | Some("") => Place::Outside,
-            Some(rest) if slashes(rest) == 1 => Place::Own,
-            Some(_) => Place::Nested,
-        }
+        place(view, full)
     }
 
     fn encode(total: u64) -> Bytes {
@@ -210,6 +206,16 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
             *byte ^= more;
         }
         Generation(bytes)
+    }
+}
+
+/// [`Space::place`] for borrowed text.
+#[inline]
+pub(super) fn place(view: &str, full: &str) -> Place {
+    match full.strip_prefix(view) {
+        None | Some("") => Place::Outside,
+        Some(rest) if slashes(rest) == 1 => Place::Own,
+        Some(_) => Place::Nested,
     }
 }
 

@@ -46,6 +46,15 @@ pub trait Backend<D, W> {
     /// If the old state may still be there.
     fn wipe(&mut self) -> Result<(), Self::Error>;
 
+    /// Atomically and durably removes all blocks, marks and heads, and keeps the entries (CTR-26). Returns `false` if
+    /// the backend cannot do that, which is the default.
+    ///
+    /// # Errors
+    /// If the blocks may or may not be removed.
+    fn prune(&mut self) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
     /// Gets the image of a process that stopped between two calls, after its last write: what [`Backend::load`]
     /// would read again. Whether that will give back this very image, and read nothing.
     fn stopped(&mut self, image: D) -> bool {

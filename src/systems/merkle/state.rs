@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::block::{Block, Disk, Ids};
+use super::block::{Block, Disk, Ids, Write};
 use super::strategy::Strategies;
 use crate::map::SortedSet;
 
@@ -132,6 +132,11 @@ impl<I: Ids> Store<I> {
     /// Likewise, when the process ends.
     pub fn into_disk(self) -> Disk<I> {
         self.disk
+    }
+
+    /// Applies writes that were made outside [`step`](crate::machine::Machine::step) to the image.
+    pub(crate) fn record(&mut self, writes: &[Write<I>]) {
+        writes.iter().for_each(|write| self.disk.apply(write));
     }
 
     /// The block whose storing is awaited.

@@ -249,6 +249,13 @@ impl Side {
         self.tell(&mut lock_small(&self.admin), sum);
     }
 
+    /// Adds to the sum of all other sub-counters.
+    pub(super) fn raise(&self, amount: u64) {
+        let mut admin = lock_small(&self.admin);
+        let sum = admin.sum.wrapping_add(amount);
+        self.tell(&mut admin, sum);
+    }
+
     /// Merges sub-counters other than the own one.
     pub(super) fn merge(&self, totals: &Totals) {
         let mut admin = lock_small(&self.admin);

@@ -117,6 +117,15 @@ impl Live {
         let _ = cell.loaded.set(());
     }
 
+    /// Adds to a sum of others in one atomic step, if the key was [loaded](Self::load). Call it under the lock that
+    /// guards loading.
+    pub fn raise(&self, key: &DataKey, direction: Direction, amount: u64) {
+        let cell = lock(&self.shared.table).find(key.as_str(), hash(key.as_str()));
+        if let Some(cell) = cell.filter(|cell| cell.loaded.get().is_some()) {
+            cell.side(direction).raise(amount);
+        }
+    }
+
     /// To read the key of this name, if it was [loaded](Self::load).
     pub fn loaded(&self, name: &str) -> Option<Reader> {
         let find = |name: &str| lock(&self.shared.table).find(name, hash(name));

@@ -17,7 +17,7 @@ use crate::merkle::value::{Bytes, decode};
 use crate::merkle::{self, Block, Disk, Entry};
 use crate::replay::{self, Answer, Args, Flaw, Interpreter, Replayed, Vocabulary};
 
-use super::super::message::{Direction, Input, Output};
+use super::super::message::{Direction, Input, MAX_AMOUNT, Output};
 use super::super::space::{DataKey, Generation, Space as _, Text};
 use super::super::state::State;
 use super::super::strategy::{Acknowledged, Strategies};
@@ -51,6 +51,9 @@ enum Op {
     Count {
         direction: Direction,
         key: DataKey,
+        amount: u64,
+        /// Whether the count waits for a later commit, even in a durable life.
+        is_deferred: bool,
         crashes: bool,
     },
     Commit {
@@ -84,6 +87,8 @@ impl Vocabulary for Words {
             Ok(Op::Count {
                 direction,
                 key: DataKey::new(args.string("key")?),
+                amount: args.optional_u64("by", 0..=MAX_AMOUNT)?.unwrap_or(1),
+                is_deferred: args.optional("deferred", Args::bool)?.unwrap_or(false),
                 crashes: crashes(args)?,
             })
         };
@@ -187,10 +192,12 @@ impl Interpreter for Judge {
             Op::Count {
                 direction,
                 key,
+                amount,
+                is_deferred,
                 crashes,
             } => {
-                life.count(direction, key);
-                if life.durable && !crashes {
+                life.count(direction, key, amount);
+                if life.durable && !is_deferred && !crashes {
                     life.commit();
                 }
                 crashes
@@ -323,12 +330,12 @@ impl Life {
         }
     }
 
-    fn count(&mut self, direction: Direction, key: DataKey) {
-        self.call(Input::Bump {
-            call: 0,
+    fn count(&mut self, direction: Direction, key: DataKey, amount: u64) {
+        let total = self.core.counted(direction, &key).wrapping_add(amount);
+        self.call(Input::Count {
             direction,
             key,
-            unreadable: false,
+            total,
         });
     }
 

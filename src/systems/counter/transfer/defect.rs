@@ -1,0 +1,27 @@
+//! Wrong rules, which the variants of the models switch on.
+
+use serde::Serialize;
+
+/// A seeded bug. The variants in `models/counter/transfer` describe each one.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub enum Defect {
+    StateOverwrites,
+    LateBlockOverwrites,
+    DigestOfKeys,
+    OverflowDropped,
+    ChangesDuringPassDropped,
+    NoRelay,
+    CompleteDuringPass,
+    CompleteByNeighbors,
+    ResumeUnproved,
+    ResumeAfterClose,
+    ResumeFromZero,
+    HeadBelowParents,
+    HeadsBeforeExportEnds,
+    ExportRepeatsBlocks,
+    NoExportForHoles,
+    RepairStopsAtHole,
+    NothingWithheld,
+    WithheldForgotten,
+}

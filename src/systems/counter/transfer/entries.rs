@@ -1,0 +1,310 @@
+//! Sorted sub-counters in flat arrays, and their join.
+
+use std::cmp::Ordering;
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::counter::{DataKey, Direction, Text};
+use crate::merkle::value::{Bytes, decode, encode};
+use crate::merkle::{Entry, Ids};
+
+/// The state of a sub-counter. Versions are ordered by priority, then by total, as blocks are (CTR-16). The default
+/// stands for a missing entry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
+pub struct Version {
+    /// Rises with every write of the sub-counter.
+    pub priority: u64,
+    pub total: u64,
+}
+
+impl Version {
+    /// Returns the version that a stored entry holds.
+    pub fn of<I: Ids<Value = Bytes>>(entry: &Entry<I>) -> Self {
+        Self {
+            priority: entry.priority,
+            total: decode(&entry.value),
+        }
+    }
+
+    pub(super) fn entry<I: Ids<Value = Bytes>>(self) -> Entry<I> {
+        Entry {
+            priority: self.priority,
+            value: encode(self.total),
+        }
+    }
+}
+
+impl fmt::Debug for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.total, self.priority)
+    }
+}
+
+/// Sub-counters, sorted by full key (CTR-3).
+#[derive(Clone, PartialEq, Eq, Hash, Default, Serialize)]
+pub struct Entries {
+    /// All keys, concatenated, so that equal sets of keys are recognized by one comparison.
+    keys: String,
+    /// The end of each key in `keys`.
+    ends: Vec<usize>,
+    versions: Vec<Version>,
+}
+
+/// The effect of a merge or a commit.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Changes {
+    /// The sub-counters that changed, with their new versions.
+    pub entries: Entries,
+    /// The amounts by which sums rose, modulo 2^64. A sum can be listed more than once.
+    pub increases: Vec<((Direction, DataKey), u64)>,
+}
+
+impl Entries {
+    /// Returns the number of sub-counters.
+    pub fn len(&self) -> usize {
+        self.ends.len()
+    }
+
+    /// Returns whether there is no sub-counter.
+    pub fn is_empty(&self) -> bool {
+        self.ends.is_empty()
+    }
+
+    /// Returns the approximate size in memory and in a message.
+    pub(super) fn bytes(&self) -> usize {
+        self.keys.len() + self.len() * (size_of::<usize>() + size_of::<Version>())
+    }
+
+    /// Returns the sub-counters in ascending order.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, Version)> {
+        let mut start = 0;
+        let ends = self.ends.iter().zip(&self.versions);
+        ends.map(move |(&end, &version)| {
+            (&self.keys[std::mem::replace(&mut start, end)..end], version)
+        })
+    }
+
+    pub(super) fn key(&self, index: usize) -> &str {
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        &self.keys[start..self.ends[index]]
+    }
+
+    pub(super) fn get(&self, index: usize) -> (&str, Version) {
+        (self.key(index), self.versions[index])
+    }
+
+    pub(super) fn last_key(&self) -> Option<&str> {
+        self.len().checked_sub(1).map(|last| self.key(last))
+    }
+
+    /// Appends a sub-counter. Returns `false`, and changes nothing, unless its key is above all others.
+    #[must_use]
+    pub fn try_push(&mut self, key: &str, version: Version) -> bool {
+        let ascends = self.last_key().is_none_or(|last| last < key);
+        if ascends {
+            self.push(key, version);
+        }
+        ascends
+    }
+
+    /// Appends a sub-counter whose key the caller knows to be above all others.
+    pub(super) fn push(&mut self, key: &str, version: Version) {
+        self.keys.push_str(key);
+        self.ends.push(self.keys.len());
+        self.versions.push(version);
+    }
+
+    /// Joins `other` into these entries: each sub-counter gets the greater version (CTR-22). The join is commutative,
+    /// associative and idempotent. O(n + m).
+    ///
+    /// ```
+    /// use concord_systems::counter::transfer::{Entries, Version};
+    ///
+    /// let entry = |node: &str, total| (format!("/STATS/incr/k/{node}/0"), Version { priority: total, total });
+    /// let mut ours = Entries::from_iter([entry("a", 5), entry("b", 1)]);
+    /// let changes = ours.merge(Entries::from_iter([entry("a", 4), entry("b", 3)]));
+    /// assert_eq!(ours, Entries::from_iter([entry("a", 5), entry("b", 3)]));
+    /// assert_eq!(changes.entries, Entries::from_iter([entry("b", 3)]));
+    /// assert_eq!(changes.increases[0].1, 2);
+    /// ```
+    pub fn merge(&mut self, mut other: Self) -> Changes {
+        let mut previous = self.join(&other);
+        let is_newer = |(new, old): (&Version, &Version)| new > old;
+        if !other.versions.iter().zip(&previous).all(is_newer) {
+            let mut newer = Self::default();
+            let mut entries = other.iter();
+            previous.retain(|old| {
+                let entry = entries.next().filter(|(_, new)| new > old);
+                entry.map(|(key, new)| newer.push(key, new)).is_some()
+            });
+            drop(entries);
+            other = newer;
+        }
+        Changes {
+            increases: other.increases_over(&previous),
+            entries: other,
+        }
+    }
+
+    /// Joins `other` into these entries, and returns the version that each of its keys had here.
+    pub(super) fn join(&mut self, other: &Self) -> Vec<Version> {
+        if self.ends == other.ends && self.keys == other.keys {
+            let previous = self.versions.clone();
+            for (ours, theirs) in self.versions.iter_mut().zip(&other.versions) {
+                *ours = (*ours).max(*theirs);
+            }
+            return previous;
+        }
+        let mut previous = Vec::with_capacity(other.len());
+        let mut joined = Self {
+            keys: String::with_capacity(self.keys.len() + other.keys.len()),
+            ends: Vec::with_capacity(self.len() + other.len()),
+            versions: Vec::with_capacity(self.len() + other.len()),
+        };
+        let mut ours = self.iter().peekable();
+        for (key, version) in other.iter() {
+            let mut old = Version::default();
+            while let Some(&(our_key, our_version)) = ours.peek() {
+                match our_key.cmp(key) {
+                    Ordering::Less => joined.push(our_key, our_version),
+                    Ordering::Equal => old = our_version,
+                    Ordering::Greater => break,
+                }
+                ours.next();
+            }
+            joined.push(key, version.max(old));
+            previous.push(old);
+        }
+        ours.for_each(|(key, version)| joined.push(key, version));
+        *self = joined;
+        previous
+    }
+
+    fn increases_over(&self, previous: &[Version]) -> Vec<((Direction, DataKey), u64)> {
+        let mut increases: Vec<((Direction, DataKey), u64)> = Vec::new();
+        // The sub-counters of a counter are mostly adjacent, so its key is parsed once.
+        let mut prefix = None;
+        for ((key, new), old) in self.iter().zip(previous) {
+            let increase = new.total.wrapping_sub(old.total);
+            let writer = prefix.and_then(|prefix| key.strip_prefix(prefix));
+            if let (Some(writer), Some((_, sum))) = (writer, increases.last_mut())
+                && has_one_slash(writer)
+            {
+                *sum = sum.wrapping_add(increase);
+            } else if let Some(counter) = Text::<()>::counter_of(key) {
+                let slash = key.rmatch_indices('/').nth(1);
+                prefix = slash.map(|(at, _)| &key[..=at]);
+                increases.push((counter, increase));
+            }
+        }
+        increases
+    }
+}
+
+/// Returns whether `text` is two segments: a node and a generation.
+fn has_one_slash(text: &str) -> bool {
+    // A generation has 32 digits (CTR-5). The fixed length lets the compiler test them all at once.
+    match text.as_bytes().split_last_chunk::<32>() {
+        Some(([node @ .., b'/'], generation)) => {
+            let has_slash = generation
+                .iter()
+                .fold(false, |found, byte| found | (*byte == b'/'));
+            !has_slash && node.iter().all(|byte| *byte != b'/')
+        }
+        _ => text.matches('/').count() == 1,
+    }
+}
+
+/// Sorts the sub-counters. Of several versions for one key, keeps the greatest.
+impl<K: AsRef<str>> FromIterator<(K, Version)> for Entries {
+    fn from_iter<T: IntoIterator<Item = (K, Version)>>(entries: T) -> Self {
+        let entries: Vec<(K, Version)> = entries.into_iter().collect();
+        let borrowed = entries
+            .iter()
+            .map(|(key, version)| (key.as_ref(), *version));
+        sorted(borrowed.collect())
+    }
+}
+
+/// Not generic, so that the sort is compiled once.
+fn sorted(mut entries: Vec<(&str, Version)>) -> Entries {
+    entries.sort_unstable_by(|a, b| a.0.cmp(b.0).then(b.1.cmp(&a.1)));
+    entries.dedup_by_key(|(key, _)| *key);
+    let mut sorted = Entries::default();
+    for (key, version) in entries {
+        sorted.push(key, version);
+    }
+    sorted
+}
+
+impl fmt::Debug for Entries {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    pub(crate) type Reference = BTreeMap<String, Version>;
+
+    /// Returns entries whose counters nest, with short and full-length generations, and totals that wrap.
+    pub(crate) fn reference() -> impl Strategy<Value = Reference> {
+        let key =
+            "/STATS/(incr|decr)(/k|/k/a|/kk|/grün|)/[ab]/(0|1|0{32}|1{32}|0{15}/0{16})|/other";
+        let version = (1..4_u64, prop_oneof![0..4_u64, any::<u64>()]);
+        let version = version.prop_map(|(priority, total)| Version { priority, total });
+        prop::collection::btree_map(key, version, 0..80)
+    }
+
+    fn sums(
+        entries: impl IntoIterator<Item = ((Direction, DataKey), u64)>,
+    ) -> BTreeMap<(Direction, DataKey), u64> {
+        let mut sums = BTreeMap::new();
+        for (counter, amount) in entries {
+            let sum: &mut u64 = sums.entry(counter).or_default();
+            *sum = sum.wrapping_add(amount);
+        }
+        sums
+    }
+
+    proptest! {
+        #[test]
+        fn merge_matches_a_map(ours in reference(), mut theirs in reference(), same_keys in any::<bool>()) {
+            if same_keys {
+                let versions = theirs.values().chain(ours.values()).copied();
+                theirs = ours.keys().cloned().zip(versions).collect();
+            }
+            let old = |key: &String| ours.get(key).copied().unwrap_or_default();
+            let mut newer = theirs.clone();
+            newer.retain(|key, version| *version > old(key));
+            let increases = newer.iter().filter_map(|(key, new)| {
+                Some((Text::<()>::counter_of(key)?, new.total.wrapping_sub(old(key).total)))
+            });
+
+            let mut merged = Entries::from_iter(ours.clone());
+            let changes = merged.merge(Entries::from_iter(theirs.clone()));
+            prop_assert_eq!(sums(changes.increases), sums(increases));
+            prop_assert_eq!(changes.entries, Entries::from_iter(newer.clone()));
+            let mut expected = ours.clone();
+            expected.extend(newer);
+            prop_assert!(merged.iter().eq(expected.iter().map(|(key, version)| (&**key, *version))));
+            prop_assert_eq!(merged, ours.into_iter().chain(theirs).collect());
+        }
+    }
+
+    #[test]
+    fn keys_must_ascend() {
+        let mut entries = Entries::default();
+        let pushed = ["b", "b", "a", "c"].map(|key| entries.try_push(key, Version::default()));
+        assert_eq!(pushed, [true, false, false, true]);
+        assert_eq!(entries.len(), 2);
+    }
+}

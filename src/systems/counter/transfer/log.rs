@@ -1,0 +1,382 @@
+//! The block log, for peers that replicate by blocks (CTR-26 to CTR-29).
+
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::defect::Defect;
+use super::entries::Version;
+use super::replica::{Config, Replica, Update};
+use super::table::{self, Table};
+use super::withheld::Withheld;
+use crate::counter::Text;
+use crate::merkle::value::{Bytes, encode};
+use crate::merkle::{Block, Disk, Input, Store, Write};
+
+/// The bounds of [`Ids::Address`](crate::merkle::Ids::Address).
+pub trait BlockAddress: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {}
+
+impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> BlockAddress for A {}
+
+/// Computes the content address of a block.
+pub type BlockHash<A> = fn(&Block<Text<A>>) -> A;
+
+/// The key of blocks that carry no sub-counter. No read sees it.
+const MARKER: &str = "/LOG";
+
+/// The key of a block that is stored, but not marked as processed, for as long as entries are withheld.
+const FLAG: &str = "/WITHHELD";
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(bound = "")]
+pub(super) struct Log<A: BlockAddress> {
+    /// Its entries are only a cache: [`Replica::merge_blocks`] joins them into the table.
+    store: Store<Text<A>>,
+    /// Whether every entry can be reached from the heads.
+    is_on: bool,
+    /// Whether a peer has connected since the last export.
+    has_new_peer: bool,
+    /// The export in progress, and the key at which it continues.
+    export: Option<(Chain<A>, String)>,
+    withheld: Withheld,
+    /// The address of the [`FLAG`] block.
+    flag: Option<A>,
+}
+
+/// New blocks, each the parent of the next.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(bound = "")]
+struct Chain<A: BlockAddress> {
+    /// The parents of the next block.
+    tips: Vec<A>,
+    /// The height of the last block.
+    height: u64,
+    /// The greatest height in and below the chain.
+    max_height: u64,
+}
+
+impl<A: BlockAddress> Chain<A> {
+    fn push(
+        &mut self,
+        key: &str,
+        height: u64,
+        value: Bytes,
+        writes: &mut Vec<Write<Text<A>>>,
+        hash: BlockHash<A>,
+    ) {
+        let block = Block {
+            height,
+            parents: std::mem::take(&mut self.tips),
+            key: key.into(),
+            value,
+        };
+        let address = hash(&block);
+        self.tips = vec![address];
+        self.height = height;
+        self.max_height = self.max_height.max(height);
+        writes.extend([
+            Write::Block(address, Arc::new(block)),
+            Write::Processed(address),
+        ]);
+    }
+
+    /// Adds the block of an entry. Its height is the priority, so every peer orders it like the original write.
+    fn push_entry(
+        &mut self,
+        (key, version): (&str, Version),
+        writes: &mut Vec<Write<Text<A>>>,
+        hash: BlockHash<A>,
+    ) {
+        self.push(
+            key,
+            version.priority.max(1),
+            encode(version.total),
+            writes,
+            hash,
+        );
+    }
+}
+
+impl<A: BlockAddress> Log<A> {
+    pub(super) fn open(mut image: Disk<Text<A>>, has_entries: bool) -> Self {
+        image.entries = Default::default();
+        Self {
+            is_on: !image.heads.is_empty() || !has_entries,
+            store: Store::new(image),
+            has_new_peer: false,
+            export: None,
+            withheld: Withheld::default(),
+            flag: None,
+        }
+    }
+
+    pub(super) fn add_peer(&mut self, peer: &str, config: &Config) {
+        if !config.has(Defect::NothingWithheld) {
+            self.withheld.peers.insert(peer.into(), ());
+        }
+    }
+
+    /// Returns the greatest height of a head.
+    pub(super) fn height(&self) -> u64 {
+        self.store.disk().heads.values().copied().max().unwrap_or(0)
+    }
+
+    fn chain(&self) -> Chain<A> {
+        Chain {
+            tips: self.store.disk().heads.keys().copied().collect(),
+            height: 0,
+            max_height: self.height(),
+        }
+    }
+
+    /// Adds the blocks for an update's changes, if the log is on.
+    pub(super) fn append(&mut self, update: &mut Update<A>, config: &Config, hash: BlockHash<A>) {
+        assert!(self.export.is_none(), "an export must run to its end first");
+        if !self.is_on {
+            return;
+        }
+        let (mut chain, mut logged) = (self.chain(), Update::default());
+        for (key, version) in update.changes.entries.iter() {
+            match self.withheld.applies_to(key) {
+                true => self.withheld.insert(key, version),
+                false => chain.push_entry((key, version), &mut logged.writes, hash),
+            }
+        }
+        let logged = self.finish(chain, logged, config, hash);
+        update.writes.extend(logged.writes);
+        update.head = logged.head;
+    }
+
+    /// Ends a chain that may be empty, and records its writes.
+    fn finish(
+        &mut self,
+        mut chain: Chain<A>,
+        mut update: Update<A>,
+        config: &Config,
+        hash: BlockHash<A>,
+    ) -> Update<A> {
+        if chain.height > 0 {
+            update.head = Some(self.replace_heads(&mut chain, &mut update.writes, config, hash));
+        }
+        self.update_flag(&mut update.writes, hash);
+        self.store.record(&update.writes);
+        update
+    }
+
+    /// Keeps a trace on the disk while entries are withheld, since these are only in memory.
+    fn update_flag(&mut self, writes: &mut Vec<Write<Text<A>>>, hash: BlockHash<A>) {
+        match (self.withheld.entries.iter().next(), self.flag) {
+            (Some((key, (version, _))), None) => {
+                // No entry is withheld twice in one version, so this block is new.
+                let block = Block {
+                    height: version.priority.max(1),
+                    parents: Vec::new(),
+                    key: format!("{FLAG}{key}").into(),
+                    value: encode(version.total),
+                };
+                let address = hash(&block);
+                self.flag = Some(address);
+                writes.push(Write::Block(address, Arc::new(block)));
+            }
+            (None, Some(address)) => {
+                self.flag = None;
+                writes.push(Write::Processed(address));
+            }
+            _ => {}
+        }
+    }
+
+    /// Makes the end of a chain the only head, and returns its address.
+    fn replace_heads(
+        &self,
+        chain: &mut Chain<A>,
+        writes: &mut Vec<Write<Text<A>>>,
+        config: &Config,
+        hash: BlockHash<A>,
+    ) -> A {
+        // A peer writes one above its highest head. Below a lower head, its next write would lose against its last.
+        if chain.height < chain.max_height && !config.has(Defect::HeadBelowParents) {
+            chain.push(MARKER, chain.max_height, Bytes::new(), writes, hash);
+        }
+        writes.push(Write::Heads {
+            remove: self.store.disk().heads.keys().copied().collect(),
+            add: (chain.tips[0], chain.height),
+        });
+        chain.tips[0]
+    }
+}
+
+impl<A: BlockAddress> Replica<A> {
+    /// Returns the blocks, heads and marks of the log.
+    pub fn blocks(&self) -> &Store<Text<A>> {
+        &self.log.store
+    }
+
+    /// Returns the log for an announcement or a repair. The log must be on. Pass the writes of its steps to
+    /// [`Replica::merge_blocks`] instead of carrying them out.
+    pub fn blocks_mut(&mut self) -> &mut Store<Text<A>> {
+        &mut self.log.store
+    }
+
+    /// Returns whether the log is on: its heads cover every entry, and each change adds a block.
+    pub fn is_logging(&self) -> bool {
+        self.log.is_on
+    }
+
+    /// Turns the writes of an announcement or a repair into an update (CTR-28).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn merge_blocks<T: Table>(
+        &mut self,
+        mut writes: Vec<Write<Text<A>>>,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<Update<A>, T::Error> {
+        let mut entries = Vec::new();
+        writes.retain(|write| {
+            let Write::Entry(key, entry) = write else {
+                return true;
+            };
+            if &**key != MARKER {
+                self.log.withheld.cover(key, Version::of(entry));
+                entries.push((Arc::clone(key), Version::of(entry)));
+            }
+            false
+        });
+        let overwrites = self.config.has(Defect::LateBlockOverwrites);
+        let mut update = self.merge(entries.into_iter().collect(), None, overwrites, table)?;
+        update.writes.append(&mut writes);
+        self.log.update_flag(&mut writes, hash);
+        self.log.store.record(&writes);
+        update.writes.append(&mut writes);
+        Ok(update)
+    }
+
+    /// Records whether a peer may replicate by blocks, as every [required](Replica::require) peer may at first.
+    pub fn set_block_peer(
+        &mut self,
+        peer: &str,
+        uses_blocks: bool,
+        hash: BlockHash<A>,
+    ) -> Update<A> {
+        match uses_blocks {
+            true => self.log.add_peer(peer, &self.config),
+            false => drop(self.log.withheld.peers.remove(&peer.into())),
+        }
+        self.release_withheld(u32::MAX, hash)
+    }
+
+    /// Counts one timer period, and makes blocks for the entries that were withheld for more than `max_age` periods
+    /// (CTR-29). Call it only when all announcements and repairs are done.
+    pub fn age_withheld(&mut self, max_age: u32, hash: BlockHash<A>) -> Update<A> {
+        self.log.withheld.entries.change_each(|(_, age)| *age += 1);
+        self.release_withheld(max_age, hash)
+    }
+
+    fn release_withheld(&mut self, max_age: u32, hash: BlockHash<A>) -> Update<A> {
+        let (mut chain, mut update) = (self.log.chain(), Update::default());
+        for entry in self.log.withheld.take_due(max_age).iter() {
+            chain.push_entry(entry, &mut update.writes, hash);
+        }
+        self.log.finish(chain, update, &self.config, hash)
+    }
+
+    /// Returns whether an earlier process ended while it withheld entries. The log then lacks them, and the driver must
+    /// prune it before anything else.
+    pub fn has_stale_log(&self) -> bool {
+        let Disk {
+            blocks, processed, ..
+        } = self.blocks().disk();
+        let mut unmarked = blocks
+            .iter()
+            .filter(|(address, _)| !processed.contains(address));
+        let has_flag = unmarked
+            .any(|(address, block)| block.key.starts_with(FLAG) && Some(*address) != self.log.flag);
+        has_flag && !self.config.has(Defect::WithheldForgotten)
+    }
+
+    /// Returns the inputs that fetch missing blocks. A plain repair ends at the first block that nobody has, and after
+    /// pruning that may be forever, so each missing block is first requested separately.
+    pub fn repair_inputs(&self) -> [Input<Text<A>>; 2] {
+        let Disk {
+            blocks, processed, ..
+        } = self.blocks().disk();
+        let merged = blocks
+            .iter()
+            .filter(|(address, _)| processed.contains(address));
+        let mut missing: Vec<A> = merged
+            .flat_map(|(_, block)| block.parents.iter().copied())
+            .collect();
+        missing.retain(|parent| {
+            !processed.contains(parent) && !self.config.has(Defect::RepairStopsAtHole)
+        });
+        [Input::Announced(missing), Input::Repair]
+    }
+
+    /// Turns the log off and forgets it (CTR-26). The driver must have removed all blocks, marks and heads from its
+    /// disk, atomically. No announcement or repair may be in progress.
+    pub fn pruned(&mut self) {
+        let peers = std::mem::take(&mut self.log.withheld.peers);
+        self.log = Log::open(Disk::default(), true);
+        self.log.withheld.peers = peers;
+    }
+
+    /// Notes that a peer has connected for blocks.
+    pub fn block_peer_connected(&mut self) {
+        self.log.has_new_peer = true;
+    }
+
+    /// Returns whether a request for an unknown block calls for an export. The block may be pruned, in which case it
+    /// stops all repairs of the peer. One export per connection suffices.
+    pub fn exports_for_unknown_block(&self) -> bool {
+        self.log.has_new_peer && !self.config.has(Defect::NoExportForHoles)
+    }
+
+    /// Writes the next page of entries as blocks (CTR-27). The update of the last page has a head, and turns the log
+    /// on. Until then, call nothing else that changes the replica. `nonce` must differ for each export.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn export<T: Table>(
+        &mut self,
+        nonce: &[u8],
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<Update<A>, T::Error> {
+        let Self { log, config, .. } = self;
+        let mut update = Update::default();
+        let writes = &mut update.writes;
+        let (mut chain, first) = log.export.take().unwrap_or_else(|| {
+            // A peer's walk ends at a block that it has processed, even if blocks below that one are missing.
+            let nonce = if config.has(Defect::ExportRepeatsBlocks) {
+                &[]
+            } else {
+                nonce
+            };
+            let mut chain = log.chain();
+            chain.push(MARKER, 1, Bytes::from_slice(nonce), writes, hash);
+            (chain, String::new())
+        });
+        let (page, next) = table::page(table, &first, config.page_bytes)?;
+        for (key, version) in page.iter() {
+            if !log.withheld.applies_to(key) {
+                chain.push_entry((key, version), writes, hash);
+            } else if !log.is_on {
+                log.withheld.insert(key, version);
+            }
+        }
+        let Some(next) = next else {
+            (log.is_on, log.has_new_peer) = (true, false);
+            return Ok(log.finish(chain, update, config, hash));
+        };
+        if config.has(Defect::HeadsBeforeExportEnds) {
+            log.replace_heads(&mut chain, writes, config, hash);
+        }
+        log.export = Some((chain, next));
+        log.store.record(&update.writes);
+        Ok(update)
+    }
+}

@@ -1,0 +1,85 @@
+//! The messages of a transfer (CTR-23).
+
+use std::ops::ControlFlow;
+
+use serde::Serialize;
+use xxhash_rust::xxh3::Xxh3Default;
+
+use super::defect::Defect;
+use super::entries::{Entries, Version};
+use super::table::Table;
+
+/// A message from a sender to a receiver. The receiver answers each one with a [`Reply`].
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub enum Message {
+    /// Asks which of these ranges differ.
+    Compare(Vec<RangeDigest>),
+    /// Asks the receiver to join these entries into its own.
+    Merge {
+        entries: Entries,
+        /// The sender's depth (CTR-25), if the receiver now has all entries that the sender has.
+        depth: Option<u8>,
+    },
+}
+
+/// For each range of a [`Message::Compare`], whether it differs. Empty for a [`Message::Merge`].
+pub type Reply = Vec<bool>;
+
+/// A summary of the sender's entries from `first` to `last`, inclusive.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct RangeDigest {
+    pub first: String,
+    pub last: String,
+    /// The number of entries, which bounds the receiver's scan.
+    pub len: u64,
+    /// XXH3 with 128 bits. Peers are trusted, so it need not resist forgery.
+    pub digest: [u8; 16],
+}
+
+impl RangeDigest {
+    /// Summarizes the entries at these indices, of which there must be at least one.
+    pub(super) fn of(
+        page: &Entries,
+        indices: std::ops::Range<usize>,
+        defect: Option<Defect>,
+    ) -> Self {
+        let mut hasher = Xxh3Default::new();
+        for (key, version) in indices.clone().map(|index| page.get(index)) {
+            hash(&mut hasher, key, version, defect);
+        }
+        Self {
+            first: page.key(indices.start).to_owned(),
+            last: page.key(indices.end - 1).to_owned(),
+            len: indices.len() as u64,
+            digest: hasher.digest128().to_be_bytes(),
+        }
+    }
+
+    /// Returns whether `table` has other entries in this range than the sender.
+    pub(super) fn differs<T: Table>(
+        &self,
+        table: &T,
+        defect: Option<Defect>,
+    ) -> Result<bool, T::Error> {
+        let (mut hasher, mut len) = (Xxh3Default::new(), 0);
+        table.scan(&self.first, &mut |key, version| {
+            if key > self.last.as_str() || len > self.len {
+                return ControlFlow::Break(());
+            }
+            hash(&mut hasher, key, version, defect);
+            len += 1;
+            ControlFlow::Continue(())
+        })?;
+        Ok(hasher.digest128().to_be_bytes() != self.digest)
+    }
+}
+
+fn hash(hasher: &mut Xxh3Default, key: &str, version: Version, defect: Option<Defect>) {
+    let version = match defect {
+        Some(Defect::DigestOfKeys) => Version::default(),
+        _ => version,
+    };
+    let numbers = [key.len() as u64, version.priority, version.total];
+    hasher.update(numbers.map(u64::to_be_bytes).as_flattened());
+    hasher.update(key.as_bytes());
+}

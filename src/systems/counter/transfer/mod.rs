@@ -1,0 +1,26 @@
+//! State-based replication of the counter (spec section 12): the core of nodes and of `SharedCounter`.
+//!
+//! Each sub-counter has one writer and only grows, so replicas join their entries and need no history. A [`Replica`]
+//! compares ranges of its entries with each peer, sends the ranges that differ, and then streams its changes. It keeps
+//! a log of blocks only while a peer replicates by blocks.
+//!
+//! Entries stay in a [`Table`] that the driver provides, so memory does not grow with the store. Models:
+//! `counter/transfer`, `counter/relay`, `counter/backups` and `counter/mixed`.
+
+mod defect;
+mod entries;
+mod log;
+mod message;
+mod ownership;
+mod replica;
+mod sender;
+mod table;
+mod withheld;
+
+pub use defect::Defect;
+pub use entries::{Changes, Entries, Version};
+pub use log::{BlockAddress, BlockHash};
+pub use message::{Message, RangeDigest, Reply};
+pub use ownership::Ticket;
+pub use replica::{Config, Incarnation, Replica, Update};
+pub use table::{Table, Visitor};

@@ -1,0 +1,39 @@
+//! The proof that a store may continue its generation (CTR-21).
+
+use serde::Serialize;
+
+use super::defect::Defect;
+use crate::counter::Generation;
+
+/// The record that a graceful close leaves in a store.
+///
+/// No content of a store can prove that it is the latest copy. The driver therefore keeps `secret` a second time, where
+/// no backup of the store reaches, and destroys it at the first use.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct Ticket {
+    pub generation: Generation,
+    /// A random number that is drawn for each close.
+    pub secret: [u8; 16],
+}
+
+impl Ticket {
+    /// Returns the generation if the caller may continue it. `destroy` must atomically destroy the second copy of a
+    /// secret, and return whether there was one.
+    pub fn redeem(self, destroy: impl FnOnce(&[u8; 16]) -> bool) -> Option<Generation> {
+        self.redeem_with(destroy, None)
+    }
+
+    /// Like [`Ticket::redeem`], with a seeded bug.
+    #[doc(hidden)]
+    pub fn redeem_with(
+        self,
+        destroy: impl FnOnce(&[u8; 16]) -> bool,
+        defect: Option<Defect>,
+    ) -> Option<Generation> {
+        let is_trusted = matches!(
+            defect,
+            Some(Defect::ResumeUnproved | Defect::ResumeAfterClose)
+        );
+        (destroy(&self.secret) || is_trusted).then_some(self.generation)
+    }
+}

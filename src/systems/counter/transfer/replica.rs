@@ -1,0 +1,346 @@
+//! One open replica: its commits, merges and connections.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::defect::Defect;
+use super::entries::{Changes, Entries, Version};
+use super::log::{BlockAddress, BlockHash, Log};
+use super::message::{Message, Reply};
+use super::sender::Sender;
+use super::table::{self, Table};
+use crate::counter::{DataKey, Direction, Generation, Place, Space, Text};
+use crate::map::SortedMap;
+use crate::merkle::{Disk, Write};
+
+/// Identifies one run of a peer's process. Unlike its generation, it is new after every start.
+pub type Incarnation = u64;
+
+/// The identity and the limits of a [`Replica`].
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Config {
+    pub node: Arc<str>,
+    pub generation: Generation,
+    /// Whether an earlier process wrote under this generation: see [`Ticket`](super::Ticket).
+    pub is_resumed: bool,
+    /// The size at which a page of a transfer or of an export ends.
+    pub page_bytes: usize,
+    /// The number of entries per digest.
+    pub range_len: usize,
+    /// The maximum size of the changes that wait for one peer.
+    pub max_pending_bytes: usize,
+    /// The number of hops that [`Replica::is_complete`] covers.
+    pub max_depth: u8,
+    #[doc(hidden)]
+    pub defect: Option<Defect>,
+}
+
+impl Config {
+    /// Returns the configuration that nodes use, for a generation that was never used before.
+    pub fn new(node: &str, generation: Generation) -> Self {
+        Self {
+            node: node.into(),
+            generation,
+            is_resumed: false,
+            page_bytes: 1 << 19,
+            range_len: 64,
+            max_pending_bytes: 1 << 20,
+            max_depth: 16,
+            defect: None,
+        }
+    }
+
+    pub(super) fn has(&self, defect: Defect) -> bool {
+        self.defect == Some(defect)
+    }
+}
+
+/// The result of a step. The driver must make `writes` durable, atomically, before it does anything else with the
+/// replica or acknowledges the step.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Update<A: BlockAddress> {
+    pub writes: Vec<Write<Text<A>>>,
+    pub changes: Changes,
+    /// The new head of the block log, to be announced.
+    pub head: Option<A>,
+}
+
+impl<A: BlockAddress> Default for Update<A> {
+    fn default() -> Self {
+        Self {
+            writes: Vec::new(),
+            changes: Changes::default(),
+            head: None,
+        }
+    }
+}
+
+/// An open replica. `A` is the address of a block. After an error of the [`Table`], open a new one.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(bound = "")]
+pub struct Replica<A: BlockAddress> {
+    pub(super) config: Config,
+    /// The sub-counters that this process wrote, so that a commit reads nothing.
+    own: SortedMap<Arc<str>, Version>,
+    pub(super) log: Log<A>,
+    senders: SortedMap<Incarnation, Sender>,
+    /// The depth that each incoming connection reported last, by the peer's name and the connection's number.
+    depths: SortedMap<(Arc<str>, u64), Option<u8>>,
+    /// The peers without which this replica is incomplete.
+    required: Vec<Arc<str>>,
+}
+
+impl<A: BlockAddress> Replica<A> {
+    /// Opens a replica on its table and on the blocks of `image`, whose entries it ignores.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn open<T: Table>(
+        config: Config,
+        image: Disk<Text<A>>,
+        table: &T,
+    ) -> Result<Self, T::Error> {
+        let (first, _) = table::page(table, "", 0)?;
+        Ok(Self {
+            config,
+            own: SortedMap::new(),
+            log: Log::open(image, !first.is_empty()),
+            senders: SortedMap::new(),
+            depths: SortedMap::new(),
+            required: Vec::new(),
+        })
+    }
+
+    /// Returns the identity and the limits.
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Returns whether this process has committed an increment or a decrement.
+    pub fn has_counted(&self) -> bool {
+        !self.own.is_empty()
+    }
+
+    /// Returns the sum of one direction of a counter (CTR-9). O(sub-counters).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn sum<T: Table>(table: &T, direction: Direction, key: &DataKey) -> Result<u64, T::Error> {
+        let (prefix, mut sum) = (Text::<A>::view(direction, key), 0_u64);
+        table.scan(&prefix, &mut |full, version| {
+            match crate::counter::space::place(&prefix, full) {
+                Place::Outside => return ControlFlow::Break(()),
+                Place::Nested => {}
+                Place::Own => sum = sum.wrapping_add(version.total),
+            }
+            ControlFlow::Continue(())
+        })?;
+        Ok(sum)
+    }
+
+    /// Adds these amounts to the replica's own sub-counters (CTR-22).
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn commit<T: Table>(
+        &mut self,
+        increases: Vec<((Direction, DataKey), u64)>,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<Update<A>, T::Error> {
+        let Config {
+            node, generation, ..
+        } = &self.config;
+        let full = |(direction, key): &_| Text::<A>::full(*direction, key, node, generation);
+        let keys: Vec<Arc<str>> = increases.iter().map(|(counter, _)| full(counter)).collect();
+        if self.config.is_resumed && !self.config.has(Defect::ResumeFromZero) {
+            let new = keys.iter().filter(|key| !self.own.contains(key));
+            let new = new.map(|key| (key, Version::default())).collect();
+            for (key, version) in table::lookup(table, &new)?.iter() {
+                self.own.insert(key.into(), version);
+            }
+        }
+        let height = self.log.height();
+        let written = keys.into_iter().zip(&increases).map(|(key, (_, amount))| {
+            let version = self.own.or_default(Arc::clone(&key));
+            version.priority = version.priority.max(height).saturating_add(1);
+            version.total = version.total.wrapping_add(*amount);
+            (key, *version)
+        });
+        let entries = written.collect();
+        let mut update = self.publish(Changes { entries, increases }, None);
+        self.log.append(&mut update, &self.config, hash);
+        Ok(update)
+    }
+
+    /// Joins entries into the table, and queues those that were newer for every peer but `origin`.
+    pub(super) fn merge<T: Table>(
+        &mut self,
+        entries: Entries,
+        origin: Option<Incarnation>,
+        overwrites: bool,
+        table: &T,
+    ) -> Result<Update<A>, T::Error> {
+        let mut stored = table::lookup(table, &entries)?;
+        if overwrites {
+            stored = outranked(&stored, &entries);
+        }
+        Ok(self.publish(stored.merge(entries), origin))
+    }
+
+    fn publish(&mut self, changes: Changes, origin: Option<Incarnation>) -> Update<A> {
+        let is_relayed = origin.is_none() || !self.config.has(Defect::NoRelay);
+        if is_relayed && !changes.entries.is_empty() {
+            self.senders.retain(|peer, sender| {
+                if Some(*peer) != origin {
+                    sender.enqueue(&changes.entries, &self.config);
+                }
+                true
+            });
+        }
+        let entries = changes.entries.iter();
+        let writes = entries.map(|(key, version)| Write::Entry(key.into(), version.entry()));
+        Update {
+            writes: writes.collect(),
+            changes,
+            head: None,
+        }
+    }
+
+    /// Returns whether merged entries show that another process wrote under this replica's generation.
+    pub fn is_forked(&self, merged: &Entries) -> bool {
+        self.config.is_resumed && {
+            let writer = format!("/{}/{}", self.config.node, self.config.generation);
+            merged.iter().any(|(key, _)| key.ends_with(&writer))
+        }
+    }
+
+    /// Begins a transfer to a peer. Returns `false` if another connection already sends to it.
+    pub fn start_sending(&mut self, peer: Incarnation) -> bool {
+        !self.senders.contains(&peer) && self.senders.insert(peer, Sender::new()).is_none()
+    }
+
+    /// Ends the transfer to a peer, after its connection has ended.
+    pub fn stop_sending(&mut self, peer: Incarnation) {
+        self.senders.remove(&peer);
+    }
+
+    /// Returns the next message for a peer, unless there is nothing to send or a reply is outstanding.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn next_message<T: Table>(
+        &mut self,
+        peer: Incarnation,
+        table: &T,
+    ) -> Result<Option<Message>, T::Error> {
+        let depth = self.depth();
+        let sender = self.senders.get_mut(&peer);
+        sender.map_or(Ok(None), |sender| sender.next(table, depth, &self.config))
+    }
+
+    /// Takes a peer's reply to the last message.
+    pub fn replied(&mut self, peer: Incarnation, reply: &Reply) {
+        if let Some(sender) = self.senders.get_mut(&peer) {
+            sender.replied(reply, &self.config);
+        }
+    }
+
+    /// Returns whether every connected peer has acknowledged every entry.
+    pub fn is_drained(&self) -> bool {
+        self.senders.values().all(Sender::is_drained)
+    }
+
+    /// Makes the replica incomplete whenever this peer is not connected.
+    pub fn require(&mut self, peer: &str) {
+        self.required.push(peer.into());
+        self.log.add_peer(peer, &self.config);
+    }
+
+    /// Records the depth that an incoming connection has reported. A new connection has none.
+    pub fn set_depth(&mut self, peer: &str, connection: u64, depth: Option<u8>) {
+        self.depths.insert((peer.into(), connection), depth);
+    }
+
+    /// Forgets an incoming connection that has ended.
+    pub fn stop_receiving(&mut self, peer: &str, connection: u64) {
+        self.depths.remove(&(peer.into(), connection));
+    }
+
+    /// Handles a message from the incoming connection with this peer and number.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    pub fn receive<T: Table>(
+        &mut self,
+        (peer, connection, origin): (&str, u64, Incarnation),
+        message: Message,
+        table: &T,
+        hash: BlockHash<A>,
+    ) -> Result<(Update<A>, Reply), T::Error> {
+        match message {
+            Message::Compare(ranges) => {
+                let differs = ranges
+                    .iter()
+                    .map(|range| range.differs(table, self.config.defect));
+                Ok((Update::default(), differs.collect::<Result<_, _>>()?))
+            }
+            Message::Merge { entries, depth } => {
+                let overwrites = self.config.has(Defect::StateOverwrites);
+                let mut update = self.merge(entries, Some(origin), overwrites, table)?;
+                self.log.append(&mut update, &self.config, hash);
+                if depth.is_some() {
+                    self.set_depth(peer, connection, depth);
+                }
+                Ok((update, Reply::new()))
+            }
+        }
+    }
+
+    /// Returns the names of the peers that have an incoming connection. A name can occur more than once.
+    pub fn connected(&self) -> impl Iterator<Item = &str> {
+        self.depths.keys().map(|(peer, _)| &**peer)
+    }
+
+    /// Returns whether the replica has caught up with every node within [`Config::max_depth`] hops (CTR-25).
+    pub fn is_complete(&self) -> bool {
+        self.depth() == self.config.max_depth
+    }
+
+    fn depth(&self) -> u8 {
+        let max_depth = self.config.max_depth;
+        let via = |peer: &str| {
+            let connections = self.depths.iter().filter(|((name, _), _)| **name == *peer);
+            match connections.filter_map(|(_, depth)| *depth).max() {
+                None => 0,
+                Some(_) if self.config.has(Defect::CompleteByNeighbors) => max_depth,
+                Some(depth) => depth.saturating_add(1),
+            }
+        };
+        let peers = self
+            .required
+            .iter()
+            .map(|peer| &**peer)
+            .chain(self.connected());
+        let limit = if self.blocks().needs_repair() {
+            0
+        } else {
+            max_depth
+        };
+        peers.map(via).fold(limit, u8::min)
+    }
+}
+
+/// Returns `stored` with priorities that lose against `incoming` wherever the two differ. For seeded bugs only.
+fn outranked(stored: &Entries, incoming: &Entries) -> Entries {
+    let pairs = stored.iter().zip(incoming.iter());
+    let lowered = pairs.map(|((key, old), (_, new))| {
+        let priority = if old == new { old.priority } else { 0 };
+        (key, Version { priority, ..old })
+    });
+    lowered.collect()
+}

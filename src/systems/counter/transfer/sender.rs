@@ -1,0 +1,122 @@
+//! The sending side of one connection (CTR-23, CTR-24).
+
+use std::ops::Range;
+
+use serde::Serialize;
+
+use super::defect::Defect;
+use super::entries::Entries;
+use super::message::{Message, RangeDigest};
+use super::replica::Config;
+use super::table::{self, Table};
+
+/// Sends a peer the ranges in which it differs, and every later change. One message is in flight at a time, so changes
+/// accumulate while the peer is busy.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Sender {
+    /// The key at which the current pass over the table continues.
+    cursor: Option<String>,
+    /// Whether changes were dropped since the current pass began.
+    needs_pass: bool,
+    /// The page whose digests are in flight. After the reply, its ranges that differ.
+    page: Entries,
+    /// Changes that are not yet sent.
+    pending: Entries,
+    awaits_reply: bool,
+    /// The depth that the peer was last sent.
+    reported_depth: Option<u8>,
+}
+
+impl Sender {
+    pub(super) fn new() -> Self {
+        Self {
+            cursor: None,
+            needs_pass: true,
+            page: Entries::default(),
+            pending: Entries::default(),
+            awaits_reply: false,
+            reported_depth: None,
+        }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.needs_pass || self.cursor.is_some()
+    }
+
+    /// Returns whether the peer has acknowledged every entry.
+    pub(super) fn is_drained(&self) -> bool {
+        !self.is_in_pass() && !self.awaits_reply && self.page.is_empty() && self.pending.is_empty()
+    }
+
+    /// Queues changes. If the queue is full, drops it in favor of another pass.
+    pub(super) fn enqueue(&mut self, changes: &Entries, config: &Config) {
+        let is_skipped = config.has(Defect::ChangesDuringPassDropped) && self.cursor.is_some();
+        // A pass that has not begun will read these changes from the table.
+        if self.needs_pass || is_skipped {
+            return;
+        }
+        self.pending.join(changes);
+        if self.pending.bytes() > config.max_pending_bytes {
+            self.pending = Entries::default();
+            self.needs_pass = !config.has(Defect::OverflowDropped);
+        }
+    }
+
+    pub(super) fn next<T: Table>(
+        &mut self,
+        table: &T,
+        depth: u8,
+        config: &Config,
+    ) -> Result<Option<Message>, T::Error> {
+        if self.awaits_reply {
+            return Ok(None);
+        }
+        if !self.page.is_empty() {
+            // Changes travel with the pages, so they cannot starve the pass.
+            self.pending.join(&std::mem::take(&mut self.page));
+        } else if self.is_in_pass() {
+            let first = self.cursor.take().unwrap_or_else(|| {
+                self.needs_pass = false;
+                String::new()
+            });
+            (self.page, self.cursor) = table::page(table, &first, config.page_bytes)?;
+            if !self.page.is_empty() {
+                self.awaits_reply = true;
+                let digest = |range| RangeDigest::of(&self.page, range, config.defect);
+                return Ok(Some(Message::Compare(
+                    ranges(&self.page, config).map(digest).collect(),
+                )));
+            }
+        }
+        let is_current = !self.is_in_pass() || config.has(Defect::CompleteDuringPass);
+        let depth = is_current.then_some(depth);
+        if self.pending.is_empty() && depth == self.reported_depth {
+            return Ok(None);
+        }
+        self.reported_depth = depth.or(self.reported_depth);
+        self.awaits_reply = true;
+        let entries = std::mem::take(&mut self.pending);
+        Ok(Some(Message::Merge { entries, depth }))
+    }
+
+    /// Takes the reply to the message in flight. A range that the reply omits counts as different.
+    pub(super) fn replied(&mut self, differs: &[bool], config: &Config) {
+        self.awaits_reply = false;
+        let page = std::mem::take(&mut self.page);
+        for (number, range) in ranges(&page, config).enumerate() {
+            if differs.get(number) != Some(&false) {
+                for (key, version) in range.map(|index| page.get(index)) {
+                    self.page.push(key, version);
+                }
+            }
+        }
+    }
+}
+
+/// Splits the indices of a page into the ranges that are compared.
+fn ranges(page: &Entries, config: &Config) -> impl Iterator<Item = Range<usize>> + use<> {
+    let (len, step) = (page.len(), config.range_len.max(1));
+    (0..len)
+        .step_by(step)
+        .map(move |start| start..len.min(start + step))
+}

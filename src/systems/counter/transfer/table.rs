@@ -1,0 +1,107 @@
+//! Read access to the stored entries.
+
+use std::convert::Infallible;
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+use super::entries::{Entries, Version};
+use crate::map::SortedMap;
+
+/// Receives the entries of a scan, until it breaks.
+pub type Visitor<'a> = dyn FnMut(&str, Version) -> ControlFlow<()> + 'a;
+
+/// The entries of a replica, with every earlier [`Update`](super::Update) applied.
+pub trait Table {
+    /// A failure to read.
+    type Error;
+
+    /// Visits the entries whose keys are at least `first`, in ascending order.
+    ///
+    /// # Errors
+    /// If the entries cannot be read.
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Self::Error>;
+}
+
+impl Table for SortedMap<Arc<str>, Version> {
+    type Error = Infallible;
+
+    fn scan(&self, first: &str, visit: &mut Visitor<'_>) -> Result<(), Infallible> {
+        let mut entries = self.iter_within(Bound::Included(first), Bound::Unbounded);
+        let _ = entries.try_for_each(|(key, version)| visit(key, *version));
+        Ok(())
+    }
+}
+
+/// Skipping this many entries costs about as much as starting a new scan.
+const MAX_SKIPPED: usize = 32;
+
+/// Returns the stored version of each key of `wanted`, or the default version where there is none.
+pub(super) fn lookup<T: Table>(table: &T, wanted: &Entries) -> Result<Entries, T::Error> {
+    let mut found = Entries::default();
+    let mut has_more = true;
+    while has_more && found.len() < wanted.len() {
+        has_more = false;
+        let mut skipped = 0;
+        table.scan(wanted.key(found.len()), &mut |key, version| {
+            skipped += 1;
+            while found.len() < wanted.len() && wanted.key(found.len()) <= key {
+                let next = wanted.key(found.len());
+                found.push(
+                    next,
+                    if next == key {
+                        version
+                    } else {
+                        Version::default()
+                    },
+                );
+                skipped = 0;
+            }
+            has_more = skipped > MAX_SKIPPED || found.len() == wanted.len();
+            if has_more {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        })?;
+    }
+    while found.len() < wanted.len() {
+        found.push(wanted.key(found.len()), Version::default());
+    }
+    Ok(found)
+}
+
+/// Returns the entries from `first` on until they take `max_bytes`, and the key of the next entry, if any.
+pub(super) fn page<T: Table>(
+    table: &T,
+    first: &str,
+    max_bytes: usize,
+) -> Result<(Entries, Option<String>), T::Error> {
+    let (mut page, mut next) = (Entries::default(), None);
+    table.scan(first, &mut |key, version| {
+        if !page.is_empty() && page.bytes() >= max_bytes {
+            next = Some(key.to_owned());
+            return ControlFlow::Break(());
+        }
+        page.push(key, version);
+        ControlFlow::Continue(())
+    })?;
+    Ok((page, next))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::super::entries::tests::reference;
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn lookup_finds_dense_and_sparse_keys(stored in reference(), wanted in reference(), step in 1..50_usize) {
+            let table: SortedMap<Arc<str>, Version> = stored.iter().map(|(key, version)| (key.as_str().into(), *version)).collect();
+            let wanted: Entries = wanted.into_iter().step_by(step).collect();
+            let expected = wanted.iter().map(|(key, _)| (key, stored.get(key).copied().unwrap_or_default()));
+            prop_assert_eq!(lookup(&table, &wanted), Ok(expected.collect()));
+        }
+    }
+}
