@@ -7,6 +7,8 @@ mod properties;
 mod protocol;
 mod reads;
 mod store;
+mod three_writers;
+mod transfer;
 mod variants;
 pub mod workload;
 
@@ -31,11 +33,6 @@ pub const SYSTEM: System = System {
     models,
     replay,
     not_expressible: &[
-        NotExpressible {
-            id: "C-7",
-            reason: "It breaks a promise of cost (section 8) and no invariant, and no remedy is \
-                     known: reference and correct model keep every block alike.",
-        },
         NotExpressible {
             id: "C-10",
             reason: "The flag that a user likes is the caller's. The counter's part, a bump that \
@@ -79,8 +76,17 @@ fn models() -> Vec<Box<dyn Subject>> {
         ),
         lockstep::model::<calls::Calls>(),
         lockstep::model::<store::Replica>(),
+        model_with(
+            "counter/three_writers",
+            three_writers::check,
+            variants::three_writers(),
+        ),
     ];
-    models.map(Into::into).into()
+    models
+        .into_iter()
+        .chain(transfer::models())
+        .map(Into::into)
+        .collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {

@@ -24,19 +24,7 @@ fn common() -> Vec<Variant> {
     vec![
         orphan_after_crash(),
         walk_unmarked(),
-        Variant::upstream(
-            "publish_failure_forgets",
-            &["C-1"],
-            &["ack_raises"],
-            Present,
-            "A bump that could not be announced is forgotten, and the next one writes the same \
-             total.",
-            |cluster| {
-                cluster.protocol.strategies.publish_failure = PublishFailure::ForgetsTotal;
-                cluster.bounds.publications = Publications::Awaited;
-                cluster.bounds.faults.failed_publications = 1;
-            },
-        ),
+        publish_failure_forgets(|_| {}),
         Variant::upstream(
             "foreign_write",
             &["C-12"],
@@ -69,12 +57,7 @@ fn common() -> Vec<Variant> {
             |cluster| cluster.protocol.strategies.total = TotalSource::Events,
         ),
         generation_reused(),
-        Variant::mutant(
-            "latest_arrival_wins",
-            &["merge_function", "agreement_at_rest"],
-            "Of two writes to one key the one that arrives last wins.",
-            |cluster| cluster.protocol.strategies.store.merge = Merge::LatestWins,
-        ),
+        latest_arrival_wins(|_| {}),
         Variant::mutant(
             "written_heads_stay",
             &["heads_are_tips"],
@@ -135,6 +118,35 @@ fn unfair(violates: &'static [&'static str]) -> Variant {
     )
 }
 
+fn publish_failure_forgets(set_workload: fn(&mut Cluster)) -> Variant {
+    Variant::upstream(
+        "publish_failure_forgets",
+        &["C-1"],
+        &["ack_raises"],
+        Present,
+        "A bump that could not be announced is forgotten, and the next one writes the same \
+         total.",
+        move |cluster| {
+            set_workload(cluster);
+            cluster.protocol.strategies.publish_failure = PublishFailure::ForgetsTotal;
+            cluster.bounds.publications = Publications::Awaited;
+            cluster.bounds.faults.failed_publications = 1;
+        },
+    )
+}
+
+fn latest_arrival_wins(set_workload: fn(&mut Cluster)) -> Variant {
+    Variant::mutant(
+        "latest_arrival_wins",
+        &["merge_function", "agreement_at_rest"],
+        "Of two writes to one key the one that arrives last wins.",
+        move |cluster| {
+            set_workload(cluster);
+            cluster.protocol.strategies.store.merge = Merge::LatestWins;
+        },
+    )
+}
+
 fn orphan_after_crash() -> Variant {
     Variant::upstream(
         "orphan_after_crash",
@@ -145,7 +157,7 @@ fn orphan_after_crash() -> Variant {
          unit that no peer ever sees.",
         |cluster| {
             cluster.protocol.strategies.store.local_write = LocalWrite::Stepwise;
-            cluster.bounds.faults.crashes = 1;
+            allow_crash(cluster);
         },
     )
 }
@@ -159,7 +171,7 @@ fn walk_unmarked() -> Variant {
         "A crash in the middle of a walk leaves no flag behind.",
         |cluster| {
             cluster.protocol.strategies.store.interruption = Interruption::Unmarked;
-            cluster.bounds.faults.crashes = 1;
+            allow_crash(cluster);
         },
     )
 }
@@ -171,15 +183,20 @@ fn generation_reused() -> Variant {
         "A restarted process goes on under the generation of its former life.",
         |cluster| {
             cluster.protocol.generations = Generations::Reused;
-            cluster.bounds.faults.crashes = 1;
+            allow_crash(cluster);
             cluster.bounds.clients = ClientProgram::of(&[(0, &[UP; 3])]);
         },
     )
 }
 
+fn allow_crash(cluster: &mut Cluster) {
+    cluster.bounds.faults.crashes = 1;
+    cluster.bounds.never = &[];
+}
+
 fn leave_unsynced(cluster: &mut Cluster) {
     cluster.protocol.syncs = false;
-    cluster.bounds.faults.crashes = 1;
+    allow_crash(cluster);
 }
 
 fn difference_wraps() -> Variant {
@@ -208,6 +225,23 @@ pub(super) fn replicated() -> Vec<Variant> {
             |cluster| cluster.bounds.exchange = false,
         ),
         unfair(&["convergence", "no_stall_at_a", "no_stall_at_b"]),
+    ])
+}
+
+/// Variants of `counter/three_writers`.
+pub(super) fn three_writers() -> Vec<Variant> {
+    // These two need a sub-counter that is written twice.
+    let twice =
+        |cluster: &mut Cluster| cluster.bounds.clients = ClientProgram::of(&[(0, &[UP, UP])]);
+    with_common(vec![
+        publish_failure_forgets(twice),
+        latest_arrival_wins(twice),
+        unfair(&[
+            "convergence",
+            "no_stall_at_a",
+            "no_stall_at_b",
+            "no_stall_at_c",
+        ]),
     ])
 }
 

@@ -1,0 +1,149 @@
+//! A node that replicates by blocks, as release ce9eec1 does. It is connected to node `a`.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use concord_systems::counter::{Input, Output, Space as _, State};
+use concord_systems::machine::Machine as _;
+use concord_systems::merkle::driver::drive;
+use concord_systems::merkle::value::decode;
+use concord_systems::merkle::{self, Disk, Fetched, Store};
+use serde::{Deserialize, Serialize};
+
+use super::host::{Host, Ids, address, counter, generation};
+
+pub(super) const NAME: &str = "old";
+
+/// An end of the connection between node `a` and the block peer.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum End {
+    New,
+    Old,
+}
+
+/// A step of the block protocol at one end.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Exchange {
+    /// The heads of the other end arrive.
+    Announce,
+    /// The outstanding fetch ends.
+    Fetch,
+    Repair,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct BlockPeer {
+    pub(super) core: State<Ids>,
+    pub(super) is_connected: bool,
+    /// Whether it merged a block of its own generation, after which a node that resumes stops.
+    pub(super) has_stopped: bool,
+}
+
+impl BlockPeer {
+    /// Starts on an empty disk.
+    pub(super) fn new(life: u8) -> Self {
+        Self {
+            core: State::new(NAME.into(), generation(life), Disk::default()),
+            is_connected: false,
+            has_stopped: false,
+        }
+    }
+
+    pub(super) fn sum(&self) -> u64 {
+        let entries = self.core.store().disk().entries.iter();
+        let counters = entries.filter(|(key, _)| Ids::counter_of(key).is_some());
+        counters.map(|(_, entry)| decode(&entry.value)).sum()
+    }
+
+    /// Adds an amount to the own sub-counter. A bump adds one, so this uses a raw write instead.
+    pub(super) fn count(&mut self, key: u8, amount: u64) {
+        let (direction, key) = counter(key);
+        let key = Ids::full(direction, &key, self.core.node(), &self.core.generation());
+        let entry = self.core.store().disk().entries.get(&key);
+        let value = Ids::encode(entry.map_or(0, |entry| decode(&entry.value)) + amount);
+        self.step(Input::RawPut {
+            call: 0,
+            key,
+            value,
+        });
+    }
+
+    fn step(&mut self, input: Input<Ids>) {
+        let answer = |output: Output<Ids>| Ok::<_, Infallible>(output.answer(true));
+        let Ok(()) = drive(&mut self.core, input, |block| Some(address(block)), answer);
+    }
+
+    /// Returns the store at this end and the store at the other.
+    fn stores<'a>(&'a self, host: &'a Host, end: End) -> [&'a Store<Ids>; 2] {
+        match end {
+            End::New => [host.replica.blocks(), self.core.store()],
+            End::Old => [self.core.store(), host.replica.blocks()],
+        }
+    }
+
+    pub(super) fn is_enabled(&self, host: &Host, end: End, exchange: Exchange) -> bool {
+        let [ours, theirs] = self.stores(host, end);
+        let is_ready = self.is_connected && !ours.is_exchanging();
+        let is_new = |head| !ours.disk().processed.contains(head);
+        match exchange {
+            Exchange::Announce => is_ready && theirs.disk().heads.keys().any(is_new),
+            Exchange::Fetch => ours.fetching().is_some(),
+            Exchange::Repair => is_ready && ours.needs_repair(),
+        }
+    }
+
+    /// Returns whether the node has merged every block of this peer. The timer for withheld entries is assumed to be
+    /// slower than that.
+    pub(super) fn is_merged_by(&self, host: &Host) -> bool {
+        let [ours, theirs] = self.stores(host, End::New);
+        let mut blocks = theirs.disk().processed.keys();
+        !ours.is_exchanging() && blocks.all(|block| ours.disk().processed.contains(block))
+    }
+
+    pub(super) fn exchange(&mut self, host: &mut Host, end: End, exchange: Exchange) {
+        let [ours, theirs] = self.stores(host, end);
+        let inputs = match (exchange, ours.fetching()) {
+            (Exchange::Fetch, Some(address)) => {
+                let block = theirs
+                    .disk()
+                    .blocks
+                    .get(&address)
+                    .filter(|_| self.is_connected);
+                let outcome = block.map_or(Fetched::Unavailable, |block| {
+                    Fetched::Block(Arc::clone(block))
+                });
+                let is_own =
+                    end == End::Old && block.is_some_and(|block| self.core.writes(&block.key));
+                let is_unknown = block.is_none() && self.is_connected && end == End::Old;
+                if is_unknown && host.replica.exports_for_unknown_block() {
+                    host.export(usize::MAX);
+                }
+                self.has_stopped |= is_own;
+                vec![merkle::Input::Fetched { address, outcome }]
+            }
+            (Exchange::Announce, _) => vec![merkle::Input::Announced(
+                theirs.disk().heads.keys().copied().collect(),
+            )],
+            _ if end == End::New => host.replica.repair_inputs().into(),
+            _ => vec![merkle::Input::Repair],
+        };
+        for input in inputs {
+            if end == End::Old {
+                self.step(Input::Store(input));
+                continue;
+            }
+            let mut outputs = Vec::new();
+            host.replica.blocks_mut().step(input, &mut outputs);
+            let writes = outputs.into_iter().filter_map(|output| match output {
+                merkle::Output::Write(write) => Some(write),
+                _ => None,
+            });
+            let Ok(update) = host
+                .replica
+                .merge_blocks(writes.collect(), &host.disk.table, address);
+            host.apply(&update);
+        }
+    }
+}

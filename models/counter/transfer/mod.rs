@@ -1,0 +1,324 @@
+//! Models of state transfer, pruning and resuming (spec section 12), on the core that nodes run.
+//!
+//! Increment number `i` adds `2^i`. The sum on a disk is therefore a set of increments, and one that is lost or counted
+//! twice changes that set. A node restarts within the step that stops it: until it connects again, its peers cannot
+//! tell the difference.
+
+mod block_peer;
+mod display;
+mod host;
+mod properties;
+mod transition;
+mod variants;
+
+use concord_systems::counter::transfer::Defect;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::check::{Check, Named, model_with};
+use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::registry::Budget;
+
+use block_peer::Exchange;
+use host::NAMES;
+use properties::properties;
+use transition::{Action, Cluster, LinkStep, NodeStep};
+
+/// A chain of nodes, its workload and its fault budgets.
+#[derive(Clone, Debug)]
+struct Transfer {
+    /// The number of nodes with state transfer.
+    nodes: u8,
+    /// Whether there is one more node, which replicates by blocks.
+    has_block_peer: bool,
+    /// The node and the key of each increment. The block peer has the number `nodes`.
+    calls: Vec<(u8, u8)>,
+    /// The number of each node's increments that are on its disk in the initial state.
+    stored: u8,
+    /// The number of entries per page.
+    page_len: u8,
+    faults: Faults,
+    /// The number of nodes, from the first, that can stop.
+    faulty_nodes: u8,
+    is_fair: bool,
+    defect: Option<Defect>,
+    driver_bug: Option<DriverBug>,
+}
+
+/// How often each fault may strike.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+struct Faults {
+    crashes: u8,
+    closes: u8,
+    data_losses: u8,
+    restores: u8,
+    disconnects: u8,
+    block_peer_losses: u8,
+}
+
+/// A seeded bug in the way that the core is driven.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum DriverBug {
+    PeersByName,
+    SecretKept,
+    NeverPrunes,
+}
+
+pub(super) fn models() -> [Named; 4] {
+    let model = |name, build: fn(Budget) -> Transfer, variants| {
+        let check = move |budget| {
+            let check = Check::declared(build(budget)).documented(properties);
+            check.parameter_fn("writers", Transfer::writers, Transfer::set_writers)
+        };
+        model_with(name, check, variants)
+    };
+    [
+        model("counter/transfer", transfer, variants::transfer()),
+        model("counter/relay", relay, variants::relay()),
+        model("counter/backups", backups, variants::backups()),
+        model("counter/mixed", mixed, variants::mixed()),
+    ]
+}
+
+/// Two nodes, whose transfers take several pages and are interrupted.
+fn transfer(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 1)]);
+    model.faults.crashes = 1;
+    model.faults.data_losses = 1;
+    if budget == Budget::Full {
+        model.calls.push((0, 0));
+        model.faults.disconnects = 1;
+    }
+    model
+}
+
+/// Three writers, of which the outer two reach each other only through the middle one.
+fn relay(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(3, &[(0, 0), (1, 0), (2, 0)]);
+    model.stored = 1;
+    model.page_len = 3;
+    if budget == Budget::Full {
+        model.faults.crashes = 1;
+    }
+    model
+}
+
+/// A node that resumes is restored from a backup.
+fn backups(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
+    model.page_len = 3;
+    model.faulty_nodes = 1;
+    model.faults.closes = 1;
+    model.faults.restores = 1;
+    if budget == Budget::Full {
+        model.calls.push((0, 0));
+        model.faults.closes = 2;
+    }
+    model
+}
+
+/// A node that prunes, and a node that replicates by blocks.
+fn mixed(budget: Budget) -> Transfer {
+    let mut model = Transfer::new(1, &[(0, 0), (0, 1), (1, 0), (1, 0)]);
+    model.has_block_peer = true;
+    model.stored = 1;
+    model.faults.crashes = 1;
+    if budget == Budget::Full {
+        model.faults.block_peer_losses = 1;
+    }
+    model
+}
+
+impl Transfer {
+    fn new(nodes: u8, calls: &[(u8, u8)]) -> Self {
+        Self {
+            nodes,
+            has_block_peer: false,
+            calls: calls.to_vec(),
+            stored: 0,
+            page_len: 1,
+            faults: Faults::default(),
+            faulty_nodes: nodes,
+            is_fair: true,
+            defect: None,
+            driver_bug: None,
+        }
+    }
+
+    fn neighbors(&self, node: u8) -> impl Iterator<Item = u8> {
+        (0..self.nodes).filter(move |other| node.abs_diff(*other) == 1)
+    }
+
+    /// Returns the key and the amount of each increment of a node, in order.
+    fn amounts(&self, node: u8) -> impl Iterator<Item = (u8, u64)> {
+        let calls = self.calls.iter().enumerate();
+        calls.filter_map(move |(index, (of, key))| (*of == node).then_some((*key, 1 << index)))
+    }
+
+    /// Returns the sum of the increments that are on a disk in the initial state.
+    fn stored_sum(&self) -> u64 {
+        let stored = (0..=self.nodes).flat_map(|node| self.amounts(node).take(self.stored.into()));
+        stored.map(|(_, amount)| amount).sum()
+    }
+
+    fn writers(&self) -> u64 {
+        (0..=self.nodes)
+            .filter(|node| self.amounts(*node).next().is_some())
+            .count() as u64
+    }
+
+    /// Replaces the workload with one increment per writer, and adds nodes as needed.
+    fn set_writers(&mut self, writers: u64) -> Result<(), String> {
+        if !(1..=NAMES.len() as u64).contains(&writers) {
+            return Err(format!("1 to {}", NAMES.len()));
+        }
+        if writers != self.writers() {
+            let writers = writers as u8;
+            self.nodes = self.nodes.max(writers - u8::from(self.has_block_peer));
+            self.calls = (0..writers).map(|node| (node, 0)).collect();
+        }
+        Ok(())
+    }
+}
+
+impl Checkable for Transfer {
+    fn bounds(&self) -> Bounds {
+        let faults = self.faults;
+        checker::bounds([
+            ("replicas", self.nodes + u8::from(self.has_block_peer)),
+            ("calls", self.calls.len() as u8),
+            ("stored_calls", self.stored),
+            ("page_entries", self.page_len),
+            ("faulty_nodes", self.faulty_nodes),
+            ("crashes", faults.crashes),
+            ("closes", faults.closes),
+            ("data_losses", faults.data_losses),
+            ("restores", faults.restores),
+            ("disconnects", faults.disconnects),
+            ("block_peer_losses", faults.block_peer_losses),
+        ])
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let faults = &mut self.faults;
+        vec![
+            ("page_entries", Bound::number(&mut self.page_len)),
+            ("crashes", Bound::number(&mut faults.crashes)),
+            ("closes", Bound::number(&mut faults.closes)),
+            ("data_losses", Bound::number(&mut faults.data_losses)),
+            ("restores", Bound::number(&mut faults.restores)),
+            ("disconnects", Bound::number(&mut faults.disconnects)),
+            (
+                "block_peer_losses",
+                Bound::number(&mut faults.block_peer_losses),
+            ),
+        ]
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        let Faults {
+            crashes,
+            closes,
+            data_losses,
+            restores,
+            disconnects,
+            block_peer_losses,
+        } = self.faults;
+        let (has_links, has_blocks) = (self.nodes > 1, self.has_block_peer);
+        let stops = crashes > 0 || closes > 0 || data_losses > 0 || restores > 0;
+        let loses_peer = has_blocks && block_peer_losses > 0;
+        let interrupts_blocks = has_blocks && (stops || disconnects > 0 || loses_peer);
+        let kinds = [
+            (
+                "increment",
+                self.calls.len() > self.stored_sum().count_ones() as usize,
+            ),
+            ("connect", true),
+            ("heartbeat", true),
+            ("send", has_links),
+            ("deliver", has_links),
+            ("deliver_late", has_links && (stops || disconnects > 0)),
+            ("disconnect", disconnects > 0),
+            ("crash", crashes > 0),
+            ("close", closes > 0),
+            ("lose_data", data_losses > 0 || loses_peer),
+            ("backup", restores > 0),
+            ("restore", restores > 0),
+            ("announce", has_blocks),
+            ("fetch", has_blocks),
+            ("repair", interrupts_blocks),
+            ("prune", interrupts_blocks),
+            ("release", loses_peer),
+            ("crash_in_export", has_blocks && crashes > 0),
+        ];
+        kinds
+            .into_iter()
+            .filter_map(|(kind, occurs)| occurs.then_some(kind))
+            .collect()
+    }
+
+    fn knows(&self, kind: &str) -> bool {
+        properties::FAIR
+            .weak
+            .iter()
+            .chain(properties::FAIR.strong)
+            .any(|fair| *fair == kind)
+            || self.kinds().contains(&kind)
+    }
+
+    fn kind_of(&self, action: &Action) -> &'static str {
+        match action {
+            Action::Increment { .. } => "increment",
+            Action::Link { step, .. } => match step {
+                LinkStep::Connect => "connect",
+                LinkStep::Send => "send",
+                LinkStep::Deliver => "deliver",
+                LinkStep::DeliverLate => "deliver_late",
+                LinkStep::Disconnect => "disconnect",
+            },
+            Action::Node { step, .. } => match step {
+                NodeStep::Crash => "crash",
+                NodeStep::Close => "close",
+                NodeStep::LoseData => "lose_data",
+                NodeStep::Backup | NodeStep::CloseAndBackup => "backup",
+                NodeStep::Restore => "restore",
+            },
+            Action::Blocks { step, .. } => match step {
+                Exchange::Announce => "announce",
+                Exchange::Fetch => "fetch",
+                Exchange::Repair => "repair",
+            },
+            Action::ConnectBlocks => "connect",
+            Action::CrashInExport => "crash_in_export",
+            Action::DisconnectBlocks => "disconnect",
+            Action::LoseBlockPeer => "lose_data",
+            Action::Release => "release",
+            Action::Prune => "prune",
+            Action::Heartbeat => "heartbeat",
+        }
+    }
+
+    fn instance_of(&self, action: &Action) -> u64 {
+        match *action {
+            Action::Link { from, to, .. } => 1 << 16 | u64::from(from) << 8 | u64::from(to),
+            Action::Blocks { end, .. } => end as u64,
+            _ => 0,
+        }
+    }
+
+    fn describe(&self, action: &Action) -> String {
+        display::describe(self, action)
+    }
+
+    fn mark(&self, action: &Action) -> Option<Mark> {
+        display::mark(self, action)
+    }
+
+    fn readable(&self, cluster: &Cluster) -> Value {
+        display::readable(cluster)
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        checker::claims(properties(self))
+    }
+}

@@ -1,0 +1,411 @@
+//! The states and steps of a cluster with state transfer.
+
+use std::sync::Arc;
+
+use concord_systems::counter::transfer::{Incarnation, Message};
+use serde::{Deserialize, Serialize};
+use stateright::Model;
+
+use super::block_peer::{BlockPeer, End, Exchange};
+use super::host::{Disk, Host, NAMES, address};
+use super::{Faults, Transfer};
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Cluster {
+    pub(super) hosts: Vec<Arc<Host>>,
+    pub(super) links: Vec<Link>,
+    pub(super) block_peer: Option<Arc<BlockPeer>>,
+    /// The increments that were acknowledged, as the sum of their amounts.
+    pub(super) acknowledged: u64,
+    pub(super) remaining: Faults,
+    /// Whether a step removed an increment from a store, or acknowledged one without storing it.
+    pub(super) has_lost: bool,
+}
+
+/// One direction of a connection.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Link {
+    pub(super) from: u8,
+    pub(super) to: u8,
+    pub(super) is_open: bool,
+    pub(super) in_flight: Option<Arc<Message>>,
+    /// A message of an earlier connection that the receiver can still read, and its sender.
+    pub(super) late: Option<(Arc<Message>, Incarnation)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Action {
+    /// The call with this index in the workload.
+    Increment {
+        call: u8,
+    },
+    Link {
+        from: u8,
+        to: u8,
+        step: LinkStep,
+    },
+    Node {
+        node: u8,
+        step: NodeStep,
+    },
+    Blocks {
+        end: End,
+        step: Exchange,
+    },
+    ConnectBlocks,
+    /// The block peer connects, and node `a` crashes after the first page of its export.
+    CrashInExport,
+    DisconnectBlocks,
+    /// The block peer loses its disk and restarts.
+    LoseBlockPeer,
+    /// The entries that node `a` withholds from its log time out.
+    Release,
+    Prune,
+    Heartbeat,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum LinkStep {
+    Connect,
+    Send,
+    /// The message arrives, and its reply returns.
+    Deliver,
+    DeliverLate,
+    Disconnect,
+}
+
+/// Every step but `Backup` ends with a new process.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum NodeStep {
+    Crash,
+    Close,
+    LoseData,
+    /// Copies the disk of the running process.
+    Backup,
+    /// Closes, and copies the disk before the next start.
+    CloseAndBackup,
+    Restore,
+}
+
+/// The connection number of an open link, and of a late message.
+const CURRENT: u64 = 0;
+const EARLIER: u64 = 1;
+
+impl Model for Transfer {
+    type State = Cluster;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Cluster> {
+        let host = |node| {
+            let stored = self.amounts(node).take(self.stored.into());
+            Arc::new(Host::new(self, node, stored))
+        };
+        let hosts: Vec<Arc<Host>> = (0..self.nodes).map(host).collect();
+        let links = (0..self.nodes).flat_map(|from| {
+            self.neighbors(from).map(move |to| Link {
+                from,
+                to,
+                is_open: false,
+                in_flight: None,
+                late: None,
+            })
+        });
+        let block_peer = self.has_block_peer.then(|| {
+            let mut peer = BlockPeer::new(1);
+            let stored = self.amounts(self.nodes).take(self.stored.into());
+            stored.for_each(|(key, amount)| peer.count(key, amount));
+            Arc::new(peer)
+        });
+        vec![Cluster {
+            acknowledged: self.stored_sum(),
+            hosts,
+            links: links.collect(),
+            block_peer,
+            remaining: self.faults,
+            has_lost: false,
+        }]
+    }
+
+    fn actions(&self, cluster: &Cluster, actions: &mut Vec<Action>) {
+        let remaining = cluster.remaining;
+        let mut offer = |is_enabled: bool, action| actions.extend(is_enabled.then_some(action));
+        for node in 0..=self.nodes {
+            let next = self
+                .amounts(node)
+                .find(|(_, amount)| cluster.acknowledged & amount == 0);
+            if let Some((_, amount)) = next {
+                let call = amount.trailing_zeros() as u8;
+                offer(true, Action::Increment { call });
+            }
+        }
+        for link in &cluster.links {
+            let Link {
+                from, to, is_open, ..
+            } = *link;
+            for (is_enabled, step) in [
+                (!is_open, LinkStep::Connect),
+                (is_open && link.in_flight.is_none(), LinkStep::Send),
+                (link.in_flight.is_some(), LinkStep::Deliver),
+                (link.late.is_some(), LinkStep::DeliverLate),
+                (is_open && remaining.disconnects > 0, LinkStep::Disconnect),
+            ] {
+                offer(is_enabled, Action::Link { from, to, step });
+            }
+        }
+        for (node, host) in (0..self.faulty_nodes).zip(&cluster.hosts) {
+            let may_back_up = remaining.restores > 0 && host.backup.is_none();
+            for (is_enabled, step) in [
+                (remaining.crashes > 0, NodeStep::Crash),
+                (remaining.closes > 0, NodeStep::Close),
+                (remaining.data_losses > 0, NodeStep::LoseData),
+                (may_back_up, NodeStep::Backup),
+                (
+                    may_back_up && remaining.closes > 0,
+                    NodeStep::CloseAndBackup,
+                ),
+                (
+                    remaining.restores > 0 && host.backup.is_some(),
+                    NodeStep::Restore,
+                ),
+            ] {
+                offer(is_enabled, Action::Node { node, step });
+            }
+        }
+        let mut is_connected = cluster.links.iter().any(|link| link.is_open);
+        if let Some(peer) = &cluster.block_peer {
+            let host = &cluster.hosts[0];
+            let is_logging = host.replica.is_logging();
+            offer(!peer.is_connected, Action::ConnectBlocks);
+            offer(
+                !peer.is_connected && !is_logging && remaining.crashes > 0,
+                Action::CrashInExport,
+            );
+            offer(
+                peer.is_connected && remaining.disconnects > 0,
+                Action::DisconnectBlocks,
+            );
+            offer(remaining.block_peer_losses > 0, Action::LoseBlockPeer);
+            offer(
+                peer.is_connected && peer.is_merged_by(host),
+                Action::Release,
+            );
+            let is_exchanging = host.replica.blocks().is_exchanging();
+            offer(
+                !peer.is_connected && is_logging && !is_exchanging,
+                Action::Prune,
+            );
+            for end in [End::New, End::Old] {
+                for step in [Exchange::Announce, Exchange::Fetch, Exchange::Repair] {
+                    offer(
+                        peer.is_enabled(host, end, step),
+                        Action::Blocks { end, step },
+                    );
+                }
+            }
+            is_connected |= peer.is_connected;
+        }
+        offer(is_connected, Action::Heartbeat);
+    }
+
+    fn next_state(&self, last: &Cluster, action: Action) -> Option<Cluster> {
+        let mut cluster = last.clone();
+        let mut required: Vec<u64> = last.sums().collect();
+        match action {
+            Action::Increment { call } => {
+                let ((node, key), amount) = (self.calls[usize::from(call)], 1 << call);
+                cluster.acknowledged |= amount;
+                required[usize::from(node)] |= amount;
+                if node < self.nodes {
+                    cluster.host(node).count(key, amount);
+                } else {
+                    Arc::make_mut(cluster.block_peer.as_mut()?).count(key, amount);
+                }
+            }
+            Action::Link { from, to, step } => {
+                let link = last
+                    .links
+                    .iter()
+                    .position(|link| (link.from, link.to) == (from, to))?;
+                cluster.step_link(self, link, step)?;
+            }
+            Action::Node { node, step } => {
+                cluster.step_node(self, node, step);
+                if matches!(step, NodeStep::LoseData | NodeStep::Restore) {
+                    required[usize::from(node)] = 0;
+                }
+            }
+            Action::Blocks { end, step } => {
+                let peer = Arc::make_mut(cluster.block_peer.as_mut()?);
+                peer.exchange(Arc::make_mut(&mut cluster.hosts[0]), end, step);
+            }
+            Action::ConnectBlocks => {
+                cluster.connect_blocks(true);
+                let host = cluster.host(0);
+                host.replica.block_peer_connected();
+                if !host.replica.is_logging() {
+                    host.export(usize::MAX);
+                }
+            }
+            Action::CrashInExport => {
+                if cluster.host(0).export(1) {
+                    return None;
+                }
+                cluster.step_node(self, 0, NodeStep::Crash);
+            }
+            Action::DisconnectBlocks => {
+                cluster.remaining.disconnects -= 1;
+                cluster.connect_blocks(false);
+            }
+            Action::LoseBlockPeer => {
+                cluster.remaining.block_peer_losses -= 1;
+                let life = 1 + self.faults.block_peer_losses - cluster.remaining.block_peer_losses;
+                cluster.block_peer = Some(Arc::new(BlockPeer::new(life)));
+                required[usize::from(self.nodes)] = 0;
+            }
+            Action::Release => {
+                let host = cluster.host(0);
+                let update = host.replica.age_withheld(0, address);
+                update.head?;
+                host.apply(&update);
+            }
+            Action::Prune => cluster.host(0).prune(),
+            Action::Heartbeat => {}
+        }
+        let has_lost = cluster
+            .sums()
+            .zip(required)
+            .any(|(sum, required)| sum & required != required);
+        cluster.has_lost |= has_lost;
+        Some(cluster)
+    }
+}
+
+impl Cluster {
+    /// Returns the sum on each disk, that of the block peer last.
+    pub(super) fn sums(&self) -> impl Iterator<Item = u64> {
+        let hosts = self.hosts.iter().map(|host| host.disk.sum());
+        hosts.chain(self.block_peer.as_ref().map(|peer| peer.sum()))
+    }
+
+    fn host(&mut self, node: u8) -> &mut Host {
+        Arc::make_mut(&mut self.hosts[usize::from(node)])
+    }
+
+    fn connect_blocks(&mut self, is_connected: bool) {
+        if let Some(peer) = &mut self.block_peer {
+            Arc::make_mut(peer).is_connected = is_connected;
+        }
+    }
+
+    fn step_link(&mut self, model: &Transfer, link: usize, step: LinkStep) -> Option<()> {
+        let Link { from, to, .. } = self.links[link];
+        let name = NAMES[usize::from(from)];
+        let [sender, receiver] =
+            [from, to].map(|node| self.hosts[usize::from(node)].incarnation(model));
+        match step {
+            LinkStep::Connect => {
+                self.links[link].is_open = self.host(from).replica.start_sending(receiver);
+                self.host(to).replica.set_depth(name, CURRENT, None);
+            }
+            LinkStep::Send => {
+                let Host { replica, disk, .. } = self.host(from);
+                let Ok(message) = replica.next_message(receiver, &disk.table);
+                self.links[link].in_flight = Some(Arc::new(message?));
+            }
+            LinkStep::Deliver => {
+                let message = self.links[link].in_flight.take()?;
+                let reply = self.deliver(to, (name, CURRENT, sender), message);
+                self.host(from).replica.replied(receiver, &reply);
+            }
+            LinkStep::DeliverLate => {
+                let (message, sender) = self.links[link].late.take()?;
+                self.deliver(to, (name, EARLIER, sender), message);
+                self.host(to).replica.stop_receiving(name, EARLIER);
+            }
+            LinkStep::Disconnect => {
+                self.remaining.disconnects -= 1;
+                self.disconnect(model, link);
+            }
+        }
+        Some(())
+    }
+
+    fn deliver(
+        &mut self,
+        to: u8,
+        origin: (&str, u64, Incarnation),
+        message: Arc<Message>,
+    ) -> Vec<bool> {
+        let host = self.host(to);
+        let message = Arc::unwrap_or_clone(message);
+        let Ok((update, reply)) = host
+            .replica
+            .receive(origin, message, &host.disk.table, address);
+        host.apply(&update);
+        reply
+    }
+
+    fn disconnect(&mut self, model: &Transfer, link: usize) {
+        let Link { from, to, .. } = self.links[link];
+        let [sender, receiver] =
+            [from, to].map(|node| self.hosts[usize::from(node)].incarnation(model));
+        self.host(from).replica.stop_sending(receiver);
+        self.host(to)
+            .replica
+            .stop_receiving(NAMES[usize::from(from)], CURRENT);
+        let link = &mut self.links[link];
+        link.is_open = false;
+        // A late comparison changes nothing.
+        let has_entries = |message: &Arc<Message>| matches!(&**message, Message::Merge { entries, .. } if !entries.is_empty());
+        if let Some(message) = link.in_flight.take().filter(has_entries) {
+            link.late = Some((message, sender));
+        }
+    }
+
+    fn step_node(&mut self, model: &Transfer, node: u8, step: NodeStep) {
+        if step == NodeStep::Backup {
+            let host = self.host(node);
+            host.backup = Some(host.disk.clone());
+            return;
+        }
+        for link in 0..self.links.len() {
+            let Link { from, to, .. } = self.links[link];
+            if from == node || to == node {
+                self.disconnect(model, link);
+            }
+            if to == node {
+                self.links[link].late = None;
+            }
+        }
+        if node == 0 {
+            self.connect_blocks(false);
+        }
+        let (remaining, host) = (
+            &mut self.remaining,
+            Arc::make_mut(&mut self.hosts[usize::from(node)]),
+        );
+        match step {
+            NodeStep::Crash => remaining.crashes -= 1,
+            NodeStep::Close | NodeStep::CloseAndBackup => {
+                remaining.closes -= 1;
+                host.close();
+                if step == NodeStep::CloseAndBackup {
+                    host.backup = Some(host.disk.clone());
+                }
+            }
+            NodeStep::LoseData => {
+                remaining.data_losses -= 1;
+                host.disk = Disk::default();
+            }
+            NodeStep::Restore => {
+                remaining.restores -= 1;
+                host.disk = host.backup.take().unwrap_or_default();
+            }
+            NodeStep::Backup => {}
+        }
+        host.start(model);
+    }
+}

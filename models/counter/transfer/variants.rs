@@ -1,0 +1,257 @@
+//! The tempting wrong rules of state transfer, pruning and resuming.
+
+use concord_systems::counter::transfer::Defect;
+
+use super::{DriverBug, Faults, Transfer};
+use crate::registry::{Status, VariantOf};
+
+type Variant = VariantOf<Transfer>;
+
+const COUNTED: &[&str] = &["counted_exactly_once"];
+const CONVERGENCE: &[&str] = &["convergence"];
+const COMPLETE: &[&str] = &["complete_has_all"];
+
+/// Returns a variant with a bug in the core, and with the bounds that `adjust` leaves.
+fn bug(
+    name: &'static str,
+    violates: &'static [&'static str],
+    statement: &'static str,
+    defect: Defect,
+    adjust: fn(&mut Transfer),
+) -> Variant {
+    Variant::mutant(name, violates, statement, move |model| {
+        model.defect = Some(defect);
+        adjust(model);
+    })
+}
+
+fn without_faults(model: &mut Transfer) {
+    model.faults = Faults::default();
+}
+
+fn three_increments(model: &mut Transfer) {
+    model.calls = vec![(0, 0), (0, 1), (0, 0)];
+    without_faults(model);
+}
+
+/// Replaces the cluster with two nodes, of which the first increments one key twice.
+fn pair(model: &mut Transfer) {
+    (model.nodes, model.stored, model.calls) = (2, 0, vec![(0, 0); 2]);
+    without_faults(model);
+}
+
+fn unfair() -> Variant {
+    let statement = "The correct counter, on connections that may stall forever.";
+    Variant::mutant("unfair", CONVERGENCE, statement, |model| {
+        model.is_fair = false;
+        (model.stored, model.calls) = (0, vec![(0, 0)]);
+        without_faults(model);
+    })
+}
+
+fn blocks_kept() -> Variant {
+    let statement = "Every commit adds a block, and none is ever removed.";
+    Variant::upstream(
+        "blocks_kept",
+        &["C-7"],
+        &["bounded_storage"],
+        Status::Present,
+        statement,
+        |model| {
+            pair(model);
+            model.driver_bug = Some(DriverBug::NeverPrunes);
+        },
+    )
+}
+
+fn state_overwrites() -> Variant {
+    let statement = "Received entries replace the stored ones, even if they are older.";
+    bug(
+        "state_overwrites",
+        COUNTED,
+        statement,
+        Defect::StateOverwrites,
+        pair,
+    )
+}
+
+pub(super) fn transfer() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        state_overwrites(),
+        bug(
+            "digest_of_keys",
+            CONVERGENCE,
+            "The digest of a range covers its keys but not their totals.",
+            Defect::DigestOfKeys,
+            |model| {
+                pair(model);
+                model.faults.disconnects = 1;
+            },
+        ),
+        bug(
+            "overflow_dropped",
+            CONVERGENCE,
+            "Changes that overflow a peer's queue are dropped without another pass.",
+            Defect::OverflowDropped,
+            three_increments,
+        ),
+        bug(
+            "changes_during_pass_dropped",
+            CONVERGENCE,
+            "Changes are not queued during a pass, even those in ranges that it has left behind.",
+            Defect::ChangesDuringPassDropped,
+            three_increments,
+        ),
+        Variant::mutant(
+            "echo_suppressed_by_name",
+            CONVERGENCE,
+            "Entries are not sent back to a node of the same name, although it may have lost its disk since.",
+            |model| {
+                pair(model);
+                model.faults.data_losses = 1;
+                model.driver_bug = Some(DriverBug::PeersByName);
+            },
+        ),
+        unfair(),
+    ]
+}
+
+pub(super) fn relay() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        state_overwrites(),
+        bug(
+            "no_relay",
+            CONVERGENCE,
+            "A node streams its own changes, but not those that it received.",
+            Defect::NoRelay,
+            |model| model.calls.truncate(1),
+        ),
+        bug(
+            "complete_during_pass",
+            COMPLETE,
+            "A sender reports its depth before its pass has ended.",
+            Defect::CompleteDuringPass,
+            |model| (model.calls, model.stored, model.page_len) = (vec![(0, 0), (0, 1)], 2, 1),
+        ),
+        bug(
+            "complete_by_neighbors",
+            COMPLETE,
+            "A node is complete once it has the entries of its direct peers, which may still be catching up.",
+            Defect::CompleteByNeighbors,
+            |model| model.calls.truncate(1),
+        ),
+        unfair(),
+    ]
+}
+
+pub(super) fn backups() -> Vec<Variant> {
+    vec![
+        blocks_kept(),
+        bug(
+            "resume_unproved",
+            COUNTED,
+            "A node always continues the generation that its store names.",
+            Defect::ResumeUnproved,
+            |model| model.faults.closes = 0,
+        ),
+        bug(
+            "resume_after_close",
+            COUNTED,
+            "A node continues the generation of a store that was closed gracefully, which a copy of it also was.",
+            Defect::ResumeAfterClose,
+            |_| {},
+        ),
+        Variant::mutant(
+            "ticket_reusable",
+            COUNTED,
+            "Resuming checks the secret of the ticket but does not destroy it.",
+            |model| model.driver_bug = Some(DriverBug::SecretKept),
+        ),
+        bug(
+            "resume_from_zero",
+            COUNTED,
+            "A node that resumes starts its totals at zero.",
+            Defect::ResumeFromZero,
+            |model| model.faults.restores = 0,
+        ),
+        unfair(),
+    ]
+}
+
+pub(super) fn mixed() -> Vec<Variant> {
+    /// Sets the workload, with `stored` increments of each node on its disk, and allows only disconnects.
+    fn bound(model: &mut Transfer, calls: &[(u8, u8)], stored: u8, disconnects: u8) {
+        (model.calls, model.stored) = (calls.to_vec(), stored);
+        model.faults = Faults {
+            disconnects,
+            ..Faults::default()
+        };
+    }
+    vec![
+        bug(
+            "late_block_overwrites",
+            COUNTED,
+            "A block replaces the stored entry, even if it is older and only arrives again because its mark was pruned.",
+            Defect::LateBlockOverwrites,
+            |model| bound(model, &[(0, 0), (0, 0), (1, 0)], 0, 1),
+        ),
+        bug(
+            "head_below_parents",
+            COUNTED,
+            "The block of a relayed entry becomes the head although it is lower than its parents.",
+            Defect::HeadBelowParents,
+            |model| {
+                model.nodes = 2;
+                bound(model, &[(1, 0), (2, 0), (2, 0), (2, 0), (2, 0)], 3, 0);
+            },
+        ),
+        bug(
+            "heads_before_export_ends",
+            CONVERGENCE,
+            "Each page of an export writes a head, so after a crash a part of the entries passes for all of them.",
+            Defect::HeadsBeforeExportEnds,
+            |model| (model.calls, model.stored) = (vec![(0, 0), (0, 1)], 2),
+        ),
+        bug(
+            "export_repeats_blocks",
+            CONVERGENCE,
+            "Two exports of the same entries consist of the same blocks.",
+            Defect::ExportRepeatsBlocks,
+            |model| bound(model, &[(0, 0), (0, 1), (0, 0)], 0, 2),
+        ),
+        bug(
+            "no_export_for_holes",
+            CONVERGENCE,
+            "A node does not export again when a peer's repair is stuck at a pruned block.",
+            Defect::NoExportForHoles,
+            |model| bound(model, &[(0, 0), (0, 1), (0, 0)], 2, 2),
+        ),
+        bug(
+            "repair_stops_at_hole",
+            CONVERGENCE,
+            "A node's repair ends at a block that it pruned itself, and never reaches other missing blocks.",
+            Defect::RepairStopsAtHole,
+            |model| bound(model, &[(0, 0), (1, 0), (1, 1), (1, 1)], 3, 2),
+        ),
+        bug(
+            "nothing_withheld",
+            &["block_peer_runs"],
+            "An export makes new blocks for the entries of the block peer itself.",
+            Defect::NothingWithheld,
+            |model| bound(model, &[(1, 0)], 1, 1),
+        ),
+        bug(
+            "withheld_forgotten",
+            CONVERGENCE,
+            "A restarted node keeps a log that lacks the entries that it withheld.",
+            Defect::WithheldForgotten,
+            |model| {
+                bound(model, &[(1, 0)], 1, 0);
+                (model.faults.crashes, model.faults.block_peer_losses) = (1, 1);
+            },
+        ),
+        unfair(),
+    ]
+}
