@@ -62,7 +62,8 @@ impl Console<'_> {
         self.diagnose(format_args!("{YELLOW}note{YELLOW:#}: {message}"));
     }
 
-    pub(crate) fn warning(&mut self, message: impl Display) {
+    /// Reports a likely mistake that does not stop the command.
+    pub fn warning(&mut self, message: impl Display) {
         self.diagnose(format_args!("{YELLOW}warning{YELLOW:#}: {message}"));
     }
 

@@ -119,6 +119,10 @@ impl Node {
     pub fn kill(mut self) -> Vec<Value> {
         self.child.kill().expect("it is ours");
         self.child.wait().expect("it is ours");
+        self.remaining_responses()
+    }
+
+    fn remaining_responses(&self) -> Vec<Value> {
         let lines = self.lines.iter();
         lines
             .map(|line| serde_json::from_str(&line).expect("every line is JSON"))
@@ -131,13 +135,39 @@ impl Node {
         self.ended();
     }
 
-    /// Has it shut down by a signal, as `kill` names it.
+    /// Shuts it down by a signal, as `kill` names it, and returns the responses that were not yet read.
     #[cfg(unix)]
-    pub fn signal(mut self, signal: &str) {
-        let id = self.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status();
-        assert!(sent.expect("the command exists").success());
+    pub fn signal(mut self, signal: &str) -> Vec<Value> {
+        self.send(signal);
         self.ended();
+        self.remaining_responses()
+    }
+
+    /// Runs `run` while the process is frozen, as it is for a snapshot of its volume.
+    #[cfg(unix)]
+    pub fn freeze(&self, run: impl FnOnce()) {
+        self.send("-STOP");
+        until(|| {
+            let threads = fs::read_dir(format!("/proc/{}/task", self.id()))
+                .into_iter()
+                .flatten()
+                .flatten();
+            let mut states =
+                threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+            states
+                .find(|state| !state.contains(") T "))
+                .map_or(Ok(()), Err)
+        });
+        run();
+        self.send("-CONT");
+    }
+
+    #[cfg(unix)]
+    fn send(&self, signal: &str) {
+        let sent = Command::new("kill")
+            .args([signal, &self.id().to_string()])
+            .status();
+        assert!(sent.expect("the command exists").success());
     }
 
     /// Waits until it has ended by itself, with this exit code and this reason.

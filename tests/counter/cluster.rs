@@ -1,8 +1,12 @@
-//! Three nodes as processes that are killed, lose their stores and are cut off from each other.
+//! Three nodes as processes that are killed, terminated, restored from backups, lose their stores and are cut off.
+//!
+//! If `CONCORD_PREVIOUS` names a binary of release ce9eec1, node `a` runs that binary.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
 use std::collections::BTreeMap;
+use std::env;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -11,10 +15,11 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use common::served::{Node, scrape, until};
+use common::served::{Node, until};
 use common::{seed, soak};
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
+use rand::seq::SliceRandom as _;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -86,7 +91,19 @@ impl Link {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Fault {
+    Kill,
+    Terminate,
+    LoseStore,
+    /// The store is replaced by a copy from an earlier instant.
+    Restore,
+    Cut,
+}
+
 struct Cluster {
+    rng: ChaCha8Rng,
+    previous: Option<OsString>,
     folder: TempDir,
     /// By the numbers of sender and receiver, with their entries.
     links: BTreeMap<(usize, usize), (Link, SocketAddr)>,
@@ -98,10 +115,12 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn new(keys: usize) -> Self {
+    fn new(keys: usize, seed: u64) -> Self {
         let pairs = (0..3).flat_map(|from| (0..3).map(move |to| (from, to)));
         let pairs = pairs.filter(|(from, to)| from != to);
         let mut cluster = Self {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            previous: env::var_os("CONCORD_PREVIOUS"),
             folder: TempDir::new().unwrap(),
             links: pairs.map(|pair| (pair, Link::new())).collect(),
             nodes: Vec::new(),
@@ -118,17 +137,20 @@ impl Cluster {
         cluster
     }
 
-    fn start(&self, node: usize) -> (Node, SocketAddr) {
+    fn start(&mut self, node: usize) -> (Node, SocketAddr) {
         let name = NAMES[node];
-        let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+        let previous = self.previous.clone().filter(|_| node == 0);
+        let mut command = Command::new(previous.unwrap_or(env!("CARGO_BIN_EXE_concord").into()));
         command.current_dir(self.folder.path());
         command.args(["counter", "node", "--name", name, "--listen", "127.0.0.1:0"]);
         command.args(["--store", name, "--trace", &trace(name)]);
-        if node == 2 {
+        if node != 1 {
             command.arg("--resume");
         }
         for ((from, to), (_, entry)) in &self.links {
-            if *from == node {
+            // Only the links to `b` are certain, so the others are often one-sided or missing.
+            let is_certain = *to == 1 || (self.previous.is_some() && (*from == 0 || *to == 0));
+            if *from == node && (is_certain || self.rng.random_ratio(1, 3)) {
                 command.args(["--peer", &format!("{}={entry}", NAMES[*to])]);
             }
         }
@@ -166,21 +188,85 @@ impl Cluster {
         }
     }
 
-    /// Kills a node that was asked to increment these, and starts it again.
-    fn kill(&mut self, node: usize, asked: &[usize], loses_store: bool) {
-        let killed = self.nodes.remove(node).kill();
-        for (at, key) in asked.iter().enumerate() {
-            match killed.get(at) {
-                Some(_) => self.answered[*key] += 1,
-                None => self.unknown[*key] += 1,
+    fn draw_keys(&mut self, count: u64) -> Vec<usize> {
+        (0..count)
+            .map(|_| self.rng.random_range(0..self.answered.len()))
+            .collect()
+    }
+
+    /// Makes this many increments, in bursts on all nodes at once.
+    fn work(&mut self, mut increments: u64) {
+        while increments > 0 {
+            let asked = [0; 3].map(|_| {
+                let burst = self.rng.random_range(0..=increments.min(200));
+                increments -= burst;
+                self.draw_keys(burst)
+            });
+            for (node, asked) in asked.iter().enumerate() {
+                self.increment(node, asked);
+            }
+            for (node, asked) in asked.iter().enumerate() {
+                self.hear(node, asked);
             }
         }
-        if loses_store {
-            fs::remove_file(self.folder.path().join(NAMES[node])).unwrap();
+    }
+
+    /// Copies the store and the trace of a node from the files with one suffix to those with another.
+    fn copy(&self, node: usize, from: &str, to: &str) {
+        for file in [NAMES[node].to_owned(), trace(NAMES[node])] {
+            let [from, to] =
+                [from, to].map(|suffix| self.folder.path().join(format!("{file}{suffix}")));
+            fs::copy(from, to).unwrap();
         }
+    }
+
+    /// Strikes a node with a fault, around this many increments.
+    fn strike(&mut self, node: usize, fault: Fault, increments: u64) {
+        let asked = self.draw_keys(20);
+        match fault {
+            Fault::Cut => self.cut(node),
+            Fault::Restore => {
+                self.increment(node, &asked);
+                self.nodes[node].freeze(|| self.copy(node, "", ".backup"));
+                self.hear(node, &asked);
+            }
+            Fault::Kill | Fault::Terminate | Fault::LoseStore => {}
+        }
+        self.work(increments);
+        match fault {
+            Fault::Cut => return self.join(node),
+            Fault::Kill | Fault::Terminate => {
+                self.increment(node, &asked);
+                let stopping = self.nodes.remove(node);
+                let responses = if fault == Fault::Kill {
+                    stopping.kill()
+                } else {
+                    stopping.signal("-TERM")
+                };
+                for (at, key) in asked.iter().enumerate() {
+                    match responses.get(at) {
+                        Some(_) => self.answered[*key] += 1,
+                        None => self.unknown[*key] += 1,
+                    }
+                }
+            }
+            Fault::LoseStore | Fault::Restore => {
+                // What no peer has heard of would be gone with the store.
+                self.converge();
+                self.nodes.remove(node).close();
+                match fault {
+                    Fault::Restore => self.copy(node, ".backup", ""),
+                    _ => fs::remove_file(self.folder.path().join(NAMES[node])).unwrap(),
+                }
+            }
+        }
+        self.cut(node);
         let (started, address) = self.start(node);
         self.nodes.insert(node, started);
         self.listening[node] = address;
+        // The node counts before it learns what it is missing.
+        self.increment(node, &asked);
+        self.hear(node, &asked);
         self.join(node);
     }
 
@@ -221,61 +307,53 @@ impl Cluster {
 #[test]
 fn every_answered_increment_is_in_every_sum_once() {
     let seed = seed();
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let increments = soak(2_000, 100_000);
-    let keys = soak(100, 1_000) as usize;
-    let (kills, losses, cuts) = (soak(6, 50), soak(1, 5), soak(1, 5));
-    let mut cluster = Cluster::new(keys);
-    let mut left = increments;
-    let part = increments / (kills + losses + cuts);
-    let mut faults: Vec<u64> = (0..kills + losses + cuts).collect();
-    while let Some(fault) = (!faults.is_empty())
-        .then(|| rng.random_range(0..faults.len()))
-        .map(|at| faults.swap_remove(at))
-    {
-        let struck = rng.random_range(0..3);
-        if fault >= kills + losses {
-            cluster.cut(struck);
-        }
-        let mut now = part.min(left);
-        left -= now;
-        while now > 0 {
-            let asked = [0; 3].map(|_| -> Vec<usize> {
-                let burst = rng.random_range(0..=now.min(200));
-                now -= burst;
-                (0..burst).map(|_| rng.random_range(0..keys)).collect()
-            });
-            for (node, asked) in asked.iter().enumerate() {
-                cluster.increment(node, asked);
-            }
-            for (node, asked) in asked.iter().enumerate() {
-                cluster.hear(node, asked);
-            }
-        }
-        match fault {
-            fault if fault >= kills + losses => cluster.join(struck),
-            // What no peer has heard of would be gone with the store.
-            fault if fault >= kills => {
-                cluster.converge();
-                cluster.kill(struck, &[], true);
-            }
-            _ => {
-                let asked: Vec<usize> = (0..20).map(|_| rng.random_range(0..keys)).collect();
-                cluster.increment(struck, &asked);
-                cluster.kill(struck, &asked, false);
-            }
-        }
+    println!("seed {seed}");
+    let counts = [
+        (Fault::Kill, soak(4, 50)),
+        (Fault::Terminate, soak(2, 20)),
+        (Fault::LoseStore, soak(1, 5)),
+        (Fault::Restore, soak(1, 10)),
+        (Fault::Cut, soak(1, 5)),
+    ];
+    let mut cluster = Cluster::new(soak(100, 1_000) as usize, seed);
+    let faults = counts
+        .iter()
+        .flat_map(|(fault, count)| (0..*count).map(|_| *fault));
+    let mut faults: Vec<Fault> = faults.collect();
+    faults.shuffle(&mut cluster.rng);
+    let increments = soak(2_000, 100_000) / faults.len() as u64;
+    for fault in faults {
+        // Release ce9eec1 cannot resume a restored copy, and a signal can spoil its trace.
+        let is_spared =
+            matches!(fault, Fault::Restore | Fault::Terminate) && cluster.previous.is_some();
+        let first = usize::from(is_spared);
+        let node = cluster.rng.random_range(first..3);
+        cluster.strike(node, fault, increments);
     }
     let begun = Instant::now();
     cluster.converge();
-    let status: Vec<Value> = cluster
-        .nodes
-        .iter_mut()
-        .map(|node| node.ask("status", &json!({})))
-        .collect();
+    let status: Vec<Value> = until(|| {
+        let status = Vec::from_iter(
+            cluster
+                .nodes
+                .iter_mut()
+                .map(|node| node.ask("status", &json!({}))),
+        );
+        // In a mixed cluster, blocks that went with a store stay missing, though their counts do not.
+        match cluster.previous.is_some() || status.iter().all(|status| status["complete"] == true) {
+            true => Ok(status),
+            false => Err(format!("{status:?}")),
+        }
+    });
+    if cluster.previous.is_none() {
+        assert!(
+            status.iter().all(|status| status["heads"] == 0),
+            "{status:?}"
+        );
+    }
     println!(
-        "cluster: seed {seed}, {} increments answered, {} without an answer, {kills} kills, {losses} lost \
-         stores, {cuts} cuts, {} ms to converge after the last fault, {status:?}",
+        "cluster: {} increments answered, {} without an answer, faults {counts:?}, {} ms to converge after the last \
+         fault, {status:?}",
         cluster.answered.iter().sum::<u64>(),
         cluster.unknown.iter().sum::<u64>(),
         begun.elapsed().as_millis(),
@@ -290,31 +368,4 @@ fn every_answered_increment_is_in_every_sum_once() {
             judged.steps
         );
     }
-}
-
-#[test]
-fn metrics_say_what_a_node_did() {
-    let folder = TempDir::new().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
-    command.args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"]);
-    command.args(["--metrics", "127.0.0.1:0", "--store"]);
-    command.arg(folder.path().join("a"));
-    let mut node = Node::start("a", command, folder.path().join("complaints"));
-    let ready = node.ready();
-    for _ in 0..3 {
-        node.ask("increment", &json!({"key": "k"}));
-    }
-    let metrics = scrape(&ready);
-    for line in [
-        "concord_counter_requests_total{operation=\"increment\"} 3",
-        "concord_counter_durable_seconds_count 3",
-        "concord_counter_announcements_total{outcome=\"sent\"} 3",
-        "concord_counter_heads 1",
-    ] {
-        assert!(
-            metrics.lines().any(|said| said == line),
-            "{line}: {metrics}"
-        );
-    }
-    node.close();
 }

@@ -18,6 +18,8 @@ pub(crate) struct Ledger {
     /// Bumps that had not returned at a crash and turned out applied, or not.
     pub(crate) in_doubt_kept: u64,
     pub(crate) in_doubt_gone: u64,
+    /// Whether the counter keeps no blocks.
+    pub(crate) is_pruned: bool,
 }
 
 /// A bump of one process life, by sub-counter.
@@ -53,7 +55,11 @@ impl Ledger {
         if let Some(key) = disk.entries.keys().find(|key| !self.own.contains_key(*key)) {
             return Err(format!("{key} was never bumped"));
         }
-        sound(disk)
+        match self.is_pruned {
+            true if disk.blocks.is_empty() => Ok(()),
+            true => Err("a block was kept (CTR-26)".into()),
+            false => sound(disk),
+        }
     }
 
     /// Bumps acknowledged and found again.

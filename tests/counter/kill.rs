@@ -121,6 +121,7 @@ fn kill_again_and_again(test: &str, threads: usize) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("killed.redb");
     let mut ledger = Ledger::default();
+    ledger.is_pruned = threads > 0;
     let (mut inside, mut opening) = (0, 0);
     for kill in 0..kills {
         let role = format!("{threads} {}", file.display());

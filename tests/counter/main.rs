@@ -1,5 +1,7 @@
 //! The counter as its users meet it.
 
+mod block_peers;
+#[cfg(unix)]
 mod cluster;
 mod disk;
 mod durability;
@@ -11,7 +13,11 @@ mod live;
 mod node;
 mod node_traces;
 mod posts;
+mod pruning;
 mod replica;
+mod requests;
+#[cfg(target_os = "linux")]
+mod resuming;
 mod runs;
 mod shared;
 mod small;
@@ -21,3 +27,4 @@ mod stopping;
 mod storage;
 mod storage_errors;
 mod traces;
+mod transfer;

@@ -2,23 +2,21 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
-use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
-use std::sync::mpsc::{Receiver, channel};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use common::served::until;
 use concord::adapters::Durability;
-use concord::adapters::counter::{Config, Event, Limits, Node, Options};
+use concord::adapters::counter::{Config, Limits, Node};
 use concord::adapters::peers::{self, Peer};
-use concord::systems::stats::{Op, Returns};
+use concord::systems::counter::Direction;
 use tempfile::TempDir;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
-const KEY: &str = "/LIKES/INCR/t1";
+pub(crate) const KEY: &str = "/LIKES/INCR/t1";
 
 /// Nodes with their stores, of which some run.
 struct Cluster {
@@ -147,120 +145,41 @@ fn a_node_that_lost_its_store_gets_back_what_it_counted() {
     cluster.agrees_on(23);
 }
 
-/// The life of a node on its own, with the generation of its store.
-fn resumed(store: &Path, name: &str, peers: BTreeMap<String, Peer>) -> (Node, Receiver<String>) {
-    let (tells, told) = channel();
-    let config = Config {
+/// Returns the configuration of a node on a free port, with the given peers.
+pub(crate) fn config(folder: &Path, name: &str, peers: &[(&str, SocketAddr)]) -> Config {
+    Config {
         name: name.to_owned(),
-        store: store.to_owned(),
+        store: folder.join(name),
         listener: TcpListener::bind("127.0.0.1:0").unwrap(),
-        peers,
+        peers: peers
+            .iter()
+            .map(|(name, address)| ((*name).to_owned(), peer(*address)))
+            .collect(),
         identity: None,
         durability: Durability::EachIncrement,
         limits: limits(),
-    };
-    let mut options = Options::default();
-    options.resume = true;
-    let tells = Mutex::new(tells);
-    let tell = move |event: Event<'_>| {
-        if let Event::Failed(error) = event {
-            // Nobody may wait for it any more.
-            let _ = tells.lock().unwrap().send(error.to_string());
-        }
-    };
-    (Node::start_with(config, options, tell).unwrap(), told)
+    }
 }
 
-fn at(node: &Node, name: &str) -> BTreeMap<String, Peer> {
-    BTreeMap::from([(name.to_owned(), peer(node.address()))])
+/// Starts a node whose store is named after it.
+pub(crate) fn start(folder: &Path, name: &str, peers: &[(&str, SocketAddr)]) -> Node {
+    Node::start(config(folder, name, peers), |_| {}).unwrap()
 }
 
+/// Waits until a node reads this value for [`KEY`].
 #[track_caller]
-fn reads(node: &Node, expected: u64) {
-    let begun = Instant::now();
-    while node.counter().read(KEY) != expected {
-        assert!(
-            begun.elapsed().as_secs() < 60,
-            "{}",
-            node.counter().read(KEY)
-        );
-        sleep(Duration::from_millis(10));
-    }
+pub(crate) fn reads(node: &Node, expected: u64) {
+    until(|| match node.counter().read(KEY) {
+        value if value == expected => Ok(()),
+        value => Err(format!("{value}, expected {expected}")),
+    });
 }
 
-#[test]
-fn a_node_that_resumes_counts_on_in_the_generation_of_its_store() {
-    let folder = TempDir::new().unwrap();
-    let store = folder.path().join("a");
-    let mut generations = Vec::new();
-    for life in 0..4 {
-        let (node, _) = resumed(&store, "a", BTreeMap::new());
-        reads(&node, 2 * life);
-        let mut writer = node.counter().writer();
-        (0..3).for_each(|_| writer.increment(KEY).unwrap());
-        writer.decrement(KEY).unwrap();
-        reads(&node, 2 * life + 2);
-        generations.push(node.counter().generation());
-        drop(writer);
-        node.shutdown().unwrap();
-    }
-    generations.dedup();
-    assert_eq!(generations.len(), 1);
-    std::fs::remove_file(&store).unwrap();
-    let (node, _) = resumed(&store, "a", BTreeMap::new());
-    assert_ne!(node.counter().generation(), generations[0]);
-    reads(&node, 0);
-    node.shutdown().unwrap();
-}
-
-/// Without resuming an older copy does no harm.
-#[test]
-fn a_node_does_not_resume_an_older_copy_of_its_store() {
-    let folder = TempDir::new().unwrap();
-    let [store, copy, other] = ["a", "copy", "b"].map(|name| folder.path().join(name));
-    for expected in [2, 4] {
-        let (node, _) = resumed(&store, "a", BTreeMap::new());
-        let mut writer = node.counter().writer();
-        (0..2).for_each(|_| writer.increment(KEY).unwrap());
-        drop(writer);
-        let like = Op::Like {
-            tweet: "post".into(),
-            user: "u1".into(),
-        };
-        assert_eq!(node.posts().unwrap().act(like).unwrap(), Returns::Count(1));
-        let (peer, _) = resumed(&other, "b", at(&node, "a"));
-        reads(&peer, expected);
-        peer.shutdown().unwrap();
-        node.shutdown().unwrap();
-        if expected == 2 {
-            std::fs::copy(&store, &copy).unwrap();
-        }
-    }
-    std::fs::copy(&copy, &store).unwrap();
-    let (peer, _) = resumed(&other, "b", BTreeMap::new());
-    let (node, told) = resumed(&store, "a", at(&peer, "b"));
-    let complaint = told.recv_timeout(Duration::from_secs(60)).unwrap();
-    assert!(complaint.contains("older copy"), "{complaint}");
-    assert!(node.counter().writer().increment(KEY).is_err());
-    // What its own users did is still known.
-    assert_eq!(node.posts().unwrap().stats("post").unwrap().likes, 1);
-    assert_eq!(node.posts().unwrap().stats("other").unwrap().likes, 0);
-    assert!(node.shutdown().is_err());
-
-    let config = Config {
-        name: "a".to_owned(),
-        store,
-        listener: TcpListener::bind("127.0.0.1:0").unwrap(),
-        peers: at(&peer, "b"),
-        identity: None,
-        durability: Durability::EachIncrement,
-        limits: limits(),
-    };
-    let node = Node::start(config, |_| {}).unwrap();
-    node.counter().writer().increment(KEY).unwrap();
-    reads(&node, 5);
-    node.shutdown().unwrap();
-    peer.shutdown().unwrap();
+/// Adds an amount to [`KEY`], durably.
+pub(crate) fn add(node: &Node, amount: u64) {
+    let mut requests = node.requests();
+    requests.stage(Direction::Incr, KEY, amount).unwrap();
+    requests.flush().unwrap();
 }
 
 #[test]
@@ -292,10 +211,9 @@ fn nodes_that_count_apart_agree_once_they_meet() {
 #[test]
 fn nodes_that_are_not_connected_learn_of_each_other() {
     let folder = TempDir::new().unwrap();
-    let store = |name| folder.path().join(name);
-    let (first, _) = resumed(&store("a"), "a", BTreeMap::new());
-    let (between, _) = resumed(&store("b"), "b", at(&first, "a"));
-    let (last, _) = resumed(&store("c"), "c", at(&between, "b"));
+    let first = start(folder.path(), "a", &[]);
+    let between = start(folder.path(), "b", &[("a", first.address())]);
+    let last = start(folder.path(), "c", &[("b", between.address())]);
     for counted in 1..=20 {
         first.counter().writer().increment(KEY).unwrap();
         reads(&last, counted);
@@ -323,19 +241,10 @@ fn a_peer_that_does_not_read_delays_nobody() {
 fn a_peer_that_vanished_without_a_word_is_dialled_again() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let folder = TempDir::new().unwrap();
-    let config = Config {
-        name: "a".to_owned(),
-        store: folder.path().join("a"),
-        listener: TcpListener::bind("127.0.0.1:0").unwrap(),
-        peers: BTreeMap::from([("b".to_owned(), peer(listener.local_addr().unwrap()))]),
-        identity: None,
-        durability: Durability::OnDemand,
-        limits: limits(),
-    };
-    let node = Node::start(config, |_| {}).unwrap();
+    let node = start(folder.path(), "a", &[("b", listener.local_addr().unwrap())]);
     // Each is accepted, answered, and never hears from again.
     let mut silent = Vec::new();
-    for _ in 0..3 {
+    for _ in 0..6 {
         let (mut socket, _) = listener.accept().unwrap();
         let name = b"concord-peers/1 b";
         socket

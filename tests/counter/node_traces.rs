@@ -96,6 +96,27 @@ fn a_store_holds_what_was_durable_and_no_more_than_was_counted() {
 }
 
 #[test]
+fn deferred_amounts_are_durable_only_after_a_commit() {
+    let verdict_for = |commits: bool, held| {
+        let mut steps = vec![
+            start(A, true, &[]),
+            step("increment", r#""key":"k","by":5,"deferred":true"#, NULL),
+            read(5),
+        ];
+        steps.extend(commits.then(|| step("commit", "", NULL)));
+        steps.extend([
+            step("crash", "", NULL),
+            start(B, true, &[entry("a", A, held, 1)]),
+        ]);
+        verdict(steps)
+    };
+    assert!(verdict_for(false, 0).starts_with("conforms"));
+    assert!(verdict_for(true, 5).starts_with("conforms"));
+    assert!(verdict_for(true, 4).contains("counts_lost"));
+    assert!(verdict_for(false, 6).contains("counts_invented"));
+}
+
+#[test]
 fn a_commit_and_an_orderly_end_make_counts_durable() {
     for ending in ["commit", "close"] {
         let mut steps = vec![start(A, false, &[])];

@@ -68,22 +68,24 @@ fn a_post_has_the_statistics_that_all_nodes_count() {
     assert_eq!(pair.ask(0, "tweet_stats", tweet.clone()), stats(1, 1, 1, 2));
 
     pair.ask(1, "like", like("u1"));
-    until(|| match pair.ask(1, "tweet_stats", tweet.clone()) {
-        found if found == stats(2, 1, 1, 2) => Ok(()),
-        other => Err(format!("{other}")),
-    });
+    for node in 0..2 {
+        until(|| match pair.ask(node, "tweet_stats", tweet.clone()) {
+            found if found == stats(2, 1, 1, 2) => Ok(()),
+            other => Err(format!("{other}")),
+        });
+    }
 
     // Who did what outlives a kill.
     pair.nodes.remove(0).kill();
     let (node, _) = pair.start("a", None);
     pair.nodes.insert(0, node);
-    assert_eq!(pair.ask(0, "like", like("u2")), 1);
+    assert_eq!(pair.ask(0, "like", like("u2")), 2);
     pair.ask(0, "delete_reply", reply.clone());
     pair.nodes[0].tell("delete_reply", &reply);
     assert_eq!(pair.nodes[0].hear()["fails"], "not_found");
     pair.nodes[0].tell("like", &like(""));
     assert_eq!(pair.nodes[0].hear()["fails"], "empty_user_id");
-    assert_eq!(pair.ask(0, "tweet_stats", tweet), stats(1, 0, 1, 2));
+    assert_eq!(pair.ask(0, "tweet_stats", tweet), stats(2, 0, 1, 2));
     pair.nodes.into_iter().for_each(Node::close);
 }
 

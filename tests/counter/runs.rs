@@ -56,6 +56,8 @@ fn large_and_small_commits_are_read_by_later_lives_and_by_peers() {
     for life in 0..4 {
         let counter = Counter::resume(&file, NODE, Offline, Durability::OnDemand);
         let counter = counter.expect("it is intact");
+        // Asking for the heads keeps the blocks.
+        assert_eq!(counter.heads().len(), life.min(1));
         assert_eq!(
             values(&counter, KEYS),
             expected,
@@ -172,7 +174,7 @@ fn the_format_says_when_a_file_has_runs() {
         Ok(String::from_utf8_lossy(format.expect("it has one").value()).into_owned())
     };
     let formats = [31, 32, 32].map(|keys| format_after(keys).expect("it is intact"));
-    let plain = "concord/1 replicated store, text/sha-256";
+    let plain = "concord/1 replicated store, text/sha-256, pruned";
     let with_runs = &format!("{plain}, with runs");
     assert_eq!(formats, [plain, with_runs, with_runs]);
 }

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
+use std::fs::File;
 use std::io::{BufReader, Write as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -11,23 +12,32 @@ use std::{iter, thread};
 
 use common::process::next_line;
 use concord::adapters::Counter;
+use concord::systems::counter::trace::replay;
+use concord::systems::replay::Outcome;
 
 const INCREMENT: &str = "{\"op\":\"increment\",\"args\":{\"key\":\"k\"}}\n";
 
 /// Runs a node, calls `stop` after 100 acknowledgements, and compares the store with all acknowledgements.
 #[track_caller]
 fn assert_nothing_is_lost(
-    durability: &str,
+    (durability, trace): (&str, bool),
     input: UnixStream,
     stop: impl FnOnce(&Child),
     exit_code: i32,
 ) {
     let folder = tempfile::tempdir().unwrap();
     let store = folder.path().join("a.redb");
-    let mut node = Command::new(env!("CARGO_BIN_EXE_concord"))
-        .args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"])
-        .args(["--durability", durability, "--store"])
-        .arg(&store)
+    let trace_file = folder.path().join("a.jsonl");
+    let command = || {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+        command.args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"]);
+        command
+            .args(["--durability", durability, "--store"])
+            .arg(&store);
+        command.args(trace.then(|| format!("--trace={}", trace_file.display())));
+        command
+    };
+    let mut node = command()
         .stdin(OwnedFd::from(input))
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -47,12 +57,18 @@ fn assert_nothing_is_lost(
         kept >= acknowledged,
         "{durability}: {kept} of {acknowledged} kept"
     );
+    if trace {
+        // The next start records what the store holds.
+        assert!(command().output().unwrap().status.success());
+        let replayed = replay(BufReader::new(File::open(trace_file).unwrap())).unwrap();
+        assert_eq!(replayed.outcome, Outcome::Conforms, "{durability}");
+    }
 }
 
 #[test]
 fn signal_during_a_flood_of_requests_loses_nothing() {
     for durability in ["each", "every=100", "on-demand"] {
-        for signal in ["-TERM", "-INT"] {
+        for signal in ["-TERM", "-INT", "-HUP"] {
             let (mut client, input) = UnixStream::pair().unwrap();
             thread::spawn(move || while client.write_all(INCREMENT.as_bytes()).is_ok() {});
             let stop = |node: &Child| {
@@ -61,7 +77,7 @@ fn signal_during_a_flood_of_requests_loses_nothing() {
                     .status();
                 assert!(sent.unwrap().success());
             };
-            assert_nothing_is_lost(durability, input, stop, 0);
+            assert_nothing_is_lost((durability, signal == "-TERM"), input, stop, 0);
         }
     }
 }
@@ -73,5 +89,5 @@ fn failing_input_loses_nothing() {
     input
         .set_read_timeout(Some(Duration::from_millis(10)))
         .unwrap();
-    assert_nothing_is_lost("on-demand", input, |_| {}, 2);
+    assert_nothing_is_lost(("on-demand", false), input, |_| {}, 2);
 }

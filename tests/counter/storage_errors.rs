@@ -4,7 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use common::{seed, soak};
-use concord::adapters::{Counter, Database, Error, Ids, MerkleTables, Offline};
+use concord::adapters::{
+    Counter, Database, Durability, Error, Ids, MerkleTables, Offline, SharedCounter,
+};
 use concord::systems::counter::{Generation, trace};
 use concord::systems::merkle::Disk;
 use concord::systems::merkle::driver::Backend;
@@ -161,4 +163,24 @@ fn a_flipped_byte_is_reported_or_harmless() {
     }
     println!("flipped bytes: {refused} files refused, {harmless} opened with the same image");
     assert!(refused > 0 && harmless > 0);
+}
+
+/// Counts are committed in one phase, after which redb alone would take this damage for a torn write.
+#[test]
+fn damage_to_the_last_commit_of_a_killed_counter_is_reported() {
+    const LAST: &str = "/only in the last commit";
+    let folder = tempfile::tempdir().expect("a folder");
+    let [file, copy] = ["a", "copy"].map(|name| folder.path().join(name));
+    let counter =
+        SharedCounter::open(&file, "a", Offline, Durability::EachIncrement).expect("a new file");
+    for key in ["/first", LAST] {
+        counter.writer().increment(key).expect("the disk has room");
+    }
+    let mut content = fs::read(&file).expect("the file is there");
+    let at = content
+        .windows(LAST.len())
+        .position(|bytes| bytes == LAST.as_bytes());
+    content[at.expect("the key is stored")] ^= 1;
+    fs::write(&copy, content).expect("it can be written");
+    assert!(refusal(&copy).contains("damaged"));
 }

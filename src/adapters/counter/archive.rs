@@ -1,11 +1,12 @@
 //! Finding on the disk what a counter does not keep in memory.
 
-use std::sync::Arc;
-
-use concord_systems::counter::{DataKey, Direction, Place, Space};
-use concord_systems::merkle::{Entry, Lookups, Records};
+use concord_systems::counter::transfer::{Ticket, Visitor};
+use concord_systems::counter::{DataKey, Direction, Generation, Place, Space};
+use concord_systems::merkle::{Lookups, Records};
+use redb::WriteTransaction;
 
 use super::network::{Address, Ids};
+use super::ticket;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::{MerkleTables, Next};
@@ -13,10 +14,10 @@ use crate::merkle::{MerkleTables, Next};
 /// The database of a counter.
 pub(crate) type Store = Database<MerkleTables<Ids>>;
 
-/// All entries, by key.
-pub(crate) type Entries = Vec<(Arc<str>, Entry<Ids>)>;
+/// A write to tables beside those of the counter.
+pub(crate) type ExtraWrite = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Error> + Send>;
 
-/// How records are found on a disk `B` that may fail with `E`.
+/// The operations that a counter's file has beyond those of any backend `B`, which may fail with `E`.
 #[derive(Debug)]
 pub(super) struct Archive<B, E> {
     /// The bytes of a block.
@@ -24,7 +25,10 @@ pub(super) struct Archive<B, E> {
     pub(super) records: fn(&B, &Lookups<Ids>) -> Result<Records<Ids>, E>,
     /// The sub-counters of a data key.
     pub(super) counter: fn(&B, &DataKey) -> Result<Records<Ids>, E>,
-    pub(super) entries: fn(&B) -> Result<Entries, E>,
+    pub(super) scan: fn(&B, &str, &mut Visitor<'_>) -> Result<(), E>,
+    /// Writes without a sync.
+    pub(super) write_extra: fn(&mut B, Vec<ExtraWrite>) -> Result<(), E>,
+    pub(super) issue_ticket: fn(&mut B, Generation) -> Result<Option<Ticket>, E>,
 }
 
 type Tables = MerkleTables<Ids>;
@@ -38,16 +42,11 @@ impl Archive<Store, Error> {
         },
         records: |store, lookups| store.read(|from| Tables::records(from, lookups)),
         counter: sub_counters,
-        entries: |store| {
-            store.read(|from| {
-                let mut entries = Vec::new();
-                Tables::entries_from(from, b"", |key, entry| {
-                    entries.push((key, entry));
-                    Next::Go
-                })?;
-                Ok(entries)
-            })
+        scan: |store, first, visit| store.read(|from| Tables::scan(from, first, visit)),
+        write_extra: |store, writes| {
+            store.write_by(|to| writes.into_iter().try_for_each(|write| write(to)))
         },
+        issue_ticket: ticket::issue,
     };
 }
 

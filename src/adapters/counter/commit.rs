@@ -1,13 +1,15 @@
 //! Commits of a shared counter: their failures, and those that a timer makes.
 
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use concord_systems::counter::shell::{Counted, GroupCommit};
+use concord_systems::counter::shell::{Counted, GroupCommit, Live};
 use thiserror::Error;
 
+use super::engine::Signals;
 use super::failure::CallError;
 use crate::error::Error;
 
@@ -24,10 +26,37 @@ impl<E: std::error::Error> Clone for CommitError<E> {
     }
 }
 
-pub(super) type Commit<E> = GroupCommit<
-    CommitError<E>,
-    Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>,
->;
+type WriteTotals<E> = Arc<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
+type BoxedWrite<E> = Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
+
+/// Commits live counts in groups, and with them everything that is staged.
+pub(super) struct Commit<E: std::error::Error + 'static> {
+    group: GroupCommit<CommitError<E>, BoxedWrite<E>>,
+    write: WriteTotals<E>,
+    signals: Arc<Signals>,
+}
+
+impl<E: std::error::Error + 'static> Commit<E> {
+    /// `write` must make the given totals and everything staged durable.
+    pub(super) fn new(live: Live, signals: Arc<Signals>, write: WriteTotals<E>) -> Self {
+        let shared = Arc::clone(&write);
+        Self {
+            group: GroupCommit::new(live, Box::new(move |totals| shared(totals))),
+            write,
+            signals,
+        }
+    }
+
+    /// Returns once everything that this thread counted or staged is durable.
+    pub(super) fn wait(&self) -> Result<(), CommitError<E>> {
+        self.group.wait()?;
+        // The group writes only if a live count changed.
+        if self.signals.has_staged.load(Ordering::SeqCst) {
+            (self.write)(&[])?;
+        }
+        Ok(())
+    }
+}
 
 /// Commits again and again, until dropped.
 pub(super) struct Timer<E: std::error::Error + 'static> {

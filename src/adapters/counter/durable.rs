@@ -5,28 +5,31 @@
 //! generation is fresh (CTR-5), which [`Counter::open`] sees to, or that of the store (CTR-21), as
 //! [`Counter::resume`] has it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 
 use concord_systems::counter::{
-    CallId, DataKey, Direction, Failure, Generation, Input, Output, State, Strategies, TotalSource,
+    CallId, DataKey, Direction, Generation, Input, Output, State, Strategies,
 };
 use concord_systems::machine::Machine;
 use concord_systems::merkle::driver::{Backend, drive};
-use concord_systems::merkle::{self, Disk, Exchanged, Lookups, Write};
-use redb::WriteTransaction;
+use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
-use super::archive::{Archive, Entries, Store};
+use super::archive::Archive;
+use super::exchange::blocks_below;
 use super::failure::{Applied, CallError, OpenError};
-use super::generation::{fit, fresh_generation, lasting_generation};
+use super::generation::{self, fit};
 use super::network::{Address, Ids, Network, Offline};
+use super::storage::load_with_blocks;
+use super::ticket;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
-use crate::merkle::codec::{decode_block, encode_block, sha256};
+use crate::merkle::codec::{encode_block, sha256};
 
 /// An open counter; one process life (section 3 of the spec).
+///
+/// It writes one block per increment and keeps them all. [`SharedCounter`](super::SharedCounter) does not.
 #[derive(Debug)]
 pub struct Counter<B = Database<MerkleTables<Ids>>>
 where
@@ -39,8 +42,6 @@ where
     pub(super) stopped: bool,
     /// Finds records on the disk. Without it all of them stay in memory.
     archive: Option<Archive<B, B::Error>>,
-    /// Where it resumes, from which totals this life went on: of what it committed.
-    bases: BTreeMap<(Direction, DataKey), u64>,
 }
 
 impl Counter {
@@ -49,42 +50,41 @@ impl Counter {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(path: impl AsRef<Path>, node: &str) -> Result<Self, OpenError> {
-        Self::open_with(path.as_ref(), node, Strategies::CORRECT)
+        Self::open_file(path.as_ref(), node, false)
     }
 
-    /// Opens the counter in this file, or makes one, and goes on with the generation of the store (CTR-21): then
-    /// the store does not grow with the number of process lives. Not for a store that was restored from an older
-    /// copy: that is refused as soon as a peer shows it ([`CallError::Outdated`]).
+    /// Like [`Counter::open`], but continues the store's generation if that is safe (CTR-21): the store was resumed and
+    /// [closed](Counter::close) since the machine started, and no copy of it was resumed since. The store then does not
+    /// grow with the number of restarts.
     ///
     /// # Errors
     /// See [`OpenError`].
     pub fn resume(path: impl AsRef<Path>, node: &str) -> Result<Self, OpenError> {
-        Self::open_with(path.as_ref(), node, Strategies::CORRECT.resuming())
+        Self::open_file(path.as_ref(), node, true)
     }
 
-    /// Opens the counter in this file, its blocks left there. The strategies say whether it resumes.
-    pub(crate) fn open_with(
-        path: &Path,
-        node: &str,
-        strategies: Strategies,
-    ) -> Result<Self, OpenError> {
-        let fresh = fresh_generation(node)?;
-        let mut disk = Database::open_working(path).map_err(OpenError::Database)?;
-        let generation = match strategies.total {
-            TotalSource::Seeded => lasting_generation(&mut disk, fresh),
-            _ => Ok(fresh),
+    fn open_file(path: &Path, node: &str, resume: bool) -> Result<Self, OpenError> {
+        let opened = generation::open(path, node, resume)?;
+        let strategies = if resume {
+            Strategies::CORRECT.resuming()
+        } else {
+            Strategies::CORRECT
         };
-        let generation = generation.map_err(OpenError::Database)?;
-        let mut counter = Self::with(disk, node, generation, strategies)?;
-        counter.archive = Some(Archive::OF_STORE);
-        Ok(counter)
+        let generation = opened.generation;
+        let loaded = load_with_blocks(opened.store, Some(Archive::OF_STORE), generation);
+        let (disk, image) = loaded.map_err(OpenError::Database)?;
+        let state = State::open(node.into(), generation, image, strategies);
+        Ok(Self::new(state, disk, Some(Archive::OF_STORE)))
     }
 
     /// Closes the counter and its file in good order (CTR-15).
     ///
     /// # Errors
     /// If the file cannot be closed in good order. Nothing acknowledged is lost by that.
-    pub fn close(self) -> Result<(), Error> {
+    pub fn close(mut self) -> Result<(), Error> {
+        if self.state.resumes() && !self.stopped {
+            ticket::issue(&mut self.disk, self.state.generation())?;
+        }
         self.disk.close()
     }
 }
@@ -95,64 +95,39 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
     /// # Errors
     /// If the node id is not fit or the disk cannot be read.
     pub fn on(disk: B, node: &str, generation: Generation) -> Result<Self, OpenError<B::Error>> {
-        Self::with(disk, node, generation, Strategies::CORRECT)
+        fit(node).map_err(OpenError::Node)?;
+        let (disk, image) =
+            load_with_blocks(disk, None, generation).map_err(OpenError::Database)?;
+        Ok(Self::new(
+            State::new(node.into(), generation, image),
+            disk,
+            None,
+        ))
     }
 
-    /// Likewise, with a choice of strategies.
-    pub(crate) fn with(
-        mut disk: B,
-        node: &str,
-        generation: Generation,
-        strategies: Strategies,
-    ) -> Result<Self, OpenError<B::Error>> {
-        fit(node).map_err(OpenError::Node)?;
-        let image = disk.load().map_err(OpenError::Database)?;
-        Ok(Self {
-            state: State::open(node.into(), generation, image, strategies),
+    fn new(state: State<Ids>, disk: B, archive: Option<Archive<B, B::Error>>) -> Self {
+        Self {
+            state,
             disk,
             calls: 0,
             stopped: false,
-            archive: None,
-            bases: BTreeMap::new(),
-        })
-    }
-
-    /// Whether a failure of the database has stopped it.
-    pub(crate) fn is_stopped(&self) -> bool {
-        self.stopped
-    }
-
-    /// The disk, for what is kept there beside the counter.
-    pub(crate) fn disk(&mut self) -> &mut B {
-        &mut self.disk
+            archive,
+        }
     }
 
     /// Forgets what is found on the disk.
-    pub(crate) fn release(&mut self) {
+    pub(super) fn release(&mut self) {
         if self.archive.is_some() {
             self.state.release_records();
         }
     }
 
-    /// Whether records are found on the disk and not all of them in memory.
-    pub(crate) fn has_archive(&self) -> bool {
-        self.archive.is_some()
-    }
-
-    /// Brings into memory what steps with these inputs look at.
-    pub(super) fn supply<'a>(
-        &mut self,
-        inputs: impl IntoIterator<Item = &'a Input<Ids>>,
-    ) -> Result<(), CallError<B::Error>> {
+    /// Loads the records that a step with this input reads.
+    pub(super) fn supply(&mut self, input: &Input<Ids>) -> Result<(), CallError<B::Error>> {
         let Some(archive) = &self.archive else {
             return Ok(());
         };
-        let mut wanted = Lookups::default();
-        for input in inputs {
-            let lookups = self.state.lookups(input);
-            wanted.keys.extend(lookups.keys);
-            wanted.blocks.extend(lookups.blocks);
-        }
+        let wanted = self.state.lookups(input);
         if !wanted.is_empty() {
             let records = (archive.records)(&self.disk, &wanted);
             let records = records.map_err(|source| self.stop(Applied::No, source))?;
@@ -169,44 +144,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
             self.state.supply(records);
         }
         Ok(())
-    }
-
-    /// The sums of a data key without what this life counted, by direction.
-    ///
-    /// # Errors
-    /// If the database cannot be read.
-    pub(crate) fn others(&mut self, key: &DataKey) -> Result<[u64; 2], CallError<B::Error>> {
-        self.supply_counter(key)?;
-        let others = [Direction::Incr, Direction::Decr].map(|direction| {
-            let own = self.state.flushed(direction, key);
-            let own = own.wrapping_sub(self.base(direction, key, own));
-            self.state.sum(direction, key).wrapping_sub(own)
-        });
-        self.release();
-        Ok(others)
-    }
-
-    /// The total from which this life goes on; `flushed` as long as it has committed nothing.
-    fn base(&self, direction: Direction, key: &DataKey, flushed: u64) -> u64 {
-        if !self.state.resumes() {
-            return 0;
-        }
-        let base = self.bases.get(&(direction, key.clone())).copied();
-        base.unwrap_or(flushed)
-    }
-
-    /// All entries, by key.
-    ///
-    /// # Errors
-    /// If the database cannot be read.
-    pub(crate) fn entries(&self) -> Result<Entries, B::Error> {
-        if let Some(archive) = &self.archive {
-            return (archive.entries)(&self.disk);
-        }
-        let entries = self.disk_image().entries.iter();
-        Ok(entries
-            .map(|(key, entry)| (Arc::clone(key), entry.clone()))
-            .collect())
     }
 
     /// The generation of this process life.
@@ -278,20 +215,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
 
     /// The bytes of a stored block and of blocks below it, nearest first: at most so many, none if it is not here.
     pub fn blocks_below(&self, address: &Address, most: usize) -> Vec<Vec<u8>> {
-        let mut found = Vec::new();
-        let mut seen = BTreeSet::from([*address]);
-        let mut next = VecDeque::from([*address]);
-        while found.len() < most
-            && let Some(address) = next.pop_front()
-        {
-            if let Some(block) = self.block(&address) {
-                let decoded = decode_block::<Ids>(&block);
-                let parents = decoded.into_iter().flat_map(|block| block.parents);
-                next.extend(parents.filter(|parent| seen.insert(*parent)));
-                found.push(block);
-            }
-        }
-        found
+        blocks_below(address, most, |address| self.block(address))
     }
 
     /// Takes in an announcement (CTR-18), fetching from the peers what is missing here.
@@ -320,54 +244,6 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         network: &mut impl Network,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         self.exchange(merkle::Input::Repair, network)
-    }
-
-    /// Makes totals that this life counted outside durable, with one sync (grouped commits only). That a block could
-    /// not be announced is no failure: it is announced again.
-    ///
-    /// # Errors
-    /// If the database failed, or did so earlier; a read on the counter once opened again tells which
-    /// totals are there.
-    pub(crate) fn commit(
-        &mut self,
-        counted: &[((Direction, DataKey), u64)],
-        network: &mut impl Network,
-    ) -> Result<(), CallError<B::Error>> {
-        let call = self.begin()?;
-        let counted = counted
-            .iter()
-            .map(|((direction, key), total)| Input::Count {
-                direction: *direction,
-                key: key.clone(),
-                total: *total,
-            });
-        let mut counted: Vec<Input<Ids>> = counted.collect();
-        self.supply(&counted)?;
-        if self.state.resumes() {
-            counted.iter_mut().for_each(|input| self.go_on(input));
-        }
-        for input in counted {
-            self.state.step(input, &mut Vec::new());
-        }
-        match self.call(Input::Flush { call }, network) {
-            Ok(_) | Err(CallError::Failed(Failure::PublishFailed)) => Ok(()),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Adds to the total of this life the one from which it goes on.
-    fn go_on(&mut self, input: &mut Input<Ids>) {
-        if let Input::Count {
-            direction,
-            key,
-            total,
-        } = input
-        {
-            let own = (*direction, key.clone());
-            let base = self.bases.entry(own);
-            let base = base.or_insert_with(|| self.state.flushed(*direction, key));
-            *total = total.wrapping_add(*base);
-        }
     }
 
     pub(super) fn disk_image(&self) -> &Disk<Ids> {
@@ -403,7 +279,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         input: Input<Ids>,
         network: &mut impl Network,
     ) -> Result<Option<u64>, CallError<B::Error>> {
-        self.supply([&input])?;
+        self.supply(&input)?;
         let address = |block: &Arc<_>| Some(sha256(block));
         let mut returned = None;
         let disk = &mut self.disk;
@@ -437,27 +313,5 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
     pub(super) fn stop(&mut self, applied: Applied, source: B::Error) -> CallError<B::Error> {
         self.stopped = true;
         CallError::Database { applied, source }
-    }
-}
-
-impl Counter<Store> {
-    /// Writes to the same file, durable with the next sync.
-    pub(crate) fn write_beside(
-        &mut self,
-        beside: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
-    ) -> Result<(), CallError> {
-        self.begin()?;
-        let written = self.disk.write_by(beside);
-        written.map_err(|source| self.stop(Applied::No, source))
-    }
-
-    /// The same, durable at once.
-    pub(crate) fn keep_beside(
-        &mut self,
-        beside: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
-    ) -> Result<(), CallError> {
-        self.write_beside(beside)?;
-        let synced = self.disk.sync();
-        synced.map_err(|source| self.stop(Applied::Unknown, source))
     }
 }

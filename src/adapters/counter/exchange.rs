@@ -1,10 +1,11 @@
 //! Announcements and repairs: blocks that come from peers.
 
-use std::convert::Infallible;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use concord_systems::counter::{Input, Output};
-use concord_systems::merkle::driver::{Backend, drive};
+use concord_systems::machine::Machine as _;
+use concord_systems::merkle::driver::Backend;
 use concord_systems::merkle::{self, Block, Disk, Exchanged, Fetched, Write};
 
 use super::durable::Counter;
@@ -18,89 +19,94 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         mut input: merkle::Input<Ids>,
         network: &mut impl Network,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
+        self.begin()?;
         let mut from = |block: &Address| network.fetch(block);
         loop {
-            match self.advance(input, &mut from)? {
+            let (writes, progress) = walk(input, &mut from, |input| self.step_store(input))?;
+            let is_own = |write: &Write<Ids>| matches!(write, Write::Entry(key, _) if self.state.writes(key));
+            let is_outdated = self.state.resumes() && writes.iter().any(is_own);
+            if !writes.is_empty() {
+                let written = self.disk.write_last(&Write::Batch(writes));
+                let written = written.and_then(|()| self.disk.sync());
+                written.map_err(|source| self.stop(Applied::Partly, source))?;
+            }
+            match progress {
+                _ if is_outdated => {
+                    self.stopped = true;
+                    return Err(CallError::Outdated);
+                }
                 Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
                 Progress::Ended(exchanged) => {
-                    let merged = self.merged(&exchanged);
                     self.release();
-                    self.refuse_outdated(&merged)?;
                     return Ok(exchanged);
                 }
             }
         }
     }
 
-    /// Goes on with an announcement or repair until it asks for a block that is not at hand, or has ended. Any other
-    /// call may come before the block, but no other announcement or repair.
-    ///
-    /// What it writes is made durable together at the end: until then nobody learns of any of it.
-    pub(crate) fn advance(
+    fn step_store(
         &mut self,
         input: merkle::Input<Ids>,
-        from: &mut impl Source,
-    ) -> Result<Progress, CallError<B::Error>> {
-        self.begin()?;
-        let mut input = input;
-        let mut writes = Vec::new();
-        let progress = loop {
-            let mut progress = None;
-            let next = Input::Store(input);
-            self.supply([&next])?;
-            let address = |block: &Arc<_>| Some(sha256(block));
-            let done = drive(&mut self.state, next, address, |output| {
-                match output {
-                    Output::Store(merkle::Output::Write(write)) => writes.push(write),
-                    Output::Store(merkle::Output::Fetch { address, .. }) => {
-                        progress = Some(Progress::Fetch(address));
-                    }
-                    Output::Store(merkle::Output::Exchanged(exchanged)) => {
-                        progress = Some(Progress::Ended(exchanged));
-                    }
-                    _ => {}
+    ) -> Result<Vec<merkle::Output<Ids>>, CallError<B::Error>> {
+        let (input, mut outputs) = (Input::Store(input), Vec::new());
+        self.supply(&input)?;
+        self.state.step(input, &mut outputs);
+        let outputs = outputs.into_iter().filter_map(|output| match output {
+            Output::Store(output) => Some(output),
+            _ => None,
+        });
+        Ok(outputs.collect())
+    }
+}
+
+/// Steps an announcement or a repair until it needs a block that is not at hand, or ends. Returns its writes, which
+/// must become durable together before anybody learns of them.
+pub(super) fn walk<E>(
+    mut input: merkle::Input<Ids>,
+    from: &mut impl Source,
+    mut step: impl FnMut(merkle::Input<Ids>) -> Result<Vec<merkle::Output<Ids>>, E>,
+) -> Result<(Vec<Write<Ids>>, Progress), E> {
+    let mut writes = Vec::new();
+    loop {
+        let mut wanted = None;
+        for output in step(input)? {
+            match output {
+                merkle::Output::Write(write) => writes.push(write),
+                merkle::Output::Fetch { address, .. } => wanted = Some(address),
+                merkle::Output::Exchanged(exchanged) => {
+                    return Ok((writes, Progress::Ended(exchanged)));
                 }
-                Ok::<_, Infallible>(None)
-            });
-            let Ok(()) = done;
-            let progress = progress.expect("an exchange asks for a block, or ends");
-            let Progress::Fetch(address) = &progress else {
-                break progress;
-            };
-            match from.at_hand(address) {
-                Some(bytes) => input = fetched(*address, Some(bytes)),
-                None => break progress,
+                _ => {}
             }
-        };
-        if !writes.is_empty() {
-            let written = self.disk.write_last(&Write::Batch(writes));
-            let written = written.and_then(|()| self.disk.sync());
-            written.map_err(|source| self.stop(Applied::Partly, source))?;
         }
-        Ok(progress)
-    }
-
-    /// The blocks that an exchange merged which has just ended.
-    pub(crate) fn merged(&self, exchanged: &Exchanged<Ids>) -> Vec<Arc<Block<Ids>>> {
-        let blocks = &self.disk_image().blocks;
-        let merged = exchanged.merged.iter();
-        merged
-            .filter_map(|block| blocks.get(block).cloned())
-            .collect()
-    }
-
-    /// Stops a counter that learns from others what it counted itself under its generation.
-    pub(crate) fn refuse_outdated(
-        &mut self,
-        merged: &[Arc<Block<Ids>>],
-    ) -> Result<(), CallError<B::Error>> {
-        let is_own = |block: &Arc<Block<Ids>>| self.state.writes(&block.key);
-        if self.state.resumes() && merged.iter().any(is_own) {
-            self.stopped = true;
-            return Err(CallError::Outdated);
+        let address = wanted.expect("an exchange asks for a block, or ends");
+        match from.at_hand(&address) {
+            Some(bytes) => input = fetched(address, Some(bytes)),
+            None => return Ok((writes, Progress::Fetch(address))),
         }
-        Ok(())
     }
+}
+
+/// Returns the bytes of a block and of the blocks below it, nearest first, up to `max_blocks`.
+pub(super) fn blocks_below(
+    address: &Address,
+    max_blocks: usize,
+    find: impl Fn(&Address) -> Option<Vec<u8>>,
+) -> Vec<Vec<u8>> {
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::from([*address]);
+    let mut next = VecDeque::from([*address]);
+    while found.len() < max_blocks
+        && let Some(address) = next.pop_front()
+    {
+        if let Some(block) = find(&address) {
+            let decoded = decode_block::<Ids>(&block);
+            let parents = decoded.into_iter().flat_map(|block| block.parents);
+            next.extend(parents.filter(|parent| seen.insert(*parent)));
+            found.push(block);
+        }
+    }
+    found
 }
 
 /// Where the blocks come from that an announcement or repair asks for.

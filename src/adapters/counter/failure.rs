@@ -38,12 +38,23 @@ pub enum CallError<E: std::error::Error = Error> {
     /// The database failed in an earlier call.
     #[error("not applied: the counter was stopped by an earlier failure of its database")]
     Stopped,
-    /// A peer has counts that this counter made under the generation of its store, and the store does not.
+    /// Another process wrote under the generation that this counter resumed, for example because the whole machine was
+    /// restored with its memory.
     #[error(
-        "the store is an older copy: peers know later counts of it. Open it once without resuming, which begins a new \
+        "the store is an older copy: another process counted under its generation. Open it again, which begins a new \
          generation; counts made since it was opened last may be lost"
     )]
     Outdated,
+}
+
+impl<E: std::error::Error> CallError<E> {
+    /// Marks a failure of the database as one that interrupted a merge.
+    pub(super) fn partly_applied(mut self) -> Self {
+        if let Self::Database { applied, .. } = &mut self {
+            *applied = Applied::Partly;
+        }
+        self
+    }
 }
 
 /// What became of a call whose database failed.

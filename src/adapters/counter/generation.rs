@@ -1,50 +1,41 @@
-//! Generations of process lives and of stores.
+//! The identity under which a process writes.
+
+use std::path::Path;
 
 use concord_systems::counter::Generation;
-use concord_systems::merkle::driver::Backend as _;
 
 use super::archive::Store;
 use super::failure::OpenError;
-use crate::database::schema::{Flaw, META};
-use crate::error::Error;
+use super::ticket;
 
-/// A generation for a process life (CTR-5). Comes before the file: a failure must leave nothing open
-/// or made (C-13).
-pub(super) fn fresh_generation(node: &str) -> Result<Generation, OpenError> {
-    fit(node).map_err(OpenError::Node)?;
-    let mut generation = [0; 16];
-    getrandom::fill(&mut generation).map_err(OpenError::Random)?;
-    Ok(Generation(generation))
+/// A counter's file, and the generation under which this process writes to it.
+pub(super) struct Opened {
+    pub(super) store: Store,
+    pub(super) generation: Generation,
+    /// Whether an earlier process wrote under `generation`.
+    pub(super) is_resumed: bool,
+    /// The generation that the store records, if resuming was requested.
+    pub(super) recorded: Option<Generation>,
 }
 
-/// Name of the generation of a store in the table of single records.
-const GENERATION: &str = "generation";
-
-/// The generation of a store (CTR-21); `fresh` becomes it if it has none.
-pub(super) fn lasting_generation(
-    store: &mut Store,
-    fresh: Generation,
-) -> Result<Generation, Error> {
-    let kept = store.read(|from| {
-        let meta = from.open_table(META)?;
-        let kept = meta.get(GENERATION)?;
-        let bad = || {
-            Flaw::Record(format!(
-                "record {GENERATION} of table meta is no generation"
-            ))
-        };
-        kept.map(|kept| kept.value().try_into().map_err(|_| bad()))
-            .transpose()
-    })?;
-    if let Some(kept) = kept {
-        return Ok(Generation(kept));
-    }
-    store.write_by(|to| {
-        to.open_table(META)?.insert(GENERATION, &fresh.0[..])?;
-        Ok(())
-    })?;
-    store.sync()?;
-    Ok(fresh)
+/// Opens or creates a counter's file. The generation is fresh (CTR-5), unless `resume` is set and this process can prove
+/// that it owns the store's (CTR-21).
+pub(super) fn open(path: &Path, node: &str, resume: bool) -> Result<Opened, OpenError> {
+    // These come first, so that their failure leaves no file behind (C-13).
+    fit(node).map_err(OpenError::Node)?;
+    let mut fresh = [0; 16];
+    getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
+    let store = Store::open_working(path).map_err(OpenError::Database)?;
+    let recorded = resume.then(|| ticket::redeem(&store));
+    let recorded = recorded.transpose().map_err(OpenError::Database)?;
+    let is_resumed = recorded.as_ref().is_some_and(|recorded| recorded.is_owned);
+    let recorded = recorded.and_then(|recorded| recorded.generation);
+    Ok(Opened {
+        store,
+        generation: recorded.filter(|_| is_resumed).unwrap_or(Generation(fresh)),
+        is_resumed,
+        recorded,
+    })
 }
 
 /// Whether a node id can be a segment of a key; if not, the id.

@@ -5,12 +5,15 @@
 mod archive;
 mod commit;
 mod durable;
+mod engine;
 mod exchange;
 mod failure;
 mod generation;
 mod network;
 mod node;
 mod shared;
+mod storage;
+mod ticket;
 mod writer;
 
 pub use commit::CommitError;
@@ -19,7 +22,7 @@ pub use failure::{Applied, CallError, OpenError};
 pub use network::{Address, Ids, Network, Offline, Unreachable};
 pub use node::{
     Announcer, Config, Event, Limits, Node, NodeCounter, NodeError, Options, PostError, Posts,
-    RequestError, Requests, Traffic,
+    RequestError, Requests, Status, Traffic,
 };
 pub use shared::{Durability, SharedCounter};
 pub use writer::SharedWriter;

@@ -19,6 +19,12 @@ pub trait Network {
 
     /// The bytes of a block, as [`Counter::block`](super::Counter::block) of some peer gives them, if anybody has it in time.
     fn fetch(&mut self, block: &Address) -> Option<Vec<u8>>;
+
+    /// Returns whether every commit must be announced as a block, which is the default. Otherwise a
+    /// [`SharedCounter`](super::SharedCounter) keeps no blocks until it is asked for its heads.
+    fn needs_blocks(&self) -> bool {
+        true
+    }
 }
 
 /// An announcement did not leave.
@@ -37,5 +43,9 @@ impl Network for Offline {
 
     fn fetch(&mut self, _: &Address) -> Option<Vec<u8>> {
         None
+    }
+
+    fn needs_blocks(&self) -> bool {
+        false
     }
 }

@@ -2,33 +2,29 @@
 //!
 //! Claim: nothing that a completed commit covers is lost by a crash, and reads contain every
 //! increment counted here and every sub-counter merged. How much a crash may cost is
-//! [`Durability`]. Source: `docs/spec/counter.md` sections 3 and 4 with grouped commits (models
-//! `counter/grouped`, `counter/deferred`).
+//! [`Durability`]. Source: `docs/spec/counter.md` section 12.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use concord_systems::counter::shell::{GroupCommit, Handle, Live, LocalHandle, Reader, Writer};
-use concord_systems::counter::{
-    Acknowledged, DataKey, Direction, Generation, Space, Strategies, Text,
-};
+use concord_systems::counter::shell::{Handle, Live, LocalHandle, Reader};
+use concord_systems::counter::transfer::{Config, Entries};
+use concord_systems::counter::{DataKey, Direction, Generation};
 use concord_systems::merkle::driver::Backend;
-use concord_systems::merkle::{self, Block, Disk, Exchanged, Write};
-use redb::{ReadTransaction, WriteTransaction};
+use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
-use super::archive::Entries;
+use super::archive::Archive;
 use super::commit::{Commit, CommitError, Timer};
-use super::durable::Counter;
-use super::exchange::{Progress, Source, fetched};
+use super::engine::{Engine, Guarded, Retention, Signals, TicketState};
+use super::exchange::{Progress, Source, blocks_below, fetched};
 use super::failure::{CallError, OpenError};
+use super::generation::{self, fit};
 use super::network::{Address, Ids, Network};
+use super::storage::Storage;
 use super::writer::SharedWriter;
 use crate::database::Database;
-use crate::database::schema::Flaw;
-use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::threads::locked;
 
@@ -48,32 +44,28 @@ pub enum Durability {
 
 /// A counter open for all threads of a process; one process life.
 ///
+/// It stores one entry per sub-counter, and blocks only if its [`Network`] needs them, if it has merged blocks of
+/// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
+/// removes the blocks that the file has.
+///
 /// Dropped without [`SharedCounter::close`] it commits once more and says nothing if that fails.
 pub struct SharedCounter<B, N>
 where
     B: Backend<Disk<Ids>, Write<Ids>>,
 {
     live: Live,
-    core: Arc<Mutex<Core<B, N>>>,
+    pub(super) guarded: Arc<Guarded<B, N>>,
     /// Held by the announcement or repair under way, of which there is one at a time.
-    exchange: Mutex<()>,
+    pub(super) exchange: Mutex<()>,
     commit: Arc<Commit<B::Error>>,
-    durability: Durability,
+    pub(super) durability: Durability,
     timer: Option<Timer<B::Error>>,
-    /// Set if readers know every key; else they know those that somebody asked for.
-    knows_all: OnceLock<()>,
+    /// The generation that the store recorded when it was opened for resuming.
+    pub(super) recorded: Option<Generation>,
 }
 
-/// What is locked while blocks are written or merged.
-struct Core<B, N>
-where
-    B: Backend<Disk<Ids>, Write<Ids>>,
-{
-    counter: Counter<B>,
-    network: N,
-    /// Counts for [`SharedCounter::count_with`].
-    writer: Writer,
-}
+/// Runs a merge, which returns the entries that it changed. A node's trace records them before any read of them.
+pub(super) type Observer<'a> = &'a dyn Fn(&mut dyn FnMut() -> Entries);
 
 impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> {
     /// Opens the counter in this file, or makes one, with a fresh generation (CTR-5, CTR-12).
@@ -86,11 +78,11 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        let counter = Counter::open_with(path.as_ref(), node, GROUPED)?;
-        Ok(Self::around(counter, network, durability))
+        Self::open_file(path.as_ref(), node, network, durability, false)
     }
 
-    /// The same with the generation of the store (CTR-21): see [`Counter::resume`].
+    /// Like [`SharedCounter::open`], but continues the store's generation if that is safe: see
+    /// [`Counter::resume`](super::Counter::resume).
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -100,52 +92,28 @@ impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> 
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError> {
-        let counter = Counter::open_with(path.as_ref(), node, GROUPED.resuming())?;
-        Ok(Self::around(counter, network, durability))
+        Self::open_file(path.as_ref(), node, network, durability, true)
     }
 
-    /// Counts one and makes it durable together with what `beside` writes to the same file: a crash leaves both or
-    /// neither.
-    pub(crate) fn count_with(
-        &self,
-        direction: Direction,
-        key: &DataKey,
-        beside: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
-    ) -> Result<(), CallError> {
-        let mut core = self.locked();
-        let Core {
-            counter,
-            network,
-            writer,
-        } = &mut *core;
-        // Nobody syncs in between, as that takes the same lock.
-        counter.write_beside(beside)?;
-        match direction {
-            Direction::Incr => writer.increment(key.as_str()),
-            Direction::Decr => writer.decrement(key.as_str()),
+    fn open_file(
+        path: &Path,
+        node: &str,
+        network: N,
+        durability: Durability,
+        resume: bool,
+    ) -> Result<Self, OpenError> {
+        let opened = generation::open(path, node, resume)?;
+        let mut config = Config::new(node, opened.generation);
+        config.is_resumed = opened.is_resumed;
+        let archive = Some(Archive::OF_STORE);
+        let mut counter = Self::new(opened.store, archive, config, network, durability)?;
+        counter.recorded = opened.recorded;
+        if resume {
+            counter.locked().ticket = TicketState::Wanted;
         }
-        let total = self.live.total(key, direction);
-        counter.commit(&[((direction, key.clone()), total)], network)
-    }
-
-    /// Makes durable what `beside` writes to the same file.
-    pub(crate) fn keep_beside(
-        &self,
-        beside: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
-    ) -> Result<(), CallError> {
-        self.locked().counter.keep_beside(beside)
-    }
-
-    /// Reads from the same file.
-    pub(crate) fn read_beside<T>(
-        &self,
-        read: impl FnOnce(&ReadTransaction) -> Result<T, Flaw>,
-    ) -> Result<T, Error> {
-        self.locked().counter.disk().read(read)
+        Ok(counter)
     }
 }
-
-const GROUPED: Strategies = Strategies::grouped(Acknowledged::Flushed);
 
 impl<B, N> SharedCounter<B, N>
 where
@@ -163,87 +131,78 @@ where
         network: N,
         durability: Durability,
     ) -> Result<Self, OpenError<B::Error>> {
-        let counter = Counter::with(disk, node, generation, GROUPED)?;
-        Ok(Self::around(counter, network, durability))
+        fit(node).map_err(OpenError::Node)?;
+        Self::new(
+            disk,
+            None,
+            Config::new(node, generation),
+            network,
+            durability,
+        )
     }
 
-    fn around(counter: Counter<B>, network: N, durability: Durability) -> Self {
-        let live = Live::new();
-        let is_whole = !counter.has_archive();
-        let core = Arc::new(Mutex::new(Core {
-            counter,
-            network,
-            writer: live.writer(),
-        }));
-        let commit = Arc::new(committing(&core, live.clone()));
+    fn new(
+        mut disk: B,
+        archive: Option<Archive<B, B::Error>>,
+        config: Config,
+        network: N,
+        durability: Durability,
+    ) -> Result<Self, OpenError<B::Error>> {
+        let image = disk.load().map_err(OpenError::Database)?;
+        let opened = Storage::open(disk, archive, image, config).map_err(OpenError::Database)?;
+        let (live, signals) = (Live::new(), Arc::new(Signals::default()));
+        let mut engine = Engine::new(opened, network, live.clone(), Arc::clone(&signals));
+        if engine.network.needs_blocks()
+            || engine.has_merged_blocks().map_err(OpenError::Database)?
+        {
+            engine
+                .keep_blocks_from_open()
+                .map_err(OpenError::Database)?;
+        }
+        let guarded = Arc::new(Guarded {
+            engine: Mutex::new(engine),
+            signals: Arc::clone(&signals),
+        });
+        let writing = Arc::clone(&guarded);
+        let write = move |totals: &[_]| {
+            let committed = locked(&writing.engine).commit(totals);
+            committed.map_err(|error| CommitError(Arc::new(error)))
+        };
+        let commit = Arc::new(Commit::new(live.clone(), signals, Arc::new(write)));
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
             Durability::EachIncrement | Durability::OnDemand => None,
         };
-        let shared = Self {
+        Ok(Self {
             live,
-            core,
+            guarded,
             exchange: Mutex::new(()),
             commit,
             durability,
             timer,
-            knows_all: OnceLock::new(),
-        };
-        if is_whole {
-            let known = shared.know_all();
-            known.expect("an image in memory can be read");
-        }
-        shared
+            recorded: None,
+        })
     }
 
-    /// Lets readers know every key, as long as nothing is counted: memory then grows with the keys of the store. What is
-    /// merged later they see no sooner than the end of the exchange.
-    pub(crate) fn know_all(&self) -> Result<(), B::Error> {
-        let core = self.locked();
-        let mut sums = BTreeMap::<DataKey, [u64; 2]>::new();
-        for (full, entry) in core.counter.entries()? {
-            if let Some((direction, key)) = Text::<Address>::counter_of(&full) {
-                let sum = &mut sums.entry(key).or_default()[direction as usize];
-                *sum = sum.wrapping_add(Ids::decode(&entry.value));
-            }
-        }
-        for (key, sums) in sums {
-            self.live.load(&key, sums);
-        }
-        // Nobody else has it yet.
-        let _ = self.knows_all.set(());
-        Ok(())
-    }
-
-    /// Looks the sums of a key up, unless readers know it.
+    /// Returns a reader for a key, after loading its sums if this is its first read.
     fn know(&self, name: &str) -> Result<Reader, CallError<B::Error>> {
         if let Some(reader) = self.live.loaded(name) {
             return Ok(reader);
         }
         let key = DataKey::new(name);
-        if self.knows_all.get().is_none() {
-            // Sums are told under the lock that guards the entries.
-            let mut core = self.locked();
-            let others = core.counter.others(&key)?;
-            self.live.load(&key, others);
-        }
+        self.locked().load(&key)?;
         Ok(self.live.reader(&key))
     }
 
     /// Whether a failure has stopped it: reads still have every count, and nothing is kept any more.
     pub fn is_stopped(&self) -> bool {
-        self.locked().counter.is_stopped()
+        self.locked().is_stopped
     }
 
     /// Why the first commit failed that [`Durability::Every`] made: nobody waits for those.
     pub fn failure(&self) -> Option<&CallError<B::Error>> {
         let CommitError(error) = self.timer.as_ref()?.failure.get()?;
         Some(error)
-    }
-
-    /// All entries, by key.
-    pub(crate) fn entries(&self) -> Result<Entries, B::Error> {
-        self.locked().counter.entries()
     }
 
     /// To count by name, for one thread.
@@ -311,17 +270,17 @@ where
 
     /// The generation of this process life.
     pub fn generation(&self) -> Generation {
-        self.locked().counter.generation()
+        self.locked().replica.config().generation
     }
 
     /// What the re-announcement timer should announce now (section 6).
     pub fn announcements(&self) -> Vec<Address> {
-        self.locked().counter.announcements()
+        self.with_blocks().announcements()
     }
 
     /// The bytes of a stored block, for a peer that asks.
     pub fn block(&self, address: &Address) -> Option<Vec<u8>> {
-        self.locked().counter.block(address)
+        self.locked().block(address)
     }
 
     /// Takes in an announcement (CTR-18), fetching from the peers what is missing here. Commits go on meanwhile,
@@ -343,12 +302,14 @@ where
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let input = merkle::Input::Announced(announced.to_vec());
-        self.exchange(input, &mut fetch, |_, tell| tell())
+        self.exchange(input, &mut fetch, Retention::ForCaller, &|merge| {
+            drop(merge())
+        })
     }
 
     /// Whether [`SharedCounter::repair`] should run: at start-up and hourly (CTR-20).
     pub fn needs_repair(&self) -> bool {
-        self.locked().counter.needs_repair()
+        self.locked().replica.blocks().needs_repair()
     }
 
     /// Fetches what is missing below the heads (CTR-20).
@@ -367,67 +328,75 @@ where
         &self,
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.exchange(merkle::Input::Repair, &mut fetch, |_, tell| tell())
+        self.exchange(
+            merkle::Input::Repair,
+            &mut fetch,
+            Retention::ForCaller,
+            &|merge| drop(merge()),
+        )
     }
 
     /// The heads, ascending.
     pub fn heads(&self) -> Vec<Address> {
-        self.locked().counter.heads()
+        self.with_blocks().heads()
     }
 
     /// The bytes of a stored block and of blocks below it, nearest first: at most so many, none if it is not here.
     pub fn blocks_below(&self, address: &Address, most: usize) -> Vec<Vec<u8>> {
-        self.locked().counter.blocks_below(address, most)
+        let engine = self.locked();
+        blocks_below(address, most, |address| engine.block(address))
     }
 
-    /// Runs an announcement or repair to its end. `witness` is shown what was merged, and lets readers see it.
-    pub(crate) fn exchange(
+    /// Runs an announcement or a repair to its end. The lock is free while a block is fetched.
+    pub(super) fn exchange(
         &self,
         mut input: merkle::Input<Ids>,
         from: &mut impl Source,
-        witness: impl FnOnce(&[Arc<Block<Ids>>], &dyn Fn()),
+        retention: Retention,
+        observer: Observer<'_>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let _exchange = locked(&self.exchange);
-        let (exchanged, merged) = loop {
-            let mut core = self.locked();
-            match core.counter.advance(input, from)? {
-                Progress::Fetch(address) => {
-                    drop(core);
-                    input = fetched(address, from.fetch(&address));
-                }
-                Progress::Ended(exchanged) => {
-                    let merged = core.counter.merged(&exchanged);
-                    core.counter.release();
-                    core.counter.refuse_outdated(&merged)?;
-                    break (exchanged, merged);
-                }
-            }
-        };
-        witness(&merged, &|| {
-            let keys = merged.iter();
-            let keys = keys.filter_map(|block| Text::<Address>::counter_of(&block.key));
-            self.tell(keys.map(|(_, key)| key).collect());
-        });
-        Ok(exchanged)
-    }
-
-    /// Tells readers what others counted of these keys, as far as they know them.
-    fn tell(&self, keys: BTreeSet<DataKey>) {
-        let mut core = self.locked();
-        for key in keys {
-            if self.knows_all.get().is_none() && self.live.loaded(key.as_str()).is_none() {
-                continue;
-            }
-            // A failure stops the counter, and its next call says so.
-            if let Ok(others) = core.counter.others(&key) {
-                self.live.load(&key, others);
+        self.locked().keep_blocks(retention)?;
+        loop {
+            match self.merge(observer, |engine| engine.advance(input, from))? {
+                Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
+                Progress::Ended(exchanged) => return Ok(exchanged),
             }
         }
     }
 
+    /// Runs a merge under the lock and under `observer`.
+    pub(super) fn merge<T>(
+        &self,
+        observer: Observer<'_>,
+        merge: impl FnOnce(&mut Engine<B, N>) -> Result<(Entries, T), CallError<B::Error>>,
+    ) -> Result<T, CallError<B::Error>> {
+        let (mut merge, mut result) = (Some(merge), None);
+        observer(&mut || {
+            let merged = merge.take().map(|merge| merge(&mut self.locked()));
+            let mut changed = Entries::default();
+            result = merged.map(|merged| {
+                merged.map(|(entries, value)| {
+                    changed = entries;
+                    value
+                })
+            });
+            changed
+        });
+        result.expect("an observer runs the merge once")
+    }
+
+    /// Locks the engine, with the block log turned on for good.
+    fn with_blocks(&self) -> MutexGuard<'_, Engine<B, N>> {
+        let mut engine = self.locked();
+        // A failure stops the counter, and its next commit says so.
+        let _ = engine.keep_blocks(Retention::ForCaller);
+        engine
+    }
+
     /// Ignores poisoning: a thread that panics leaves the core at the end of a step.
-    fn locked(&self) -> MutexGuard<'_, Core<B, N>> {
-        locked(&self.core)
+    pub(super) fn locked(&self) -> MutexGuard<'_, Engine<B, N>> {
+        locked(&self.guarded.engine)
     }
 }
 
@@ -459,24 +428,4 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N> fmt::Debug for SharedCounter<B, N> {
             .field("durability", &self.durability)
             .finish_non_exhaustive()
     }
-}
-
-/// A commit writes through the core.
-fn committing<B, N>(core: &Arc<Mutex<Core<B, N>>>, live: Live) -> Commit<B::Error>
-where
-    B: Backend<Disk<Ids>, Write<Ids>> + Send + 'static,
-    N: Network + Send + 'static,
-{
-    let core = Arc::clone(core);
-    GroupCommit::new(
-        live,
-        Box::new(move |counted| {
-            let mut core = locked(&core);
-            let Core {
-                counter, network, ..
-            } = &mut *core;
-            let committed = counter.commit(counted, network);
-            committed.map_err(|error| CommitError(Arc::new(error)))
-        }),
-    )
 }

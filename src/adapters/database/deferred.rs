@@ -14,6 +14,8 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use redb::{BackendError, StorageBackend};
 
+use super::file::mark_primary_valid;
+
 /// A handle on the storage; the database holds one, whoever opens it another.
 #[derive(Debug)]
 pub(crate) struct DeferredWrites<B>(Arc<Inner<B>>);
@@ -209,7 +211,8 @@ impl<B: StorageBackend> StorageBackend for DeferredWrites<B> {
         if self.holds(|| Op::Sync) {
             return Ok(());
         }
-        self.outlive(self.0.storage.sync_data(), || Op::Sync)
+        self.outlive(self.0.storage.sync_data(), || Op::Sync)?;
+        mark_primary_valid(self)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -80,6 +80,22 @@ pub(crate) fn begin(
     Ok(transaction)
 }
 
+/// Records that the newest commit is complete. Call it right after a sync.
+///
+/// This turns a one-phase commit into the bytes that a two-phase commit leaves, without a second sync. Until the flag
+/// reaches the disk, a power failure leaves a plain one-phase commit, which is just as durable. The flag is part of
+/// redb's documented file format.
+pub(super) fn mark_primary_valid(storage: &impl StorageBackend) -> io::Result<()> {
+    const GOD_BYTE: u64 = MAGIC.len() as u64;
+    const TWO_PHASE_COMMIT: u8 = 4;
+    let mut flags = [0];
+    storage.read(GOD_BYTE, &mut flags)?;
+    if flags[0] & TWO_PHASE_COMMIT == 0 {
+        storage.write(GOD_BYTE, &[flags[0] | TWO_PHASE_COMMIT])?;
+    }
+    Ok(())
+}
+
 /// Reads what a file of this kind opens with.
 pub(crate) fn read<K: Kind>(
     name: &str,

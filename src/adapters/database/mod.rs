@@ -172,6 +172,19 @@ impl<S: Schema> Database<S> {
         }
     }
 
+    fn prune_and_compact(&mut self) -> Result<bool, redb::Error> {
+        let transaction = begin(&self.redb, Durability::Immediate)?;
+        let had_history = S::prune(&transaction)?;
+        self.commit(transaction)?;
+        if had_history == Some(true) {
+            self.redb.compact()?;
+        }
+        match self.image.failure.get() {
+            Some(error) => Err(redb::Error::Io(error)),
+            None => Ok(had_history.is_some()),
+        }
+    }
+
     /// A commit that was to be durable failed, or one that could not.
     fn stop(&mut self, error: &redb::Error) -> Error {
         self.stopped = true;
@@ -201,7 +214,9 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
         self.refuse_if_stopped()?;
         self.opened = None;
         self.unsynced = true;
-        let written = begin(&self.redb, Durability::Immediate).and_then(|transaction| {
+        let written = begin(&self.redb, Durability::Immediate).and_then(|mut transaction| {
+            // The frequent commits save a sync: see `file::mark_primary_valid`.
+            transaction.set_two_phase_commit(false);
             S::apply(&transaction, write)?;
             Ok(transaction)
         });
@@ -221,6 +236,12 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
             self.unsynced = false;
         }
         Ok(())
+    }
+
+    fn prune(&mut self) -> Result<bool, Error> {
+        self.sync()?;
+        self.opened = None;
+        self.prune_and_compact().map_err(|error| self.stop(&error))
     }
 
     fn wipe(&mut self) -> Result<(), Error> {

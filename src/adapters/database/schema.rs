@@ -14,6 +14,9 @@ pub(crate) const FORMAT: &str = "format";
 /// Ends the format of a file with [runs](super::runs). Releases that would overlook them refuse it.
 const WITH_RUNS: &str = ", with runs";
 
+/// Follows the format of a file whose entries may have no blocks. Releases that would never replicate these refuse it.
+const PRUNED: &str = ", pruned";
+
 /// How an image and its writes are kept in tables. A schema may keep a part of its image by calling
 /// another's functions, as long as the names of their tables differ; the record `format` of table
 /// `meta` belongs to the database.
@@ -46,6 +49,15 @@ pub trait Schema: 'static {
         Self::load(from)
     }
 
+    /// Removes the history as [`Backend::prune`](concord_systems::merkle::driver::Backend::prune) describes. Returns
+    /// whether there was any, or `None` if this schema does not support pruning.
+    ///
+    /// # Errors
+    /// Those of the database.
+    fn prune(_to: &WriteTransaction) -> Result<Option<bool>, redb::Error> {
+        Ok(None)
+    }
+
     /// Carries out one write.
     ///
     /// # Errors
@@ -76,17 +88,34 @@ pub(crate) fn write_format(to: &WriteTransaction, format: &str) -> Result<(), re
 
 /// Lets the format say that the file has runs.
 pub(super) fn note_runs(to: &WriteTransaction) -> Result<(), redb::Error> {
+    note(to, WITH_RUNS)
+}
+
+/// Lets the format say that the file was pruned.
+pub(crate) fn note_pruned(to: &WriteTransaction) -> Result<(), redb::Error> {
+    note(to, PRUNED)
+}
+
+fn note(to: &WriteTransaction, suffix: &str) -> Result<(), redb::Error> {
     let mut meta = to.open_table(META)?;
-    let format = meta.get(FORMAT)?.map(|format| format.value().to_vec());
-    if let Some(format) = format.filter(|format| !format.ends_with(WITH_RUNS.as_bytes())) {
-        meta.insert(FORMAT, &*[&format, WITH_RUNS.as_bytes()].concat())?;
+    let format = meta
+        .get(FORMAT)?
+        .map(|format| String::from_utf8_lossy(format.value()).into_owned());
+    if let Some(format) = format.filter(|format| !format.contains(suffix)) {
+        meta.insert(FORMAT, (format + suffix).as_bytes())?;
     }
     Ok(())
 }
 
-/// Whether a file is of the expected format, with runs or without.
+/// Returns whether a file has the expected format, with any of the known suffixes.
 pub(super) fn is_format(found: &str, expected: &str) -> bool {
-    matches!(found.strip_prefix(expected), Some("" | WITH_RUNS))
+    let suffixes = found.strip_prefix(expected);
+    suffixes.is_some_and(|suffixes| {
+        suffixes
+            .replacen(WITH_RUNS, "", 1)
+            .replacen(PRUNED, "", 1)
+            .is_empty()
+    })
 }
 
 /// Makes a table, or empties it.

@@ -6,12 +6,13 @@ use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write};
+use concord_systems::counter::transfer::{Version, Visitor};
+use concord_systems::merkle::{Block, Disk, Entry, Lookups, Records, Write, value};
 use data_encoding::HEXLOWER;
 use redb::{ReadTransaction, ReadableTable, TableDefinition, TableHandle, WriteTransaction};
 
 use crate::database::runs::{Record, Tiered};
-use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, renew};
+use crate::database::schema::{FORMAT, Flaw, META, Schema, Table, note_pruned, renew};
 use codec::{Bytes, Codec, decode_block, decode_entry, encode_block, encode_entry};
 
 const BLOCKS: Tiered<&[u8]> = Tiered::new("blocks", "blocks.runs");
@@ -76,6 +77,16 @@ impl<I: Codec> Schema for MerkleTables<I> {
         Self::entries_from(from, b"", |_, _| Next::Go)?;
         disk.supply_working(|lookups| Self::records(from, lookups))?;
         Ok(disk)
+    }
+
+    fn prune(to: &WriteTransaction) -> Result<Option<bool>, redb::Error> {
+        let had_blocks = !BLOCKS.is_empty(to)?;
+        BLOCKS.renew(to)?;
+        PROCESSED.renew(to)?;
+        renew(to, HEADS)?;
+        to.open_table(META)?.remove(DIRTY)?;
+        note_pruned(to)?;
+        Ok(Some(had_blocks))
     }
 
     fn apply(to: &WriteTransaction, write: &Write<I>) -> Result<(), redb::Error> {
@@ -184,6 +195,32 @@ impl<I: Codec> MerkleTables<I> {
             let at = Bytes::from_bytes(key).ok_or_else(bad)?;
             let entry = decode_entry(entry).ok_or_else(bad)?;
             if take(at, entry) == Next::Stop {
+                break;
+            }
+            entries.advance()?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::entries_from`] for sub-counters, without allocating for each.
+    pub(crate) fn scan(
+        from: &ReadTransaction,
+        first: &str,
+        visit: &mut Visitor<'_>,
+    ) -> Result<(), Flaw> {
+        let entries = ENTRIES.open(from)?;
+        let mut entries = entries.scan(first.as_bytes())?;
+        while let Some((key, entry)) = entries.record() {
+            let (Ok(key), Some((priority, total))) =
+                (str::from_utf8(key), entry.split_first_chunk())
+            else {
+                return Err(flaw(ENTRIES.handle(), key, "no entry"));
+            };
+            let version = Version {
+                priority: u64::from_be_bytes(*priority),
+                total: value::decode(total),
+            };
+            if visit(key, version).is_break() {
                 break;
             }
             entries.advance()?;

@@ -12,7 +12,7 @@ use crate::net::tls::ConnectionError;
 use crate::threads::locked;
 
 /// First byte of an answer.
-const FOUND: u8 = 1;
+pub(super) const FOUND: u8 = 1;
 const UNKNOWN: u8 = 0;
 
 /// Open connections to peers, on which nobody asks now; and who is listened to.
@@ -37,6 +37,13 @@ impl Calls {
         }
         locked(&self.heard).insert(peer.to_owned());
         Heard(self, peer)
+    }
+}
+
+impl Link {
+    /// Writes the answer to a question.
+    pub(crate) fn answer(&mut self, answer: &[u8]) -> Result<(), ConnectionError> {
+        self.write(&[&[FOUND], answer].concat())
     }
 }
 
@@ -102,9 +109,14 @@ impl Shared {
         link.limit(self.limits.timeouts.idle)?;
         // However it ends, the peer dials again when it has something to ask.
         while let Ok(question) = link.read() {
+            if let (Some(upgrade), Some(question)) = (&self.upgrade, &question)
+                && upgrade.take_over(question, &mut link)
+            {
+                break;
+            }
             let answer = question.and_then(|question| self.served.answer(&question));
             match answer {
-                Some(answer) => link.write(&[&[FOUND], &answer[..]].concat())?,
+                Some(answer) => link.answer(&answer)?,
                 None => link.write(&[UNKNOWN])?,
             }
         }

@@ -38,7 +38,7 @@ impl Hello<'_> {
     }
 }
 
-pub(super) enum Link {
+pub(crate) enum Link {
     Plain(TcpStream),
     Client(Box<StreamOwned<ClientConnection, TcpStream>>),
     Server(Box<StreamOwned<ServerConnection, TcpStream>>),
@@ -82,13 +82,13 @@ impl Link {
     }
 
     /// Ends a read that takes longer.
-    pub(super) fn limit(&self, patience: Duration) -> Result<(), ConnectionError> {
+    pub(crate) fn limit(&self, patience: Duration) -> Result<(), ConnectionError> {
         let limited = self.socket().set_read_timeout(Some(patience));
         limited.map_err(failed("waiting for a peer"))
     }
 
     /// The next frame; none is an empty one, which says only that the peer is there.
-    pub(super) fn read(&mut self) -> Result<Option<Vec<u8>>, ConnectionError> {
+    pub(crate) fn read(&mut self) -> Result<Option<Vec<u8>>, ConnectionError> {
         let reading = failed("reading from a peer");
         let mut length = [0; 4];
         match self.read_exact(&mut length) {
@@ -119,7 +119,7 @@ impl Link {
     }
 
     /// Writes one frame.
-    pub(super) fn write(&mut self, frame: &[u8]) -> Result<(), ConnectionError> {
+    pub(crate) fn write(&mut self, frame: &[u8]) -> Result<(), ConnectionError> {
         let length = u32::try_from(frame.len()).ok();
         let length = length.filter(|length| *length as usize <= MAX_FRAME);
         let written = match length {

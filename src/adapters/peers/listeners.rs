@@ -85,6 +85,13 @@ impl Listeners {
         (state.queues.len(), state.lost)
     }
 
+    pub(super) fn has_any(&self, topic: &str) -> bool {
+        locked(&self.state)
+            .queues
+            .values()
+            .any(|queue| queue.topic == topic)
+    }
+
     pub(super) fn close(&self) {
         locked(&self.state).closed = true;
         self.changed.notify_all();

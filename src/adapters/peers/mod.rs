@@ -9,11 +9,11 @@
 //! nothing but loopback addresses is listened on or dialled.
 
 mod calls;
+mod dialer;
 mod link;
 mod listeners;
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -31,9 +31,10 @@ use crate::net::dialer::exposed;
 use crate::net::listener::{Listener, Service};
 use crate::net::sockets::{Permit, Sockets, enable_keepalive};
 use crate::net::tls::failed;
-use crate::threads::{Stop, join_all, locked, spawn};
+use crate::threads::{Stop, join_all};
 use calls::Calls;
-use link::Hello;
+pub(crate) use dialer::Attempt;
+pub(crate) use link::Link;
 use listeners::Listeners;
 
 /// How a node is connected.
@@ -133,6 +134,12 @@ pub trait Served: Send + Sync + 'static {
     fn greeting(&self) -> Option<Vec<u8>>;
 }
 
+/// Takes over connections whose question asks for another protocol.
+pub(crate) trait Upgrade: Send + Sync + 'static {
+    /// If `question` is such a question, serves the connection to its end and returns `true`.
+    fn take_over(&self, question: &[u8], link: &mut Link) -> bool;
+}
+
 type Tell = dyn Fn(Event<'_>) + Send + Sync;
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
@@ -149,6 +156,7 @@ struct Shared {
     identity: Option<Identity>,
     limits: Limits,
     served: Box<dyn Served>,
+    upgrade: Option<Box<dyn Upgrade>>,
     tell: Box<Tell>,
     listeners: Listeners,
     calls: Calls,
@@ -166,6 +174,15 @@ impl Peers {
         config: Config,
         served: impl Served,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
+    ) -> Result<Self, PeersError> {
+        Self::start_with(config, Box::new(served), None, Box::new(tell))
+    }
+
+    pub(crate) fn start_with(
+        config: Config,
+        served: Box<dyn Served>,
+        upgrade: Option<Box<dyn Upgrade>>,
+        tell: Box<Tell>,
     ) -> Result<Self, PeersError> {
         let address = config.listener.local_addr().map_err(PeersError::Listen)?;
         for name in config.peers.keys().chain([&config.name]) {
@@ -185,8 +202,9 @@ impl Peers {
             name: config.name,
             peers: config.peers,
             identity: config.identity,
-            served: Box::new(served),
-            tell: Box::new(tell),
+            served,
+            upgrade,
+            tell,
             listeners: Listeners::new(config.limits.queue),
             calls: Calls::default(),
             outgoing: Sockets::new(usize::MAX),
@@ -226,6 +244,16 @@ impl Peers {
         self.shared.listeners.counts()
     }
 
+    /// Returns whether anybody listens to this topic now.
+    pub(crate) fn has_listeners(&self, topic: &str) -> bool {
+        self.shared.listeners.has_any(topic)
+    }
+
+    /// Counts one more listener of a topic, until the result is dropped.
+    pub(crate) fn count_listener(&self, topic: &str) -> impl Drop + use<'_> {
+        self.shared.listeners.admit(topic)
+    }
+
     /// The peers that this node listens to now.
     pub fn heard(&self) -> Vec<&str> {
         let names = self.shared.peers.keys().map(String::as_str);
@@ -253,10 +281,16 @@ impl PubSub<Vec<u8>> for Peers {
     fn subscribe(&self, topic: &str, handler: Box<Handler>) -> io::Result<()> {
         let handler: Arc<Handler> = handler.into();
         for peer in self.shared.peers.keys() {
-            let (shared, handler) = (Arc::clone(&self.shared), Arc::clone(&handler));
-            let (peer, topic) = (peer.clone(), topic.to_owned());
-            let listener = spawn("listener", move || shared.listen(&peer, &topic, &*handler))?;
-            locked(&self.threads).push(listener);
+            let (handler, topic) = (Arc::clone(&handler), topic.to_owned());
+            self.keep_dialing(peer, true, move |attempt| {
+                let (mut link, _permit) = attempt.listen(&topic)?;
+                let _heard = attempt.succeeded();
+                loop {
+                    if let Some(message) = link.read()? {
+                        handler(message);
+                    }
+                }
+            })?;
         }
         Ok(())
     }
@@ -265,50 +299,6 @@ impl PubSub<Vec<u8>> for Peers {
     fn publish(&self, topic: &str, message: Vec<u8>) -> io::Result<()> {
         self.say(topic, message);
         Ok(())
-    }
-}
-
-impl Shared {
-    /// Listens to a peer until the node stops.
-    fn listen(&self, peer: &str, topic: &str, handler: &Handler) {
-        let mut pause = self.limits.pause;
-        let mut is_lost = false;
-        while !self.stop.is_set() {
-            let Err(error) = self.hear(peer, topic, handler, || {
-                (pause, is_lost) = (self.limits.pause, false);
-            });
-            if !is_lost && !self.stop.is_set() {
-                is_lost = true;
-                (self.tell)(Event::Lost {
-                    peer,
-                    error: &error,
-                });
-            }
-            if !self.stop.pause(pause) {
-                return;
-            }
-            pause = (2 * pause).min(self.limits.longest_pause);
-        }
-    }
-
-    /// Listens to a peer until the connection ends. `reached` is told that there is one.
-    fn hear(
-        &self,
-        peer: &str,
-        topic: &str,
-        handler: &Handler,
-        reached: impl FnOnce(),
-    ) -> Result<Infallible, ConnectionError> {
-        let (mut link, _permit) = self.dial(peer, &Hello::Listen(topic))?;
-        link.limit(3 * self.limits.heartbeat)?;
-        reached();
-        (self.tell)(Event::Reached { peer });
-        let _heard = self.calls.heard(peer);
-        loop {
-            if let Some(message) = link.read()? {
-                handler(message);
-            }
-        }
     }
 }
 

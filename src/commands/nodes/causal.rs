@@ -135,7 +135,7 @@ impl NodeArguments {
         if let Some(address) = metrics.serve(move || gather(&gathering))? {
             ready["metrics"] = address.to_string().into();
         }
-        serving::serve(node, &ready, console, |op, args| {
+        serving::serve(node, &ready, console, |op: &str, args: &_| {
             perform(&words, &requests, op, args)
         })
     }

@@ -146,7 +146,7 @@ impl NodeArguments {
         if let Some(address) = metrics.serve(move || gather(&gathering))? {
             ready["metrics"] = address.to_string().into();
         }
-        serving::serve(node, &ready, console, |op, args| {
+        serving::serve(node, &ready, console, |op: &str, args: &_| {
             let args = &Args::new("args", args);
             match perform(&requests, overlay, batch, op, args) {
                 Ok(answer) => Ok(json!({ "returns": answer })),

@@ -18,6 +18,31 @@ pub(super) trait Running: Send + 'static {
     fn shutdown(self) -> Result<()>;
 }
 
+/// Performs the requests to a node.
+pub(super) trait Handler {
+    /// The maximum number of requests that are performed before their responses are written.
+    const MAX_GROUP: usize = 1;
+
+    /// Performs a request. Its response is written only after the next [`Handler::flush`] has succeeded.
+    fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure>;
+
+    /// Makes the performed requests durable. A failure ends the node.
+    fn flush(&mut self) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    /// Returns the warnings that were not yet reported.
+    fn take_warnings(&mut self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+impl<F: FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>> Handler for F {
+    fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
+        self(op, args)
+    }
+}
+
 /// Why a request has no result.
 pub(super) struct Failure {
     code: &'static str,
@@ -42,6 +67,10 @@ impl Failure {
         Self { ends, ..self }
     }
 
+    fn response(&self) -> Value {
+        json!({"fails": self.code, "message": self.message})
+    }
+
     /// The request itself is none.
     pub(super) fn form(flaw: &Flaw) -> Self {
         Self::new("invalid_request", format!("{flaw}; nothing was changed"))
@@ -54,19 +83,17 @@ pub(super) fn serve(
     node: impl Running,
     ready: &Value,
     console: &mut Console<'_>,
-    mut perform: impl FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>,
+    handler: impl Handler,
 ) -> Result<u8> {
     let running = Arc::new(Mutex::new(Some(node)));
     if console.owns_process {
         stop_on_signal(Arc::clone(&running))?;
     }
-    let served = answer_requests(ready, console, |op, args| {
-        let answer = perform(op, args);
-        // Once a shutdown has begun, its last commit may not cover this request, so it must not be acknowledged.
+    let served = answer_requests(ready, console, handler, &|| {
+        // Once a shutdown has begun, its last commit may not cover these requests, so they must not be acknowledged.
         if lock(&running).is_none() {
             await_exit();
         }
-        answer
     });
     let Some(node) = take(&running) else {
         await_exit()
@@ -87,13 +114,17 @@ fn await_exit() -> ! {
 }
 
 /// Answers requests until the input ends or a failure is fatal, and returns the exit code.
-fn answer_requests(
+///
+/// Requests that are already waiting form a group with one flush. The node never waits for input while it owes a
+/// response.
+fn answer_requests<H: Handler>(
     ready: &Value,
     console: &mut Console<'_>,
-    mut perform: impl FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>,
+    mut handler: H,
+    before_responses: &dyn Fn(),
 ) -> Result<u8> {
     console.print_line(&json!({ "ready": ready }))?;
-    let mut input = BufReader::with_capacity(1 << 14, &mut *console.input);
+    let mut input = BufReader::with_capacity(1 << 16, &mut *console.input);
     // The buffer borrows the input while the other streams are written.
     let console = &mut Console {
         input: &mut io::empty(),
@@ -102,24 +133,46 @@ fn answer_requests(
         interrupt: Arc::clone(&console.interrupt),
         ..*console
     };
+    let (mut responses, mut group_len) = (Vec::new(), 0);
     while let Some(line) = next_line(&mut input).context("cannot read the requests")? {
-        let answered = line.and_then(|line| read(&line));
-        let answered = answered.and_then(|(op, args)| perform(&op, &args));
-        let failure = match answered {
-            Ok(answer) => {
-                console.print_line(&answer)?;
-                continue;
-            }
-            Err(failure) => failure,
-        };
-        let Failure { code, message, .. } = &failure;
-        console.print_line(&json!({"fails": code, "message": message}))?;
-        if failure.ends {
-            console.error(message);
+        let request = line.and_then(|line| read(&line));
+        let mut fatal = None;
+        match request.and_then(|(op, args)| handler.perform(&op, &args)) {
+            Ok(response) => push_line(&mut responses, &response),
+            Err(failure) if failure.ends => fatal = Some(failure),
+            Err(failure) => push_line(&mut responses, &failure.response()),
+        }
+        group_len += 1;
+        let has_request = input.buffer().trim_ascii_start().contains(&b'\n');
+        if has_request && group_len < H::MAX_GROUP && fatal.is_none() {
+            continue;
+        }
+        if let Err(failure) = handler.flush() {
+            // Nothing in the group is known to be durable. Its first request gets the reason, the others no response.
+            responses.clear();
+            fatal = fatal.or(Some(failure));
+        }
+        if let Some(failure) = &fatal {
+            push_line(&mut responses, &failure.response());
+        }
+        before_responses();
+        for warning in handler.take_warnings() {
+            console.warning(warning);
+        }
+        console.print(String::from_utf8_lossy(&responses))?;
+        if let Some(failure) = fatal {
+            console.error(failure.message);
             return Ok(exit::INTERNAL);
         }
+        responses.clear();
+        group_len = 0;
     }
     Ok(exit::HOLDS)
+}
+
+fn push_line(lines: &mut Vec<u8>, response: &Value) {
+    serde_json::to_writer(&mut *lines, response).expect("a vector takes any JSON value");
+    lines.push(b'\n');
 }
 
 /// Converts an answer to its JSON response.

@@ -1,14 +1,13 @@
 //! Announcements as messages, and blocks as questions and answers.
 
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock, Weak};
 
 use sha2::{Digest, Sha256};
 
-use super::NodeCounter;
+use super::Shared;
 use crate::counter::exchange::Source;
 use crate::counter::network::Address;
-use crate::peers::{Peers, Served};
+use crate::peers::Peers;
 
 /// Most blocks in one answer.
 const MOST_BLOCKS: u16 = 512;
@@ -31,28 +30,16 @@ pub(super) fn announced(message: &[u8]) -> Option<(&str, Vec<Address>)> {
     rest.is_empty().then(|| (name, blocks.to_vec()))
 }
 
-/// What peers may ask for, once the counter is open.
-#[derive(Clone, Default)]
-pub(super) struct Blocks(Arc<OnceLock<Weak<NodeCounter>>>);
-
-impl Blocks {
-    pub(super) fn serve(&self, counter: &Arc<NodeCounter>) {
-        let counter = Arc::downgrade(counter);
-        self.0.set(counter).expect("a node has one counter");
-    }
-
-    fn counter(&self) -> Option<Arc<NodeCounter>> {
-        self.0.get()?.upgrade()
-    }
-}
-
-impl Served for Blocks {
+impl Shared {
     /// A question is the address of a block, and how many may come: that one and some below it. The answer has each
     /// behind its length.
-    fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
+    pub(super) fn serve_blocks(&self, question: &[u8]) -> Option<Vec<u8>> {
         let (address, most) = question.split_first_chunk()?;
         let most = u16::from_be_bytes(most.try_into().ok()?).min(MOST_BLOCKS);
-        let blocks = self.counter()?.blocks_below(address, most.into());
+        let blocks = self.counter.blocks_below(address, most.into());
+        if blocks.is_empty() {
+            self.note_unknown_block();
+        }
         let mut answer = Vec::new();
         for block in &blocks {
             if answer.len() >= MOST_BYTES {
@@ -62,12 +49,6 @@ impl Served for Blocks {
             answer.extend(block);
         }
         (!blocks.is_empty()).then_some(answer)
-    }
-
-    /// The heads: whoever begins to listen may have missed them.
-    fn greeting(&self) -> Option<Vec<u8>> {
-        let heads = self.counter()?.heads();
-        (!heads.is_empty()).then(|| announcement("", &heads))
     }
 }
 

@@ -1,43 +1,49 @@
-//! A counter that runs: its peers hear of what is counted here, and it fetches what they count.
+//! A running counter that replicates with its peers.
 //!
-//! Claim: what was counted before a commit ended reaches every node that this one can reach, now or later; a node
-//! that lost its database gets back from its peers what it had counted. Assumed: the store belongs to this node
-//! alone. What is decided here is when timers fire and whom to ask for a block first, and nothing else.
-//!
-//! Source: sections 5.3 to 6 of `docs/spec/counter.md`; `docs/spec/broadcast.md` for the queue of announcements.
+//! Every committed count reaches every node that is connected to this one, directly or through others, now or later. A
+//! node that lost its store gets its counts back from its peers. The store must belong to this node alone. This module
+//! decides only when timers fire and which peer is asked first; see section 12 of `docs/spec/counter.md`.
 
+mod block_peers;
 mod blocks;
 mod posts;
 mod recorder;
 mod requests;
+mod transfer;
+mod wire;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::num::NonZeroU64;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use concord_systems::broadcast::{Broadcaster, CAPACITY, Inbox, PubSub, TOPIC};
-use concord_systems::merkle::{self, Exchanged};
+use concord_systems::broadcast::{CAPACITY, Inbox, PubSub, TOPIC};
+use concord_systems::counter::Generation;
+use concord_systems::counter::transfer::{Entries, Incarnation};
+use concord_systems::merkle::Exchanged;
 use thiserror::Error;
 
 use super::commit::CommitError;
+use super::engine::Retention;
 use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
 use super::shared::{Durability, SharedCounter};
+use super::storage::random;
 use crate::database::Database;
 use crate::error::Error;
 use crate::merkle::MerkleTables;
-use crate::peers::{self, Identity, Peer, Peers, PeersError};
+use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrade};
 use crate::threads::{Stop, locked, spawn};
-use blocks::{Blocks, Fetcher, announced, announcement};
+use blocks::announcement;
 use recorder::Recorder;
 use requests::Recorded;
+use wire::Handshake;
 
 pub use posts::{PostError, Posts};
 pub use requests::{RequestError, Requests};
@@ -64,8 +70,11 @@ pub struct Config {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// Whether it goes on with the generation of its store: see [`Counter::resume`](crate::Counter::resume).
+    /// Whether it continues the generation of its store if that is safe: see [`Counter::resume`](crate::Counter::resume).
     pub resume: bool,
+    /// Whether it writes a block for every change and never prunes. By default it does so only while a peer of release
+    /// ce9eec1 is connected.
+    pub keep_blocks: bool,
     /// The file of its trace, if one is wanted. Only what is asked by [`Node::requests`] and [`Node::posts`] stands
     /// in it.
     pub trace: Option<PathBuf>,
@@ -78,7 +87,8 @@ pub struct Limits {
     pub connections: peers::Limits,
     /// Announcements that wait to be worked off; the oldest make room.
     pub announcements: NonZeroU64,
-    /// How often heads are announced that nobody was heard to announce.
+    /// How often heads are announced that nobody was heard to announce, and how long blocks are kept after the last
+    /// peer that needs them has left.
     pub reannounce: Duration,
     /// How often it is looked whether something is missing.
     pub repair: Duration,
@@ -103,6 +113,39 @@ pub enum Event<'a> {
     Peers(peers::Event<'a>),
     /// The database failed: what is counted from now on is not kept.
     Failed(&'a CallError),
+    /// The node was asked to resume, but cannot prove that it owns the generation of its store.
+    NewGeneration,
+}
+
+/// The state of a node's replication.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Status {
+    /// The generation of the node's latest count. A node that was asked to resume reports that of its store until its
+    /// first commit.
+    pub generation: Generation,
+    /// The number of heads in the block log, which is 0 after pruning.
+    pub heads: usize,
+    /// Whether the node has caught up with all configured and all connected peers, and they with theirs (CTR-25).
+    pub is_complete: bool,
+    /// The names of the connected peers from which the node receives, in ascending order.
+    pub peers: Vec<String>,
+}
+
+impl NodeCounter {
+    /// Returns the state of replication.
+    pub fn status(&self) -> Status {
+        let replica = &self.locked().replica;
+        let mut peers: Vec<String> = replica.connected().map(str::to_owned).collect();
+        peers.dedup();
+        let recorded = self.recorded.filter(|_| !replica.has_counted());
+        Status {
+            generation: recorded.unwrap_or(replica.config().generation),
+            heads: replica.blocks().disk().heads.len(),
+            is_complete: replica.is_complete(),
+            peers,
+        }
+    }
 }
 
 /// Why a node cannot be started.
@@ -132,10 +175,22 @@ pub struct Traffic {
     merged: AtomicU64,
     unfetched: AtomicU64,
     queued: AtomicU64,
+    entries_sent: AtomicU64,
+    entries_received: AtomicU64,
     behind: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Traffic {
+    /// Returns the number of sub-counters that this node sent by state transfer.
+    pub fn entries_sent(&self) -> u64 {
+        self.entries_sent.load(Relaxed)
+    }
+
+    /// Returns the number of sub-counters that this node received by state transfer, newer or not.
+    pub fn entries_received(&self) -> u64 {
+        self.entries_received.load(Relaxed)
+    }
+
     /// Announcements of this node.
     pub fn announced(&self) -> u64 {
         self.announced.load(Relaxed)
@@ -210,7 +265,14 @@ struct Shared {
     counter: Arc<NodeCounter>,
     trace: Option<Arc<Recorder>>,
     announcer: Announcer,
+    incarnation: Incarnation,
+    /// The numbers of connections that have begun and ended.
+    sessions: AtomicU64,
+    ended_sessions: AtomicU64,
     inbox: Inbox<Vec<u8>>,
+    /// The time from which a block log may be pruned.
+    prune_at: Mutex<Instant>,
+    has_met_block_peer: AtomicBool,
     /// Announced blocks that nobody had, by who announced them last: they are asked for again.
     late: Mutex<BTreeMap<String, Vec<Address>>>,
     limits: Limits,
@@ -248,7 +310,9 @@ impl Node {
     /// Not generic, so that the node is compiled once rather than in every calling crate.
     fn start_dyn(config: Config, options: Options, tell: Arc<Tell>) -> Result<Self, NodeError> {
         let limits = config.limits;
-        let served = Blocks::default();
+        let service = Service::default();
+        // Peers that connect while the store is opened wait here.
+        let mut served = locked(&service.0);
         let connecting = peers::Config {
             name: config.name.clone(),
             listener: config.listener,
@@ -257,57 +321,67 @@ impl Node {
             limits: limits.connections,
         };
         let telling = Arc::clone(&tell);
-        let peers = Peers::start(connecting, served.clone(), move |event| {
-            telling(Event::Peers(event));
-        })?;
+        let tell_peers = Box::new(move |event: peers::Event<'_>| telling(Event::Peers(event)));
+        let upgrade: Box<dyn Upgrade> = Box::new(service.clone());
+        let peers = Peers::start_with(
+            connecting,
+            Box::new(service.clone()),
+            Some(upgrade),
+            tell_peers,
+        )?;
         let announcer = Announcer {
             peers: Arc::new(peers),
             traffic: Arc::default(),
             name: config.name.as_str().into(),
         };
-        let had_store = config.store.exists();
-        let open = match options.resume {
-            true => NodeCounter::resume,
-            false => NodeCounter::open,
-        };
-        let opened = open(
-            config.store.as_path(),
-            &config.name,
-            announcer.clone(),
+        let (counter, trace) = match open(
+            &config.store,
+            &announcer,
             config.durability,
-        );
-        let counter = Arc::new(opened.inspect_err(|_| announcer.peers.stop())?);
-        // After the store, which only one process can open.
-        let trace = options.trace.map(|file| {
-            let begun = Recorder::open(&file, &config.name, had_store).and_then(|trace| {
-                // What the trace says and what readers see come in the same order only if nobody looks a key up.
-                let entries = counter.entries().and_then(|entries| {
-                    counter.know_all()?;
-                    Ok(entries)
-                });
-                let entries = entries.map_err(io::Error::other)?;
-                trace.start(counter.generation(), config.durability, entries)?;
-                Ok(Arc::new(trace))
-            });
-            begun.map_err(|source| NodeError::Trace { file, source })
-        });
-        let trace = trace.transpose().inspect_err(|_| announcer.peers.stop())?;
-        served.serve(&counter);
-        let heard = Broadcaster::subscribe(announcer.clone(), limits.announcements)?;
+            options,
+            &*tell,
+        ) {
+            Ok(opened) => opened,
+            Err(error) => {
+                drop(served);
+                announcer.peers.stop();
+                return Err(error);
+            }
+        };
         let shared = Arc::new(Shared {
-            counter,
+            counter: Arc::new(counter),
             trace,
             announcer,
-            inbox: heard.inbox().clone(),
+            incarnation: random(),
+            sessions: AtomicU64::new(0),
+            ended_sessions: AtomicU64::new(0),
+            inbox: Inbox::with_capacity(limits.announcements),
+            // By then, every running peer has dialed again.
+            prune_at: Mutex::new(Instant::now() + 2 * limits.connections.longest_pause),
+            has_met_block_peer: AtomicBool::new(false),
             late: Mutex::default(),
             limits,
             stop: Stop::default(),
             tell,
         });
-        let (merging, timing) = (Arc::clone(&shared), Arc::clone(&shared));
+        *served = Arc::downgrade(&shared);
+        drop(served);
+        let peers = &shared.announcer.peers;
+        for (peer, sends) in peers.names().flat_map(|peer| [(peer, false), (peer, true)]) {
+            let (shared, name) = (Arc::clone(&shared), peer.to_owned());
+            peers.keep_dialing(peer, !sends, move |attempt| {
+                shared.dial(&name, sends, attempt)
+            })?;
+        }
+        let run = |name, task: fn(&Shared) -> Result<(), CallError>| {
+            let shared = Arc::clone(&shared);
+            spawn(name, move || {
+                drop(task(&shared).map_err(|error| shared.fail(&error)))
+            })
+        };
         let threads = vec![
-            spawn("merger", move || merging.merge())?,
-            spawn("timer", move || timing.keep_time())?,
+            run("merger", Shared::merge_announcements)?,
+            run("timer", Shared::run_timers)?,
         ];
         Ok(Self {
             shared,
@@ -331,6 +405,7 @@ impl Node {
         Requests {
             writer: self.shared.counter.writer(),
             recorded: self.recorded(),
+            needs_commit: false,
         }
     }
 
@@ -373,96 +448,115 @@ impl Node {
         } = self;
         // While the peers still hear of it.
         let committed = shared.counter.commit();
+        shared.drain();
         shared.stop.set();
         shared.inbox.cancel();
+        // Under the lock, so that no sender is between its check of `stop` and its wait.
+        drop(shared.counter.locked());
+        shared.counter.guarded.signals.changed.notify_all();
         shared.announcer.peers.stop();
         for thread in threads {
             // One that panicked has nothing left to be told.
             let _ = thread.join();
         }
-        if let (Ok(()), Some(trace)) = (&committed, &shared.trace) {
-            // Without that line the next life begins as after a crash.
-            let _ = trace.close();
-        }
+        // A failure here loses nothing: the next start prunes.
+        let _ = shared.prune_if(|| !shared.has_met_block_peer.load(Relaxed));
+        let committed = committed.and_then(|()| match &shared.trace {
+            // Other threads may have counted since the first commit.
+            Some(trace) => trace.close(|| shared.counter.commit()),
+            None => Ok(()),
+        });
+        // The process may exit while others still hold the counter.
+        shared.counter.locked().issue_ticket();
         committed
     }
 }
 
+/// Opens a node's store and its trace.
+fn open(
+    store: &Path,
+    announcer: &Announcer,
+    durability: Durability,
+    options: Options,
+    tell: &Tell,
+) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
+    let had_store = store.exists();
+    let open = if options.resume {
+        NodeCounter::resume
+    } else {
+        NodeCounter::open
+    };
+    let counter = open(store, &announcer.name, announcer.clone(), durability)?;
+    let mut engine = counter.locked();
+    if options.resume && had_store && !engine.replica.config().is_resumed {
+        tell(Event::NewGeneration);
+    }
+    for peer in announcer.peers.names() {
+        engine.replica.require(peer);
+    }
+    if options.keep_blocks {
+        engine
+            .keep_blocks_from_open()
+            .map_err(OpenError::Database)?;
+    } else if !engine.heads().is_empty() {
+        engine.retention = Retention::ForPeers;
+    }
+    // After the store, which only one process can open.
+    let trace = options.trace.map(|file| {
+        let begun = Recorder::open(&file, &announcer.name, had_store).and_then(|trace| {
+            let entries = engine.entries().map_err(io::Error::other)?;
+            trace.start(engine.replica.config().generation, durability, &entries)?;
+            Ok(Arc::new(trace))
+        });
+        begun.map_err(|source| NodeError::Trace { file, source })
+    });
+    let trace = trace.transpose()?;
+    drop(engine);
+    Ok((counter, trace))
+}
+
 impl Shared {
-    /// Works off one announcement after the other.
-    fn merge(&self) {
-        let traffic = &self.announcer.traffic;
-        while let Ok(taken) = self.inbox.blocking_next(None) {
-            let waiting = self.inbox.inspect(|channel| channel.pending().len());
-            traffic.queued.store(waiting as u64, Relaxed);
-            traffic.heard.fetch_add(1, Relaxed);
-            traffic.dropped.fetch_add(taken.missed, Relaxed);
-            let Some((sender, blocks)) = taken.message.as_deref().and_then(announced) else {
-                continue;
-            };
-            if !self.exchange(merkle::Input::Announced(blocks), sender) {
-                return;
-            }
+    /// Runs a merge, and records it if there is a trace.
+    fn observe(&self, merge: &mut dyn FnMut() -> Entries) {
+        match &self.trace {
+            Some(trace) => trace.merge(merge),
+            None => drop(merge()),
         }
     }
+}
 
-    /// Announces again and repairs, until the node stops.
-    fn keep_time(&self) {
-        let mut last = Instant::now();
-        while self
-            .stop
-            .pause(self.limits.repair.min(self.limits.reannounce))
-        {
-            if let Some(error) = self.counter.failure() {
-                return (self.tell)(Event::Failed(error));
-            }
-            if self.counter.needs_repair() && !self.exchange(merkle::Input::Repair, "") {
-                return;
-            }
-            let late = std::mem::take(&mut *locked(&self.late));
-            for (sender, blocks) in late {
-                if !self.exchange(merkle::Input::Announced(blocks), &sender) {
-                    return;
-                }
-            }
-            if last.elapsed() >= self.limits.reannounce {
-                last = Instant::now();
-                let heads = self.counter.announcements();
-                if !heads.is_empty() {
-                    self.announcer.send(&heads);
-                }
-            }
-        }
+/// Answers the peers that connect to a node.
+#[derive(Clone, Default)]
+struct Service(Arc<Mutex<Weak<Shared>>>);
+
+impl Service {
+    fn node(&self) -> Option<Arc<Shared>> {
+        locked(&self.0).upgrade()
+    }
+}
+
+impl Served for Service {
+    fn answer(&self, question: &[u8]) -> Option<Vec<u8>> {
+        self.node()?.serve_blocks(question)
     }
 
-    /// Works off an announcement of `sender`, or a repair. False once the database has failed.
-    fn exchange(&self, input: merkle::Input<Ids>, sender: &str) -> bool {
-        let mut fetcher = Fetcher::new(&self.announcer.peers, sender);
-        let announced = match &input {
-            merkle::Input::Announced(blocks) => blocks.clone(),
-            _ => Vec::new(),
+    fn greeting(&self) -> Option<Vec<u8>> {
+        self.node()?.greet_block_peer()
+    }
+}
+
+impl Upgrade for Service {
+    fn take_over(&self, question: &[u8], link: &mut Link) -> bool {
+        let Some(peer) = Handshake::decode(question) else {
+            return false;
         };
-        let done = self
-            .counter
-            .exchange(input, &mut fetcher, |merged, tell| match &self.trace {
-                Some(trace) => trace.merged(merged, tell),
-                None => tell(),
-            });
-        done.inspect(|exchanged| {
-            self.announcer.traffic.note(sender, exchanged);
-            let is_missing = |block: &Address| exchanged.missing.binary_search(block).is_ok();
-            let (missing, found): (Vec<_>, Vec<_>) = announced.into_iter().partition(is_missing);
-            // What is missing below a merged block, a repair fetches. These leave no trace (CTR-18).
-            if !missing.is_empty() {
-                locked(&self.late).insert(sender.to_owned(), missing);
-            }
-            // Who listens to this node need not listen to the sender. It ends with those who knew it.
-            if !exchanged.merged.is_empty() && !found.is_empty() {
-                self.announcer.send(&found);
-            }
-        })
-        .inspect_err(|error| (self.tell)(Event::Failed(error)))
-        .is_ok()
+        if let Some(node) = self.node()
+            && link.answer(&node.incarnation.to_be_bytes()).is_ok()
+        {
+            // The peer reports the end of the connection, and dials again.
+            let _ = node.transfer(link, peer.name, peer.incarnation, !peer.sends);
+        }
+        true
     }
 }
 
@@ -482,6 +576,11 @@ impl Network for Announcer {
     /// Nobody is asked here, where the counter would wait.
     fn fetch(&mut self, _: &Address) -> Option<Vec<u8>> {
         None
+    }
+
+    /// The node turns the block log on when a peer needs it.
+    fn needs_blocks(&self) -> bool {
+        false
     }
 }
 

@@ -18,6 +18,7 @@ use concord_systems::stats::{
 use thiserror::Error;
 
 use super::requests::{Recorded, RequestError};
+use crate::counter::archive::ExtraWrite;
 use crate::counter::network::Ids;
 use crate::error::Error;
 use crate::stats::{load_local, write_local};
@@ -44,7 +45,7 @@ pub struct Posts {
 
 impl Posts {
     pub(super) fn open(node: &str, recorded: Recorded) -> Result<Self, Error> {
-        let local = recorded.counter.read_beside(load_local)?;
+        let local = recorded.counter.locked().storage.disk.read(load_local)?;
         let disk = Disk {
             local,
             ..Disk::default()
@@ -60,6 +61,13 @@ impl Posts {
     /// # Errors
     /// If it is refused, or the store fails.
     pub fn act(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
+        let returned = self.stage(op)?;
+        self.recorded.commit()?;
+        Ok(returned)
+    }
+
+    /// Does what a user asks for, and leaves it to the next commit.
+    pub(super) fn stage(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let liked = match &op {
             Op::Like { tweet, .. } | Op::Unlike { tweet, .. } => Some(Arc::clone(tweet)),
             _ => None,
@@ -75,7 +83,7 @@ impl Posts {
         let mut returned = Ok(Returns::Nothing);
         for output in outputs {
             match output {
-                Output::Commit(changes) => self.keep(&changes)?,
+                Output::Commit(changes) => self.stage_changes(changes)?,
                 Output::Returned { result, .. } => returned = result,
                 _ => {}
             }
@@ -122,9 +130,8 @@ impl Posts {
         })
     }
 
-    /// Makes changes durable with the unit that they count.
-    fn keep(&self, changes: &[Change<Arc<str>>]) -> Result<(), PostError> {
-        let counter = &self.recorded.counter;
+    /// Stages changes together with the unit that they count.
+    fn stage_changes(&self, changes: Vec<Change<Arc<str>>>) -> Result<(), RequestError> {
         let counted = changes.iter().find_map(|change| match change {
             Change::Counter(stat, post, _) => Some(key(*stat, post)),
             _ => None,
@@ -135,17 +142,14 @@ impl Posts {
                 Change::Unlike(..) | Change::Unretweet(..) | Change::DeleteReply(..)
             )
         };
-        let (op, direction) = match changes.iter().any(takes_back) {
-            true => ("decrement", Direction::Decr),
-            false => ("increment", Direction::Incr),
+        let direction = match changes.iter().any(takes_back) {
+            true => Direction::Decr,
+            false => Direction::Incr,
         };
+        let write: Option<ExtraWrite> = Some(Box::new(move |to| write_local::<Ids>(to, &changes)));
         match counted {
-            Some(key) => self.recorded.request(op, key.as_str(), || {
-                counter.count_with(direction, &key, |to| write_local::<Ids>(to, changes))
-            })?,
-            None => counter
-                .keep_beside(|to| write_local::<Ids>(to, changes))
-                .map_err(RequestError::from)?,
+            Some(key) => self.recorded.stage(direction, key.as_str(), 1, write)?,
+            None => self.recorded.counter.locked().stage(None, write),
         }
         Ok(())
     }

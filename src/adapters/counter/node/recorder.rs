@@ -7,14 +7,12 @@
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use concord_systems::counter::Generation;
-use concord_systems::merkle::{Block, Entry};
-use data_encoding::HEXLOWER;
+use concord_systems::counter::transfer::Entries;
 use serde_json::{Value, json};
 
-use crate::counter::network::Ids;
 use crate::counter::shared::Durability;
 use crate::lines::after_last_line;
 use crate::threads::locked;
@@ -29,7 +27,7 @@ pub(super) struct Recorder {
 #[derive(Debug)]
 struct Writing {
     trace: File,
-    /// A write failed: what follows would be missing.
+    /// A write failed, so that what follows would be missing, or the life has ended.
     is_broken: bool,
 }
 
@@ -100,16 +98,12 @@ impl Recorder {
         &self,
         generation: Generation,
         durability: Durability,
-        entries: impl IntoIterator<Item = (Arc<str>, Entry<Ids>)>,
+        entries: &Entries,
     ) -> io::Result<()> {
-        let entries = entries.into_iter();
-        let entries: Value = entries
-            .map(|(key, entry)| entry_line(&key, &entry.value, entry.priority))
-            .collect();
         let args = json!({
             "generation": generation.to_string(),
             "durable": durability == Durability::EachIncrement,
-            "entries": entries,
+            "entries": to_json(entries),
         });
         self.step("start", args)
     }
@@ -137,32 +131,42 @@ impl Recorder {
     }
 
     /// Reads, and writes down what was read.
-    pub(super) fn read(&self, key: &str, read: impl FnOnce() -> u64) -> io::Result<u64> {
+    pub(super) fn read<E>(
+        &self,
+        key: &str,
+        read: impl FnOnce() -> Result<u64, E>,
+    ) -> io::Result<Result<u64, E>> {
         let mut writing = locked(&self.writing);
-        let value = read();
+        let value = match read() {
+            Ok(value) => value,
+            failed => return Ok(failed),
+        };
         let args = json!({"key": key, "node": self.node});
         writing.write(&format!("{},\"returns\":{value}}}\n", line("read", &args)))?;
-        Ok(value)
+        Ok(Ok(value))
     }
 
-    /// Blocks of others were merged; `tell` lets readers see them.
-    pub(super) fn merged(&self, blocks: &[Arc<Block<Ids>>], tell: &dyn Fn()) {
+    /// Runs a merge, and records the entries that it changed before any read can follow.
+    pub(super) fn merge(&self, merge: &mut dyn FnMut() -> Entries) {
         let mut writing = locked(&self.writing);
-        tell();
-        if !blocks.is_empty() {
-            let entries = blocks.iter();
-            let entries: Value = entries
-                .map(|block| entry_line(&block.key, &block.value, block.height))
-                .collect();
-            let args = json!({"entries": entries, "node": self.node});
+        let changed = merge();
+        if !changed.is_empty() {
+            let args = json!({"entries": to_json(&changed), "node": self.node});
             // The next request says that the trace is broken.
             let _ = writing.write(&done("merge", &args));
         }
     }
 
-    /// The node stopped in order.
-    pub(super) fn close(&self) -> io::Result<()> {
-        self.step("close", json!({}))
+    /// Runs the last commit, and ends the life with it. Later requests fail, since the trace could not hold them.
+    pub(super) fn close<E>(&self, commit: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
+        let mut writing = locked(&self.writing);
+        let committed = commit();
+        if committed.is_ok() {
+            // Without this line, the next life begins as after a crash.
+            let _ = writing.write(&done("close", &json!({"node": self.node})));
+        }
+        writing.is_broken = true;
+        committed
     }
 
     fn step(&self, op: &str, mut args: Value) -> io::Result<()> {
@@ -178,7 +182,9 @@ impl Recorder {
 impl Writing {
     fn write(&mut self, text: &str) -> io::Result<()> {
         if self.is_broken {
-            return Err(io::Error::other("an earlier step could not be written"));
+            return Err(io::Error::other(
+                "the node has stopped, or an earlier step could not be written",
+            ));
         }
         let written = self.trace.write_all(text.as_bytes());
         self.is_broken = written.is_err();
@@ -196,8 +202,11 @@ fn done(op: &str, args: &Value) -> String {
     format!("{},\"returns\":null}}\n", line(op, args))
 }
 
-fn entry_line(key: &str, value: &[u8], priority: u64) -> Value {
-    json!({"key": key, "value": HEXLOWER.encode(value), "priority": priority})
+fn to_json(entries: &Entries) -> Value {
+    let entries = entries.iter().map(|(key, version)| {
+        json!({"key": key, "value": format!("{:016x}", version.total), "priority": version.priority})
+    });
+    entries.collect()
 }
 
 /// Refuses what is no trace of this node. One whose first line was cut short is `new`.

@@ -3,14 +3,18 @@
 use std::io;
 use std::sync::Arc;
 
-use serde_json::json;
+use concord_systems::counter::{DataKey, Direction, MAX_AMOUNT};
+use concord_systems::stats::{Op, Returns};
+use serde_json::{Value, json};
 use thiserror::Error;
 
 use super::NodeCounter;
+use super::posts::{PostError, Posts};
 use super::recorder::Recorder;
-use crate::counter::archive::Store;
+use crate::counter::archive::{ExtraWrite, Store};
 use crate::counter::commit::CommitError;
 use crate::counter::failure::CallError;
+use crate::counter::shared::Durability;
 use crate::counter::writer::SharedWriter;
 
 /// Why a request failed.
@@ -26,14 +30,19 @@ pub enum RequestError {
         "the trace cannot be written: {0}; whether the request was applied, a read tells after the next start"
     )]
     Trace(#[from] io::Error),
+    /// The amount is above [`MAX_AMOUNT`].
+    #[error("amount {0} is above the maximum of {MAX_AMOUNT}; nothing was changed")]
+    Amount(u64),
 }
 
 /// Counts and reads, for one thread. With [`Durability::EachIncrement`](crate::Durability) counting waits until it is
-/// durable.
+/// durable. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
 #[derive(Debug)]
 pub struct Requests {
     pub(super) writer: SharedWriter<Store>,
     pub(super) recorded: Recorded,
+    /// Whether a staged request must be committed before it is acknowledged.
+    pub(super) needs_commit: bool,
 }
 
 impl Requests {
@@ -42,8 +51,11 @@ impl Requests {
     /// # Errors
     /// If it is counted and not known to be durable, or the trace cannot be written.
     pub fn increment(&mut self, key: &str) -> Result<(), RequestError> {
-        let Self { writer, recorded } = self;
-        recorded.request("increment", key, || writer.increment(key))
+        self.recorded.request(
+            "increment",
+            || json!({ "key": key }),
+            || self.writer.increment(key),
+        )
     }
 
     /// Lowers a counter by one (CTR-8).
@@ -51,8 +63,11 @@ impl Requests {
     /// # Errors
     /// As [`Requests::increment`].
     pub fn decrement(&mut self, key: &str) -> Result<(), RequestError> {
-        let Self { writer, recorded } = self;
-        recorded.request("decrement", key, || writer.decrement(key))
+        self.recorded.request(
+            "decrement",
+            || json!({ "key": key }),
+            || self.writer.decrement(key),
+        )
     }
 
     /// Returns once everything that was counted is durable.
@@ -60,11 +75,56 @@ impl Requests {
     /// # Errors
     /// As [`Requests::increment`].
     pub fn commit(&self) -> Result<(), RequestError> {
-        let Recorded { counter, trace } = &self.recorded;
-        match trace {
-            Some(trace) => Ok(trace.request("commit", json!({}), || counter.commit())??),
-            None => Ok(counter.commit()?),
+        self.recorded.commit()
+    }
+
+    /// Adds `amount` to one direction of a counter, without waiting for a commit. Reads see it at once. Call
+    /// [`Requests::flush`] before acknowledging it.
+    ///
+    /// # Errors
+    /// If the amount is above [`MAX_AMOUNT`], or the trace cannot be written.
+    pub fn stage(
+        &mut self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+    ) -> Result<(), RequestError> {
+        if amount > MAX_AMOUNT {
+            return Err(RequestError::Amount(amount));
         }
+        self.needs_commit |= self.recorded.counter.durability == Durability::EachIncrement;
+        if amount != 1 {
+            return self.recorded.stage(direction, key, amount, None);
+        }
+        self.recorded.count(direction, key, 1, || match direction {
+            Direction::Incr => self.writer.writer.increment(key),
+            Direction::Decr => self.writer.writer.decrement(key),
+        })
+    }
+
+    /// Like [`Posts::act`], without waiting for the commit. Call [`Requests::flush`] before acknowledging it.
+    ///
+    /// # Errors
+    /// As [`Posts::act`].
+    pub fn stage_action(
+        &mut self,
+        posts: &Posts,
+        op: Op<Arc<str>>,
+    ) -> Result<Returns<Arc<str>>, PostError> {
+        self.needs_commit = true;
+        posts.stage(op)
+    }
+
+    /// Returns once all staged requests are as durable as the node's [`Durability`] promises.
+    ///
+    /// # Errors
+    /// As [`Requests::increment`].
+    pub fn flush(&mut self) -> Result<(), RequestError> {
+        if self.needs_commit {
+            self.commit()?;
+            self.needs_commit = false;
+        }
+        Ok(())
     }
 
     /// The value of a counter (CTR-9).
@@ -84,25 +144,62 @@ pub(super) struct Recorded {
 }
 
 impl Recorded {
-    /// Runs a request that counts under a key.
-    pub(super) fn request<E>(
+    /// Runs a request that returns nothing.
+    fn request<E>(
         &self,
         op: &str,
-        key: &str,
+        args: impl FnOnce() -> Value,
         run: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), RequestError>
     where
         RequestError: From<E>,
     {
         match &self.trace {
-            Some(trace) => Ok(trace.request(op, json!({ "key": key }), run)??),
+            Some(trace) => Ok(trace.request(op, args(), run)??),
             None => Ok(run()?),
         }
     }
 
+    /// Runs a count that a later commit makes durable.
+    fn count(
+        &self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+        count: impl FnOnce(),
+    ) -> Result<(), RequestError> {
+        let op = match direction {
+            Direction::Incr => "increment",
+            Direction::Decr => "decrement",
+        };
+        let args = || json!({"key": key, "by": amount, "deferred": true});
+        self.request(op, args, || {
+            count();
+            Ok::<_, RequestError>(())
+        })
+    }
+
+    /// Stages a count, and a write that becomes durable together with it.
+    pub(super) fn stage(
+        &self,
+        direction: Direction,
+        key: &str,
+        amount: u64,
+        write: Option<ExtraWrite>,
+    ) -> Result<(), RequestError> {
+        let count = ((direction, DataKey::new(key)), amount);
+        self.count(direction, key, amount, || {
+            self.counter.locked().stage(Some(count), write)
+        })
+    }
+
+    pub(super) fn commit(&self) -> Result<(), RequestError> {
+        self.request("commit", || json!({}), || self.counter.commit())
+    }
+
     pub(super) fn read(&self, key: &str) -> Result<u64, RequestError> {
         match &self.trace {
-            Some(trace) => Ok(trace.read(key, || self.counter.read(key))?),
+            Some(trace) => Ok(trace.read(key, || self.counter.try_read(key))??),
             None => Ok(self.counter.try_read(key)?),
         }
     }

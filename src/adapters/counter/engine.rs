@@ -1,0 +1,399 @@
+//! The part of a shared counter that its lock guards. It drives [`Replica`] on a disk.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar, Mutex};
+
+use concord_systems::counter::shell::{Counted, Live};
+use concord_systems::counter::transfer::{
+    Entries, Incarnation, Message, Replica, Reply, Table as _, Ticket, Update,
+};
+use concord_systems::counter::{DataKey, Direction};
+use concord_systems::machine::Machine as _;
+use concord_systems::merkle::driver::Backend;
+use concord_systems::merkle::{self, Disk, Write};
+
+use super::archive::ExtraWrite;
+use super::exchange::{Progress, Source, walk};
+use super::failure::{Applied, CallError};
+use super::network::{Address, Ids, Network};
+use super::storage::Storage;
+use super::ticket;
+use crate::merkle::codec::{encode_block, sha256};
+
+type Sum = (Direction, DataKey);
+
+/// An engine, and what threads use without its lock.
+pub(super) struct Guarded<B: Backend<Disk<Ids>, Write<Ids>>, N> {
+    pub(super) engine: Mutex<Engine<B, N>>,
+    pub(super) signals: Arc<Signals>,
+}
+
+#[derive(Default)]
+pub(super) struct Signals {
+    /// Notified when there may be a new message for a peer, or a peer has replied.
+    pub(super) changed: Condvar,
+    /// Whether [`Engine::stage`] was called since the last commit.
+    pub(super) has_staged: AtomicBool,
+}
+
+pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
+    pub(super) replica: Replica<Address>,
+    pub(super) storage: Storage<B>,
+    pub(super) network: N,
+    live: Live,
+    signals: Arc<Signals>,
+    /// The part of each live total that is in the table.
+    committed: HashMap<Sum, u64>,
+    /// Amounts and writes for the next commit.
+    staged: BTreeMap<Sum, u64>,
+    staged_writes: Vec<ExtraWrite>,
+    pub(super) retention: Retention,
+    pub(super) ticket: TicketState,
+    /// Whether a failure may have left memory ahead of the disk.
+    pub(super) is_stopped: bool,
+}
+
+/// Whether the block log is kept (CTR-26).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Retention {
+    /// The next write prunes it.
+    Unused,
+    /// It was pruned, or the backend cannot prune.
+    Pruned,
+    /// It is kept until the node's last block peer is gone.
+    ForPeers,
+    /// It is kept until the counter is closed, because the program uses it.
+    ForCaller,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum TicketState {
+    NotWanted,
+    Wanted,
+    Issued(Ticket),
+}
+
+impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
+    pub(super) fn new(
+        (storage, replica): (Storage<B>, Replica<Address>),
+        network: N,
+        live: Live,
+        signals: Arc<Signals>,
+    ) -> Self {
+        Self {
+            replica,
+            storage,
+            network,
+            live,
+            signals,
+            committed: HashMap::new(),
+            staged: BTreeMap::new(),
+            staged_writes: Vec::new(),
+            retention: Retention::Unused,
+            ticket: TicketState::NotWanted,
+            is_stopped: false,
+        }
+    }
+
+    pub(super) fn ensure_running(&self) -> Result<(), CallError<B::Error>> {
+        if self.is_stopped {
+            Err(CallError::Stopped)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn stop(&mut self, applied: Applied, source: B::Error) -> CallError<B::Error> {
+        self.is_stopped = true;
+        CallError::Database { applied, source }
+    }
+
+    /// Stops the counter if an operation that applied nothing has failed.
+    fn check<T>(&mut self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
+        result.map_err(|source| self.stop(Applied::No, source))
+    }
+
+    /// Loads the sums of a key, which readers then get without the lock.
+    pub(super) fn load(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
+        let mut sums = [0; 2];
+        for direction in [Direction::Incr, Direction::Decr] {
+            let stored = self.check(Replica::<Address>::sum(&self.storage, direction, key))?;
+            let sum = (direction, key.clone());
+            let [committed, staged] =
+                [self.committed.get(&sum), self.staged.get(&sum)].map(|part| *part.unwrap_or(&0));
+            sums[direction as usize] = stored.wrapping_sub(committed).wrapping_add(staged);
+        }
+        self.live.load(key, sums);
+        Ok(())
+    }
+
+    /// Returns whether the store has a log and entries of other nodes, and so is replicated by blocks.
+    pub(super) fn has_merged_blocks(&self) -> Result<bool, B::Error> {
+        let (node, mut has_others) = (&*self.replica.config().node, false);
+        if !self.heads().is_empty() {
+            self.storage.scan("", &mut |key, _| {
+                has_others = key
+                    .rsplit('/')
+                    .nth(1)
+                    .is_some_and(|writer| !writer.is_empty() && writer != node);
+                if has_others {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+        }
+        Ok(has_others)
+    }
+
+    /// Returns all entries.
+    pub(super) fn entries(&self) -> Result<Entries, B::Error> {
+        let mut entries = Entries::default();
+        self.storage.scan("", &mut |key, version| {
+            assert!(entries.try_push(key, version), "a scan ascends");
+            ControlFlow::Continue(())
+        })?;
+        Ok(entries)
+    }
+
+    /// Counts an amount at once for readers, and leaves it to the next commit together with `write`.
+    ///
+    /// Live counts only grow by ones, which is what makes their reads atomic. Larger amounts take this way instead.
+    pub(super) fn stage(&mut self, count: Option<(Sum, u64)>, write: Option<ExtraWrite>) {
+        if let Some((sum, amount)) = count.filter(|(_, amount)| *amount > 0) {
+            self.live.raise(&sum.1, sum.0, amount);
+            let staged = self.staged.entry(sum).or_default();
+            *staged = staged.wrapping_add(amount);
+        }
+        self.staged_writes.extend(write);
+        self.signals.has_staged.store(true, Ordering::SeqCst);
+    }
+
+    /// Makes these live totals and everything staged durable, in one transaction.
+    pub(super) fn commit(&mut self, totals: &[Counted]) -> Result<(), CallError<B::Error>> {
+        self.prepare_write()?;
+        if let TicketState::Issued(issued) = self.ticket {
+            self.ticket = TicketState::Wanted;
+            if !ticket::revoke(issued) {
+                self.is_stopped = true;
+                return Err(CallError::Outdated);
+            }
+        }
+        let mut increases = Vec::from_iter(std::mem::take(&mut self.staged));
+        increases.extend(totals.iter().map(|(sum, total)| {
+            let before = self.committed.insert(sum.clone(), *total);
+            (sum.clone(), total.wrapping_sub(before.unwrap_or(0)))
+        }));
+        let update = self.replica.commit(increases, &self.storage, sha256);
+        let update = self.check(update)?;
+        let extra = std::mem::take(&mut self.staged_writes);
+        self.write(update.writes, extra, update.head)?;
+        self.signals.has_staged.store(false, Ordering::SeqCst);
+        Ok(())
+    }
+
+    /// Prunes a log that nobody uses, before a write would add to it.
+    fn prepare_write(&mut self) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        if self.retention == Retention::Unused {
+            self.prune()?;
+        }
+        Ok(())
+    }
+
+    /// Removes the block log, if the backend can. No exchange may be in progress.
+    pub(super) fn prune(&mut self) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        let is_pruned = self.storage.disk.prune();
+        if self.check(is_pruned)? {
+            self.replica.pruned();
+        }
+        self.retention = Retention::Pruned;
+        self.signals.changed.notify_all();
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        writes: Vec<Write<Ids>>,
+        extra: Vec<ExtraWrite>,
+        head: Option<Address>,
+    ) -> Result<(), CallError<B::Error>> {
+        let written = self.storage.write(writes, extra);
+        written.map_err(|(applied, source)| self.stop(applied, source))?;
+        if let Some(head) = head {
+            self.storage.release(&mut self.replica);
+            // A failed announcement is repeated by the timer.
+            let _ = self.network.announce(&[head]);
+        }
+        self.signals.changed.notify_all();
+        Ok(())
+    }
+
+    /// Makes a merge durable, then visible to readers. Returns the entries that changed.
+    fn apply_merge(&mut self, update: Update<Address>) -> Result<Entries, CallError<B::Error>> {
+        let Update {
+            writes,
+            changes,
+            head,
+            ..
+        } = update;
+        let written = self.write(writes, Vec::new(), head);
+        written.map_err(CallError::partly_applied)?;
+        for ((direction, key), increase) in &changes.increases {
+            self.live.raise(key, *direction, *increase);
+        }
+        if self.replica.is_forked(&changes.entries) {
+            self.is_stopped = true;
+            return Err(CallError::Outdated);
+        }
+        Ok(changes.entries)
+    }
+
+    /// Returns the next message for a peer.
+    pub(super) fn next_message(
+        &mut self,
+        peer: Incarnation,
+    ) -> Result<Option<Message>, CallError<B::Error>> {
+        self.ensure_running()?;
+        let message = self.replica.next_message(peer, &self.storage);
+        self.check(message)
+    }
+
+    /// Handles a peer's message. Returns the entries that changed, and the reply.
+    pub(super) fn receive(
+        &mut self,
+        origin: (&str, u64, Incarnation),
+        message: Message,
+    ) -> Result<(Entries, Reply), CallError<B::Error>> {
+        match &message {
+            Message::Merge { entries, .. } if !entries.is_empty() => self.prepare_write()?,
+            _ => self.ensure_running()?,
+        }
+        let received = self.replica.receive(origin, message, &self.storage, sha256);
+        let (update, reply) = self.check(received)?;
+        Ok((self.apply_merge(update)?, reply))
+    }
+
+    /// Turns the block log on, and keeps it at least as long as `retention` says.
+    pub(super) fn keep_blocks(&mut self, retention: Retention) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        if self.retention != Retention::ForCaller {
+            self.retention = retention;
+        }
+        if self.replica.is_logging() {
+            Ok(())
+        } else {
+            self.export()
+        }
+    }
+
+    /// Like [`Engine::keep_blocks`] for good, on a counter that is being opened.
+    pub(super) fn keep_blocks_from_open(&mut self) -> Result<(), B::Error> {
+        self.retention = Retention::ForCaller;
+        if !self.replica.is_logging() {
+            self.storage.export(&mut self.replica)?;
+        }
+        Ok(())
+    }
+
+    /// Writes all entries as blocks, and announces them.
+    pub(super) fn export(&mut self) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        let head = self.storage.export(&mut self.replica);
+        let head = self.check(head)?;
+        let _ = self.network.announce(&[head]);
+        Ok(())
+    }
+
+    /// See [`Replica::set_block_peer`].
+    pub(super) fn set_block_peer(
+        &mut self,
+        peer: &str,
+        uses_blocks: bool,
+    ) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        let update = self.replica.set_block_peer(peer, uses_blocks, sha256);
+        self.write(update.writes, Vec::new(), update.head)
+    }
+
+    /// See [`Replica::age_withheld`].
+    pub(super) fn age_withheld(&mut self, max_age: u32) -> Result<(), CallError<B::Error>> {
+        self.ensure_running()?;
+        let update = self.replica.age_withheld(max_age, sha256);
+        self.write(update.writes, Vec::new(), update.head)
+    }
+
+    pub(super) fn heads(&self) -> Vec<Address> {
+        self.replica.blocks().disk().heads.keys().copied().collect()
+    }
+
+    /// Returns the heads that the re-announcement timer should announce now (spec section 6).
+    pub(super) fn announcements(&mut self) -> Vec<Address> {
+        let heads = self.replica.blocks().unannounced();
+        self.replica
+            .blocks_mut()
+            .step(merkle::Input::Reannounce, &mut Vec::new());
+        heads
+    }
+
+    /// Returns the bytes of a stored block.
+    pub(super) fn block(&self, address: &Address) -> Option<Vec<u8>> {
+        match self.replica.blocks().disk().blocks.get(address) {
+            Some(block) => Some(encode_block(block)),
+            None => (self.storage.archive.as_ref()?.block)(&self.storage.disk, address),
+        }
+    }
+
+    /// Continues an announcement or a repair until it needs a block that is not at hand, or ends. Returns the entries
+    /// that changed. The log must be on.
+    pub(super) fn advance(
+        &mut self,
+        input: merkle::Input<Ids>,
+        from: &mut impl Source,
+    ) -> Result<(Entries, Progress), CallError<B::Error>> {
+        self.ensure_running()?;
+        let walked = walk(input, from, |input| {
+            let log = self.replica.blocks_mut();
+            if let Some(archive) = &self.storage.archive {
+                let mut lookups = log.lookups(&input);
+                // The join with the table decides which entries change.
+                lookups.keys.clear();
+                log.supply((archive.records)(&self.storage.disk, &lookups)?);
+            }
+            let mut outputs = Vec::new();
+            log.step(input, &mut outputs);
+            Ok(outputs)
+        });
+        let (writes, progress) = self.check(walked)?;
+        let update = self.replica.merge_blocks(writes, &self.storage, sha256);
+        let update = self.check(update)?;
+        let changed = self.apply_merge(update)?;
+        self.storage.release(&mut self.replica);
+        Ok((changed, progress))
+    }
+}
+
+impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
+    /// Lets the next process resume this generation, if that was requested. A later commit takes the right back.
+    pub(super) fn issue_ticket(&mut self) {
+        if let (TicketState::Wanted, false, Some(archive)) =
+            (self.ticket, self.is_stopped, &self.storage.archive)
+        {
+            // After a failure, the next process starts a new generation, which loses nothing.
+            if let Ok(Some(ticket)) =
+                (archive.issue_ticket)(&mut self.storage.disk, self.replica.config().generation)
+            {
+                self.ticket = TicketState::Issued(ticket);
+            }
+        }
+    }
+}
+
+impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for Engine<B, N> {
+    fn drop(&mut self) {
+        self.issue_ticket();
+    }
+}

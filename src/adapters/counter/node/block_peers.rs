@@ -1,0 +1,203 @@
+//! Replication with peers that know only blocks, as release ce9eec1 does, and pruning once they are gone (CTR-26).
+
+use std::convert::Infallible;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
+
+use concord_systems::broadcast::TOPIC;
+use concord_systems::merkle::Input;
+
+use super::blocks::{Fetcher, announced, announcement};
+use super::transfer::Session;
+use super::{Event, Shared};
+use crate::counter::engine::Retention;
+use crate::counter::failure::CallError;
+use crate::counter::network::{Address, Ids};
+use crate::net::tls::ConnectionError;
+use crate::peers::{Attempt, Link};
+use crate::threads::locked;
+
+impl Shared {
+    /// Listens to a peer's announcements until the connection ends.
+    pub(super) fn hear_blocks(
+        &self,
+        peer: &str,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Infallible, ConnectionError> {
+        let (mut link, _permit) = attempt.listen(TOPIC)?;
+        let _heard = attempt.succeeded();
+        let noted = self.counter.locked().set_block_peer(peer, true);
+        noted.map_err(|error| self.fail(&error))?;
+        let session = Session::open(self, peer);
+        self.has_met_block_peer.store(true, Relaxed);
+        let (mut dropped, mut greeted_at) = (self.announcer.traffic.dropped(), Instant::now());
+        self.merge_greeting(&mut link, peer)?;
+        loop {
+            session.set_depth(locked(&self.late).is_empty().then_some(u8::MAX));
+            self.postpone_pruning();
+            if let Some(message) = link.read()? {
+                self.inbox.receive(message);
+            }
+            // The inbox may have dropped this peer's latest heads. A new connection begins with all of them.
+            if self.announcer.traffic.dropped() != dropped
+                && greeted_at.elapsed() >= self.limits.connections.heartbeat
+            {
+                (dropped, greeted_at) = (self.announcer.traffic.dropped(), Instant::now());
+                let (mut link, _permit) = attempt.listen(TOPIC)?;
+                self.merge_greeting(&mut link, peer)?;
+            }
+        }
+    }
+
+    /// Merges the first frame of a connection, which has all heads of the peer, or is a heartbeat if it has none.
+    fn merge_greeting(&self, link: &mut Link, peer: &str) -> Result<(), ConnectionError> {
+        let greeting = link.read()?;
+        let Some((_, heads)) = greeting.as_deref().and_then(announced) else {
+            return Ok(());
+        };
+        self.exchange(Input::Announced(heads), peer)
+            .map_err(|error| self.fail(&error))
+    }
+
+    /// Turns the block log on for a peer that begins to listen, and returns the announcement of its heads.
+    pub(super) fn greet_block_peer(&self) -> Option<Vec<u8>> {
+        self.has_met_block_peer.store(true, Relaxed);
+        self.postpone_pruning();
+        let mut engine = self.counter.locked();
+        engine.replica.block_peer_connected();
+        let kept = engine.keep_blocks(Retention::ForPeers);
+        let heads = engine.heads();
+        drop(engine);
+        kept.map_err(|error| self.fail(&error)).ok()?;
+        (!heads.is_empty()).then(|| announcement("", &heads))
+    }
+
+    /// Handles a request for a block that is not here (CTR-27).
+    pub(super) fn note_unknown_block(&self) {
+        let mut engine = self.counter.locked();
+        let exported = if engine.replica.exports_for_unknown_block() {
+            engine.export()
+        } else {
+            Ok(())
+        };
+        drop(engine);
+        if let Err(error) = exported {
+            self.fail(&error);
+        }
+    }
+
+    /// Processes the queued announcements, until the node stops.
+    pub(super) fn merge_announcements(&self) -> Result<(), CallError> {
+        let traffic = &self.announcer.traffic;
+        while let Ok(taken) = self.inbox.blocking_next(None) {
+            let waiting = self.inbox.inspect(|channel| channel.pending().len());
+            traffic.queued.store(waiting as u64, Relaxed);
+            traffic.heard.fetch_add(1, Relaxed);
+            traffic.dropped.fetch_add(taken.missed, Relaxed);
+            if let Some((sender, blocks)) = taken.message.as_deref().and_then(announced) {
+                self.exchange(Input::Announced(blocks), sender)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Prunes, repairs and announces again, until the node stops.
+    pub(super) fn run_timers(&self) -> Result<(), CallError> {
+        let mut last_announcement = Instant::now();
+        let period = self.limits.repair.min(self.limits.reannounce);
+        // By this age, every running peer has been dialed again.
+        let max_age = (2 * self.limits.connections.longest_pause)
+            .div_duration_f64(period)
+            .ceil() as u32;
+        while self.stop.pause(period) {
+            if let Some(error) = self.counter.failure() {
+                (self.tell)(Event::Failed(error));
+                break;
+            }
+            if self.announcer.peers.has_listeners(TOPIC) {
+                self.postpone_pruning();
+            }
+            self.prune_if(|| Instant::now() >= *locked(&self.prune_at))?;
+            if self.counter.needs_repair() {
+                let inputs = self.counter.locked().replica.repair_inputs();
+                for input in inputs {
+                    self.exchange(input, "")?;
+                }
+            }
+            // Each stays listed while it is fetched, so the node does not appear complete meanwhile.
+            let late = locked(&self.late).clone();
+            for (sender, blocks) in late {
+                self.exchange(Input::Announced(blocks), &sender)?;
+            }
+            if let Ok(_exchange) = self.counter.exchange.try_lock()
+                && self.inbox.inspect(|channel| channel.pending().len() == 0)
+            {
+                self.counter.locked().age_withheld(max_age)?;
+            }
+            if last_announcement.elapsed() >= self.limits.reannounce {
+                last_announcement = Instant::now();
+                let heads = self.counter.locked().announcements();
+                if !heads.is_empty() {
+                    self.announcer.send(&heads);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps the log for another period. A peer is heard at least at every heartbeat, and a restart may take longer.
+    fn postpone_pruning(&self) {
+        let period = self
+            .limits
+            .reannounce
+            .max(3 * self.limits.connections.heartbeat);
+        *locked(&self.prune_at) = Instant::now() + period;
+    }
+
+    /// Prunes a log that is kept only for peers, if `is_due` holds while no exchange is in progress.
+    pub(super) fn prune_if(&self, is_due: impl FnOnce() -> bool) -> Result<(), CallError> {
+        let Ok(_exchange) = self.counter.exchange.try_lock() else {
+            return Ok(());
+        };
+        let mut engine = self.counter.locked();
+        if engine.retention == Retention::ForPeers && is_due() {
+            engine.prune()?;
+            locked(&self.late).clear();
+            locked(&self.announcer.traffic.behind).clear();
+        }
+        Ok(())
+    }
+
+    /// Processes an announcement of `sender`, or a repair if `sender` is empty.
+    fn exchange(&self, input: Input<Ids>, sender: &str) -> Result<(), CallError> {
+        let mut fetcher = Fetcher::new(&self.announcer.peers, sender);
+        let announced = match &input {
+            Input::Announced(blocks) => blocks.clone(),
+            _ => Vec::new(),
+        };
+        let observer = &|merge: &mut dyn FnMut() -> _| self.observe(merge);
+        let exchanged =
+            self.counter
+                .exchange(input, &mut fetcher, Retention::ForPeers, observer)?;
+        self.announcer.traffic.note(sender, &exchanged);
+        if sender.is_empty() {
+            return Ok(());
+        }
+        let is_missing = |block: &Address| exchanged.missing.binary_search(block).is_ok();
+        let (missing, found): (Vec<_>, Vec<_>) = announced.into_iter().partition(is_missing);
+        // A repair finds what is missing below a merged block. An announced block leaves no such trace (CTR-18).
+        let mut late = locked(&self.late);
+        if !missing.is_empty() {
+            late.insert(sender.to_owned(), missing);
+        } else if let Some(blocks) = late.get_mut(sender) {
+            blocks.retain(|block| !found.contains(block));
+        }
+        late.retain(|_, blocks| !blocks.is_empty());
+        drop(late);
+        // Listeners of this node need not listen to the sender.
+        if !exchanged.merged.is_empty() && !found.is_empty() {
+            self.announcer.send(&found);
+        }
+        Ok(())
+    }
+}

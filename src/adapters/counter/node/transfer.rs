@@ -1,0 +1,230 @@
+//! The connections that carry state (spec section 12).
+//!
+//! A node dials each peer twice, once to receive and once to send, so one `--peer` replicates both ways. On each
+//! connection the sender writes one message and waits for its reply. An empty frame is a heartbeat.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
+use concord_systems::counter::transfer::{Incarnation, Message};
+
+use super::wire::{self, Handshake};
+use super::{Event, Shared};
+use crate::counter::failure::CallError;
+use crate::net::tls::{ConnectionError, failed};
+use crate::peers::{Attempt, Link};
+
+/// The topic under which senders count as listeners. Nothing is published on it.
+const TOPIC: &str = "state";
+
+/// The maximum time that a shutdown waits for peers to acknowledge the last changes.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A connection with a peer. The node is incomplete until some connection with that peer has reported a depth.
+pub(super) struct Session<'a> {
+    node: &'a Shared,
+    peer: &'a str,
+    number: u64,
+}
+
+impl<'a> Session<'a> {
+    pub(super) fn open(node: &'a Shared, peer: &'a str) -> Self {
+        let number = node.sessions.fetch_add(1, Relaxed);
+        let session = Self { node, peer, number };
+        session.set_depth(None);
+        session
+    }
+
+    pub(super) fn set_depth(&self, depth: Option<u8>) {
+        let counter = &self.node.counter;
+        counter
+            .locked()
+            .replica
+            .set_depth(self.peer, self.number, depth);
+        counter.guarded.signals.changed.notify_all();
+    }
+}
+
+impl Drop for Session<'_> {
+    fn drop(&mut self) {
+        let mut engine = self.node.counter.locked();
+        engine.replica.stop_receiving(self.peer, self.number);
+        self.node.ended_sessions.fetch_add(1, Relaxed);
+        self.node.counter.guarded.signals.changed.notify_all();
+    }
+}
+
+impl Shared {
+    /// Dials a peer and runs one direction of the transfer. A peer without state transfer is heard by blocks instead.
+    pub(super) fn dial(
+        &self,
+        peer: &str,
+        sends: bool,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Infallible, ConnectionError> {
+        let handshake = Handshake {
+            sends,
+            incarnation: self.incarnation,
+            name: &self.announcer.name,
+        };
+        match attempt.upgrade(&handshake.encode())? {
+            Some((answer, (mut link, _permit))) => {
+                let incarnation = answer.try_into().map_err(|_| malformed("an incarnation"))?;
+                let _heard = attempt.succeeded();
+                self.transfer(
+                    &mut link,
+                    peer,
+                    Incarnation::from_be_bytes(incarnation),
+                    sends,
+                )
+            }
+            None if sends => Err(malformed("an incarnation")),
+            None => self.hear_blocks(peer, attempt),
+        }
+    }
+
+    /// Runs one direction of the transfer, until the connection ends.
+    pub(super) fn transfer(
+        &self,
+        link: &mut Link,
+        peer: &str,
+        incarnation: Incarnation,
+        sends: bool,
+    ) -> Result<Infallible, ConnectionError> {
+        let noted = self.counter.locked().set_block_peer(peer, false);
+        noted.map_err(|error| self.fail(&error))?;
+        let session = Session::open(self, peer);
+        if !sends {
+            return self.receive(link, &session, incarnation);
+        }
+        let mut listener = None;
+        let ended = self.send(link, incarnation, || {
+            listener = Some(self.announcer.peers.count_listener(TOPIC))
+        });
+        if listener.is_some() {
+            self.counter.locked().replica.stop_sending(incarnation);
+        }
+        ended
+    }
+
+    /// Sends messages and heartbeats. If two nodes dial each other, the second connection stands by until the first
+    /// ends. Calls `on_start` once this connection is the active one.
+    fn send(
+        &self,
+        link: &mut Link,
+        peer: Incarnation,
+        mut on_start: impl FnMut(),
+    ) -> Result<Infallible, ConnectionError> {
+        let (limits, changed) = (
+            self.limits.connections,
+            &self.counter.guarded.signals.changed,
+        );
+        link.limit(limits.timeouts.progress)?;
+        let (mut is_active, mut ended_sessions) = (false, self.ended_sessions.load(Relaxed));
+        loop {
+            let heartbeat_at = Instant::now() + limits.heartbeat;
+            let mut engine = self.counter.locked();
+            let message = loop {
+                if !is_active && engine.replica.start_sending(peer) {
+                    is_active = true;
+                    on_start();
+                }
+                let message = if is_active {
+                    engine.next_message(peer)
+                } else {
+                    Ok(None)
+                };
+                // When another connection ends, its peer may have restarted. A heartbeat finds out at once.
+                let ended = self.ended_sessions.load(Relaxed);
+                let is_suspect = std::mem::replace(&mut ended_sessions, ended) != ended;
+                let timeout = heartbeat_at.saturating_duration_since(Instant::now());
+                if !matches!(message, Ok(None))
+                    || is_suspect
+                    || timeout.is_zero()
+                    || self.stop.is_set()
+                {
+                    break message;
+                }
+                (engine, _) = changed
+                    .wait_timeout(engine, timeout)
+                    .unwrap_or_else(PoisonError::into_inner);
+            };
+            drop(engine);
+            let message = message.map_err(|error| self.fail(&error))?;
+            link.write(&message.as_ref().map(wire::encode).unwrap_or_default())?;
+            let reply = link.read()?.unwrap_or_default();
+            if let Some(message) = message {
+                self.announcer
+                    .traffic
+                    .entries_sent
+                    .fetch_add(entry_count(&message), Relaxed);
+                self.counter
+                    .locked()
+                    .replica
+                    .replied(peer, &wire::decode_reply(&reply));
+                changed.notify_all();
+            }
+        }
+    }
+
+    fn receive(
+        &self,
+        link: &mut Link,
+        session: &Session<'_>,
+        peer: Incarnation,
+    ) -> Result<Infallible, ConnectionError> {
+        let traffic = &self.announcer.traffic;
+        link.limit(3 * self.limits.connections.heartbeat)?;
+        loop {
+            let mut reply = Vec::new();
+            if let Some(frame) = link.read()? {
+                let message =
+                    wire::decode(&frame).ok_or_else(|| malformed("digests or entries"))?;
+                traffic
+                    .entries_received
+                    .fetch_add(entry_count(&message), Relaxed);
+                let origin = (session.peer, session.number, peer);
+                let received = self.counter.merge(&|merge| self.observe(merge), |engine| {
+                    engine.receive(origin, message)
+                });
+                reply = received.map_err(|error| self.fail(&error))?;
+            }
+            link.write(&wire::encode_reply(&reply))?;
+        }
+    }
+
+    /// Waits briefly until all connected peers have acknowledged all entries.
+    pub(super) fn drain(&self) {
+        let changed = &self.counter.guarded.signals.changed;
+        drop(
+            changed.wait_timeout_while(self.counter.locked(), DRAIN_TIMEOUT, |engine| {
+                !engine.is_stopped && !engine.replica.is_drained()
+            }),
+        );
+    }
+
+    /// Reports a failure of the store, unless it follows from an earlier one, and returns an error for the connection.
+    pub(super) fn fail(&self, error: &CallError) -> ConnectionError {
+        if !matches!(error, CallError::Stopped) {
+            (self.tell)(Event::Failed(error));
+        }
+        failed("using the store")(io::Error::other(error.to_string()))
+    }
+}
+
+fn entry_count(message: &Message) -> u64 {
+    match message {
+        Message::Compare(_) => 0,
+        Message::Merge { entries, .. } => entries.len() as u64,
+    }
+}
+
+fn malformed(expected: &'static str) -> ConnectionError {
+    ConnectionError::Malformed {
+        found: "a frame that cannot be decoded".to_owned(),
+        expected,
+    }
+}

@@ -1,0 +1,183 @@
+//! The bytes of state transfer. Numbers are big-endian, and each text follows its length in four bytes.
+
+use concord_systems::counter::transfer::{
+    Entries, Incarnation, Message, RangeDigest, Reply, Version,
+};
+
+/// Begins the question that turns a connection into a transfer. Release ce9eec1 answers that it has no such block.
+const PROTOCOL: &[u8] = b"concord-state/1";
+
+const COMPARE: u8 = 1;
+const MERGE: u8 = 2;
+const MERGE_WITH_DEPTH: u8 = 3;
+
+/// The first question on a connection. The answer is the incarnation of the other node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Handshake<'a> {
+    /// Whether the node that dialed is the sender.
+    pub(super) sends: bool,
+    pub(super) incarnation: Incarnation,
+    pub(super) name: &'a str,
+}
+
+impl<'a> Handshake<'a> {
+    pub(super) fn encode(self) -> Vec<u8> {
+        [
+            PROTOCOL,
+            &[self.sends.into()],
+            &self.incarnation.to_be_bytes(),
+            self.name.as_bytes(),
+        ]
+        .concat()
+    }
+
+    pub(super) fn decode(bytes: &'a [u8]) -> Option<Self> {
+        let mut rest = bytes.strip_prefix(PROTOCOL)?;
+        Some(Self {
+            sends: take(&mut rest)? == [1],
+            incarnation: number(&mut rest)?,
+            name: str::from_utf8(rest).ok().filter(|name| name.len() <= 255)?,
+        })
+    }
+}
+
+pub(super) fn encode(message: &Message) -> Vec<u8> {
+    let mut out = Vec::new();
+    match message {
+        Message::Compare(ranges) => {
+            out.push(COMPARE);
+            for range in ranges {
+                put_text(&range.first, &mut out);
+                put_text(&range.last, &mut out);
+                out.extend(range.len.to_be_bytes());
+                out.extend(range.digest);
+            }
+        }
+        Message::Merge { entries, depth } => {
+            out.push(if depth.is_some() {
+                MERGE_WITH_DEPTH
+            } else {
+                MERGE
+            });
+            out.extend(depth);
+            for (key, version) in entries.iter() {
+                put_text(key, &mut out);
+                out.extend(version.priority.to_be_bytes());
+                out.extend(version.total.to_be_bytes());
+            }
+        }
+    }
+    out
+}
+
+/// Returns the message that has exactly these bytes, if there is one.
+pub(super) fn decode(mut rest: &[u8]) -> Option<Message> {
+    let rest = &mut rest;
+    let depth = match take(rest)? {
+        [COMPARE] => {
+            let mut ranges = Vec::new();
+            while !rest.is_empty() {
+                ranges.push(RangeDigest {
+                    first: text(rest)?.to_owned(),
+                    last: text(rest)?.to_owned(),
+                    len: number(rest)?,
+                    digest: take(rest)?,
+                });
+            }
+            return Some(Message::Compare(ranges));
+        }
+        [MERGE] => None,
+        [MERGE_WITH_DEPTH] => Some(u8::from_be_bytes(take(rest)?)),
+        _ => return None,
+    };
+    let mut entries = Entries::default();
+    while !rest.is_empty() {
+        let (key, priority, total) = (text(rest)?, number(rest)?, number(rest)?);
+        entries
+            .try_push(key, Version { priority, total })
+            .then_some(())?;
+    }
+    Some(Message::Merge { entries, depth })
+}
+
+pub(super) fn encode_reply(reply: &Reply) -> Vec<u8> {
+    reply.iter().map(|differs| u8::from(*differs)).collect()
+}
+
+pub(super) fn decode_reply(bytes: &[u8]) -> Reply {
+    bytes.iter().map(|byte| *byte != 0).collect()
+}
+
+fn put_text(text: &str, out: &mut Vec<u8>) {
+    // A frame of this size is refused when it is written.
+    out.extend(u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes());
+    out.extend(text.as_bytes());
+}
+
+fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
+    rest.split_off(..N)?.try_into().ok()
+}
+
+fn number(rest: &mut &[u8]) -> Option<u64> {
+    take(rest).map(u64::from_be_bytes)
+}
+
+fn text<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {
+    let len = u32::from_be_bytes(take(rest)?) as usize;
+    str::from_utf8(rest.split_off(..len)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn messages() -> impl Strategy<Value = Message> {
+        let range = (".{0,9}", ".{0,9}", any::<u64>(), any::<[u8; 16]>());
+        let range = range.prop_map(|(first, last, len, digest)| RangeDigest {
+            first,
+            last,
+            len,
+            digest,
+        });
+        let version = any::<[u64; 2]>().prop_map(|[priority, total]| Version { priority, total });
+        let merge = (
+            prop::collection::vec((".{0,9}", version), 0..5),
+            any::<Option<u8>>(),
+        );
+        prop_oneof![
+            prop::collection::vec(range, 0..5).prop_map(Message::Compare),
+            merge.prop_map(|(entries, depth)| Message::Merge {
+                entries: entries.into_iter().collect(),
+                depth
+            }),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn only_exact_encodings_decode(message in messages(), at in any::<prop::sample::Index>(), byte in any::<u8>(), cut in 0..3_usize) {
+            let mut bytes = encode(&message);
+            prop_assert_eq!(decode(&bytes), Some(message));
+            let at = at.index(bytes.len());
+            bytes[at] = byte;
+            bytes.truncate(bytes.len().saturating_sub(cut));
+            if let Some(other) = decode(&bytes) {
+                prop_assert_eq!(encode(&other), bytes);
+            }
+        }
+    }
+
+    #[test]
+    fn handshake_round_trips_and_differs_from_a_block_request() {
+        let handshake = Handshake {
+            sends: true,
+            incarnation: 7,
+            name: "node a",
+        };
+        assert_eq!(Handshake::decode(&handshake.encode()), Some(handshake));
+        assert_eq!(Handshake::decode(&[0; 34]), None);
+        assert_eq!(Handshake::decode(PROTOCOL), None);
+    }
+}

@@ -1,0 +1,131 @@
+//! The metrics of a counter node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Instant;
+
+use prometheus::Histogram;
+
+use super::requests::OPERATIONS;
+use crate::adapters::counter::Node;
+use crate::commands::nodes::metrics::{Metric, times};
+
+/// The number of answered requests of each operation, and the latency of those that change something.
+#[derive(Clone)]
+pub(super) struct Answered {
+    counts: Arc<[AtomicU64; OPERATIONS.len()]>,
+    durable: Histogram,
+}
+
+impl Answered {
+    pub(super) fn new() -> Self {
+        Self {
+            counts: Arc::default(),
+            durable: times(
+                "concord_counter_durable_seconds",
+                "Time until a request was answered that changes something.",
+            ),
+        }
+    }
+
+    /// Records requests that are answered now, each by the index of its operation and its start time.
+    pub(super) fn note(&self, requests: impl Iterator<Item = (usize, Instant)>) {
+        let now = Instant::now();
+        for (index, begun) in requests {
+            self.counts[index].fetch_add(1, Relaxed);
+            if !matches!(OPERATIONS[index].0, "read" | "tweet_stats" | "status") {
+                self.durable.observe((now - begun).as_secs_f64());
+            }
+        }
+    }
+}
+
+pub(super) fn gather(
+    node: &Node,
+    answered: &Answered,
+) -> impl Fn() -> Vec<Metric> + Send + 'static {
+    let (counter, peers) = (Arc::clone(node.counter()), Arc::clone(node.peers()));
+    let (traffic, answered) = (Arc::clone(node.traffic()), answered.clone());
+    move || {
+        let counts = OPERATIONS
+            .into_iter()
+            .map(|(op, _)| op)
+            .zip(&*answered.counts);
+        let status = counter.status();
+        let connected = peers
+            .names()
+            .map(|name| (name, status.peers.iter().any(|peer| peer == name).into()));
+        let (listeners, lost) = peers.listeners();
+        vec![
+            Metric::each(
+                "concord_counter_requests_total",
+                "Requests that were answered.",
+                "operation",
+                counts.map(|(op, count)| (op, count.load(Relaxed))),
+            ),
+            Metric::Times(answered.durable.clone()),
+            Metric::one(
+                "concord_counter_heads",
+                "Heads of the block log.",
+                status.heads as u64,
+            ),
+            Metric::one(
+                "concord_counter_incomplete",
+                "1 until the node has caught up with its peers.",
+                (!status.is_complete).into(),
+            ),
+            Metric::each(
+                "concord_counter_entries_total",
+                "Sub-counters that were sent or received by state transfer.",
+                "outcome",
+                [
+                    ("sent", traffic.entries_sent()),
+                    ("received", traffic.entries_received()),
+                ],
+            ),
+            Metric::each(
+                "concord_counter_announcements_total",
+                "Announcements by what became of them: sent; worked off; dropped from the queue here, or from that of \
+                 a listener that did not read.",
+                "outcome",
+                [
+                    ("sent", traffic.announced()),
+                    ("heard", traffic.heard()),
+                    ("dropped", traffic.dropped()),
+                    ("lost", lost),
+                ],
+            ),
+            Metric::each(
+                "concord_counter_blocks_total",
+                "Blocks of others that were merged, and fetches in vain.",
+                "outcome",
+                [
+                    ("merged", traffic.merged()),
+                    ("missing", traffic.unfetched()),
+                ],
+            ),
+            Metric::one(
+                "concord_counter_queued_announcements",
+                "Announcements of others that wait to be worked off.",
+                traffic.queued(),
+            ),
+            Metric::each(
+                "concord_counter_peer_lag_blocks",
+                "Blocks that are missing here of what a peer announced last.",
+                "peer",
+                traffic.behind(),
+            ),
+            Metric::each(
+                "concord_counter_peer_heard",
+                "1 for each peer that is listened to now.",
+                "peer",
+                connected,
+            ),
+            Metric::one(
+                "concord_counter_listeners",
+                "Peers that listen to this node now.",
+                listeners as u64,
+            ),
+        ]
+    }
+}

@@ -1,0 +1,216 @@
+//! `concord counter`: a node of the counter as a process.
+
+mod metrics;
+mod requests;
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process;
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow};
+use clap::{Args as Arguments, Subcommand};
+use concord_cli::{Console, exit};
+use serde_json::json;
+
+use super::Certificates;
+use super::causal::parse_peer;
+use super::metrics::Metrics;
+use super::serving::{self, Running};
+use crate::adapters::Durability;
+use crate::adapters::counter::{Config, Event, Limits, Node, Options};
+use crate::adapters::peers::{self, Peer};
+use metrics::{Answered, gather};
+use requests::CounterHandler;
+
+const EXAMPLES: &str = "\
+Examples:
+  concord counter node --name a --listen 127.0.0.1:7001 --peer b=127.0.0.1:7002 --store a.redb
+  concord counter node --name b --listen 127.0.0.1:7002 --peer a=127.0.0.1:7001 --store b.redb";
+
+const REQUESTS: &str = "\
+Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\":\"/LIKES/INCR/t1\"}}
+  increment, decrement  key, by (default 1)
+  read                  key
+  commit                waits until all that was counted is durable
+  like, unlike          tweet, user
+  retweet               tweet, author, by
+  unretweet             tweet, by
+  reply, delete_reply   root, parent, id
+  view, tweet_stats     tweet
+  status
+Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
+line is {\"ready\":{\"name\":...,\"listen\":...}}. The node stops in order at the end of the input, and when
+it is interrupted or terminated; with exit code 70 when its disk is full.
+
+Without --ca, --cert and --key peers are not authenticated, and only loopback addresses are allowed.
+`concord causal certificates` makes such files.";
+
+/// Runs nodes of the counter.
+#[derive(Subcommand)]
+#[command(after_help = EXAMPLES)]
+pub(crate) enum Counter {
+    Node(NodeArguments),
+}
+
+/// Runs one node.
+///
+/// Its counts survive the loss of its store, once a peer has heard of them.
+#[derive(Arguments)]
+#[command(after_help = REQUESTS)]
+pub(crate) struct NodeArguments {
+    /// Its name, which no other node may have, now or ever.
+    #[arg(long)]
+    name: String,
+
+    /// Host and port where peers reach it; port 0 is any free one.
+    #[arg(long, value_name = "ADDRESS")]
+    listen: String,
+
+    /// Another node, and the name in its certificate if that is not the host. Counts replicate both ways.
+    #[arg(long = "peer", value_name = "NAME=HOST:PORT[,SERVER_NAME]")]
+    #[arg(value_parser = parse_peer)]
+    peers: Vec<(String, Peer)>,
+
+    /// File of its database; made if there is none.
+    #[arg(long, value_name = "FILE")]
+    store: PathBuf,
+
+    /// When counts are made durable: `each` before it is answered, `every=MS` milliseconds, or `on-demand`, by
+    /// `commit`.
+    #[arg(long, value_name = "WHEN", default_value = "each")]
+    #[arg(value_parser = parse_durability)]
+    durability: Durability,
+
+    #[command(flatten)]
+    certificates: Certificates,
+
+    /// Continue the generation of the store if that is provably safe, so that restarts add no entries.
+    #[arg(long)]
+    resume: bool,
+
+    /// Write a block for every change and never prune, so that release ce9eec1 can still open the store.
+    #[arg(long)]
+    keep_blocks: bool,
+
+    /// File to which its trace is written, for `concord replay counter`.
+    #[arg(long, value_name = "FILE")]
+    trace: Option<PathBuf>,
+
+    #[command(flatten)]
+    metrics: Metrics,
+}
+
+impl Counter {
+    pub(crate) fn run(self, console: &mut Console<'_>) -> Result<u8> {
+        match self {
+            Self::Node(arguments) => arguments.run(console),
+        }
+    }
+}
+
+fn parse_durability(text: &str) -> Result<Durability, String> {
+    let period = text.strip_prefix("every=").map(str::parse);
+    match (text, period) {
+        ("each", _) => Ok(Durability::EachIncrement),
+        ("on-demand", _) => Ok(Durability::OnDemand),
+        (_, Some(Ok(milliseconds @ 1..))) => {
+            Ok(Durability::Every(Duration::from_millis(milliseconds)))
+        }
+        _ => Err("expected `each`, `every=MS` with milliseconds above zero, or `on-demand`".into()),
+    }
+}
+
+impl NodeArguments {
+    fn run(self, console: &mut Console<'_>) -> Result<u8> {
+        let owns_process = console.owns_process;
+        let name = self.name.clone();
+        let mut options = Options::default();
+        options.resume = self.resume;
+        options.keep_blocks = self.keep_blocks;
+        options.trace.clone_from(&self.trace);
+        let (config, metrics) = self.config()?;
+        let node = Node::start_with(config, options, move |event| tell(&event, owns_process))?;
+        let answered = Answered::new();
+        let gather = gather(&node, &answered);
+        let mut ready = json!({"name": name, "listen": node.address().to_string()});
+        if let Some(address) = metrics.serve(gather)? {
+            ready["metrics"] = address.to_string().into();
+        }
+        let handler = CounterHandler::new(name, &node, answered)?;
+        serving::serve(node, &ready, console, handler)
+    }
+
+    fn config(self) -> Result<(Config, Metrics)> {
+        let mut peers = BTreeMap::new();
+        for (peer, how) in self.peers {
+            if peer == self.name || peers.insert(peer.clone(), how).is_some() {
+                return Err(anyhow!(
+                    "two nodes are called {peer:?}; nothing was changed"
+                ));
+            }
+        }
+        let identity = self.certificates.identity()?;
+        let listener = TcpListener::bind(&self.listen)
+            .with_context(|| format!("{}: cannot listen; nothing was changed", self.listen))?;
+        let config = Config {
+            name: self.name,
+            store: self.store,
+            listener,
+            peers,
+            identity,
+            durability: self.durability,
+            limits: Limits::default(),
+        };
+        Ok((config, self.metrics))
+    }
+}
+
+impl Running for Node {
+    fn shutdown(self) -> Result<()> {
+        Ok(Self::shutdown(self)?)
+    }
+}
+
+/// Diagnostics. A node that cannot use its store is of no use to anybody.
+fn tell(event: &Event<'_>, owns_process: bool) {
+    use peers::Event::{Accept, Incoming, Lost, Reached};
+    match event {
+        Event::Peers(Incoming { from, error }) => {
+            eprintln!("note: connection from {from}: {error}");
+        }
+        Event::Peers(Accept(error)) => eprintln!("note: cannot accept connections: {error}"),
+        Event::Peers(Lost { peer, error }) => eprintln!("note: peer {peer}: {error}"),
+        Event::Peers(Reached { peer }) => eprintln!("note: peer {peer} is reached"),
+        Event::NewGeneration => eprintln!(
+            "note: starting a new generation: the store is a copy, or was not closed gracefully with --resume since this \
+             machine started"
+        ),
+        Event::Failed(error) => {
+            eprintln!("error: {error}");
+            if owns_process {
+                process::exit(exit::INTERNAL.into());
+            }
+        }
+        other => eprintln!("note: {other:?}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durability_is_one_of_three() {
+        assert_eq!(parse_durability("each"), Ok(Durability::EachIncrement));
+        assert_eq!(parse_durability("on-demand"), Ok(Durability::OnDemand));
+        let every = Durability::Every(Duration::from_millis(20));
+        assert_eq!(parse_durability("every=20"), Ok(every));
+        for text in [
+            "", "never", "every", "every=", "every=0", "every=-1", "every=1s",
+        ] {
+            assert!(parse_durability(text).is_err(), "{text}");
+        }
+    }
+}

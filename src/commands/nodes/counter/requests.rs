@@ -1,0 +1,232 @@
+//! The requests to a counter node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use serde_json::{Map, Value, json};
+
+use super::metrics::Answered;
+use crate::adapters::counter::{Node, NodeCounter, PostError, Posts, RequestError, Requests};
+use crate::adapters::peers::Peers;
+use crate::commands::nodes::serving::{Failure, Handler};
+use crate::systems::counter::{Direction, MAX_AMOUNT};
+use crate::systems::replay::{Args, Flaw};
+use crate::systems::stats::{Op, Returns};
+
+/// Each operation and its arguments.
+pub(super) const OPERATIONS: [(&str, &[&str]); 13] = [
+    ("increment", &["key", "by"]),
+    ("decrement", &["key", "by"]),
+    ("commit", &[]),
+    ("read", &["key"]),
+    ("like", &["tweet", "user"]),
+    ("unlike", &["tweet", "user"]),
+    ("retweet", &["tweet", "author", "by"]),
+    ("unretweet", &["tweet", "by"]),
+    ("reply", &["root", "parent", "id"]),
+    ("delete_reply", &["root", "parent", "id"]),
+    ("view", &["tweet"]),
+    ("tweet_stats", &["tweet"]),
+    ("status", &[]),
+];
+
+/// The maximum length of a key or an id, in bytes.
+const MAX_KEY: usize = 1 << 16;
+
+/// The maximum number of distinct unknown arguments that are reported.
+const MAX_WARNINGS: usize = 100;
+
+pub(super) struct CounterHandler {
+    name: String,
+    counter: Arc<NodeCounter>,
+    peers: Arc<Peers>,
+    requests: Requests,
+    posts: Arc<Posts>,
+    answered: Answered,
+    /// The successful requests of the current group: the index of the operation, and the start time.
+    group: Vec<(usize, Instant)>,
+    warned: BTreeSet<String>,
+    warnings: Vec<String>,
+}
+
+impl Handler for CounterHandler {
+    const MAX_GROUP: usize = 4096;
+
+    fn perform(&mut self, op: &str, args: &Map<String, Value>) -> Result<Value, Failure> {
+        let begun = Instant::now();
+        let index = OPERATIONS.iter().position(|(known, _)| *known == op);
+        let index = index.ok_or_else(|| Args::unknown_op(op))?;
+        self.check_arguments(OPERATIONS[index], args);
+        let returned = self.run(op, &Args::new("args", args));
+        let returned = returned.map_err(|failure| {
+            if self.counter.is_stopped() {
+                failure.ending(true)
+            } else {
+                failure
+            }
+        })?;
+        self.group.push((index, begun));
+        Ok(Value::Object(Map::from_iter([(
+            "returns".to_owned(),
+            returned,
+        )])))
+    }
+
+    fn flush(&mut self) -> Result<(), Failure> {
+        self.requests.flush()?;
+        self.answered.note(self.group.drain(..));
+        Ok(())
+    }
+
+    fn take_warnings(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.warnings)
+    }
+}
+
+impl CounterHandler {
+    pub(super) fn new(name: String, node: &Node, answered: Answered) -> anyhow::Result<Self> {
+        Ok(Self {
+            name,
+            counter: Arc::clone(node.counter()),
+            peers: Arc::clone(node.peers()),
+            requests: node.requests(),
+            posts: node.posts()?,
+            answered,
+            group: Vec::new(),
+            warned: BTreeSet::new(),
+            warnings: Vec::new(),
+        })
+    }
+
+    /// Warns once about each unknown argument of an operation.
+    fn check_arguments(&mut self, (op, known): (&str, &[&str]), args: &Map<String, Value>) {
+        for name in args.keys().filter(|name| !known.contains(&name.as_str())) {
+            let expected = if known.is_empty() {
+                "none".to_owned()
+            } else {
+                known.join(", ")
+            };
+            let warning =
+                format!("ignoring the unknown argument {name:?} of `{op}`; expected {expected}");
+            if self.warned.len() < MAX_WARNINGS && self.warned.insert(warning.clone()) {
+                self.warnings.push(warning);
+            }
+        }
+    }
+
+    fn run(&mut self, op: &str, args: &Args<'_>) -> Result<Value, Failure> {
+        match op {
+            "increment" => self.count(Direction::Incr, args)?,
+            "decrement" => self.count(Direction::Decr, args)?,
+            "commit" => self.requests.commit()?,
+            "read" => return Ok(self.requests.read(bounded(args, "key")?)?.into()),
+            "status" => return Ok(self.status()),
+            "tweet_stats" => {
+                let stats = self.posts.stats(bounded(args, "tweet")?)?;
+                return Ok(json!({
+                    "likes": stats.likes,
+                    "replies": stats.replies,
+                    "retweets": stats.retweets,
+                    "views": stats.views,
+                }));
+            }
+            _ => match self.requests.stage_action(&self.posts, action(op, args)?)? {
+                Returns::Count(count) => return Ok(count.into()),
+                Returns::Stored(id) => return Ok(id.as_ref().into()),
+                _ => {}
+            },
+        }
+        Ok(Value::Null)
+    }
+
+    fn count(&mut self, direction: Direction, args: &Args<'_>) -> Result<(), Failure> {
+        let amount = args.optional_u64("by", 0..=MAX_AMOUNT)?.unwrap_or(1);
+        Ok(self
+            .requests
+            .stage(direction, bounded(args, "key")?, amount)?)
+    }
+
+    fn status(&self) -> Value {
+        let (status, (listeners, lost)) = (self.counter.status(), self.peers.listeners());
+        json!({
+            "name": self.name,
+            "generation": status.generation.to_string(),
+            "heads": status.heads,
+            "complete": status.is_complete,
+            "hears": status.peers,
+            "listeners": listeners,
+            "lost": lost,
+        })
+    }
+}
+
+/// Reads a key or an id.
+fn bounded<'a>(args: &Args<'a>, name: &str) -> Result<&'a str, Flaw> {
+    let text = args.string(name)?;
+    match text.len() {
+        0..=MAX_KEY => Ok(text),
+        bytes => Err(args.flaw(name, format!("{bytes} bytes, expected at most {MAX_KEY}"))),
+    }
+}
+
+/// Reads a user's action on a post.
+fn action(op: &str, args: &Args<'_>) -> Result<Op<Arc<str>>, Flaw> {
+    let id = |name| bounded(args, name).map(Arc::from);
+    let nullable = |name| match args.nullable_string(name)? {
+        Some(_) => id(name).map(Some),
+        None => Ok(None),
+    };
+    let (tweet, user, by) = ("tweet", "user", "by");
+    Ok(match op {
+        "like" => Op::Like {
+            tweet: id(tweet)?,
+            user: id(user)?,
+        },
+        "unlike" => Op::Unlike {
+            tweet: id(tweet)?,
+            user: id(user)?,
+        },
+        "retweet" => Op::Retweet {
+            tweet: id(tweet)?,
+            author: id("author")?,
+            by: nullable(by)?,
+        },
+        "unretweet" => Op::Unretweet {
+            tweet: id(tweet)?,
+            by: id(by)?,
+        },
+        "reply" => Op::Reply {
+            root: id("root")?,
+            parent: nullable("parent")?,
+            id: id("id")?,
+        },
+        "delete_reply" => Op::DeleteReply {
+            root: id("root")?,
+            parent: id("parent")?,
+            id: id("id")?,
+        },
+        "view" => Op::View { tweet: id(tweet)? },
+        _ => return Err(Args::unknown_op(op)),
+    })
+}
+
+impl From<RequestError> for Failure {
+    fn from(error: RequestError) -> Self {
+        match error {
+            // Nothing that follows would stand in the trace.
+            RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
+            _ => Self::new("write_failed", error),
+        }
+    }
+}
+
+impl From<PostError> for Failure {
+    fn from(error: PostError) -> Self {
+        match error {
+            PostError::Refused(failure) => Self::new(failure.code(), failure),
+            PostError::Request(error) => error.into(),
+            other => Self::new("write_failed", other),
+        }
+    }
+}

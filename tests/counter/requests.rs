@@ -1,0 +1,156 @@
+//! Requests to a node as a process: amounts, unknown arguments, and pipelining.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail there")]
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use common::served::{Node, scrape};
+use concord::systems::counter::MAX_AMOUNT;
+use concord::systems::counter::trace::replay;
+use concord::systems::replay::Outcome;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+fn start(folder: &Path, arguments: &[&str]) -> (Node, Value) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+    command.current_dir(folder);
+    command.args(["counter", "node", "--name", "a", "--listen", "127.0.0.1:0"]);
+    command
+        .args(["--store", "a", "--trace", "trace"])
+        .args(arguments);
+    let mut node = Node::start("a", command, folder.join("errors"));
+    let ready = node.ready();
+    (node, ready)
+}
+
+/// Returns the node's trace, after checking that it conforms.
+fn trace(folder: &Path) -> String {
+    let trace = fs::read_to_string(folder.join("trace")).unwrap();
+    assert_eq!(
+        replay(std::io::Cursor::new(&trace)).unwrap().outcome,
+        Outcome::Conforms
+    );
+    trace
+}
+
+#[test]
+fn amounts_are_counted_and_committed() {
+    for durability in ["each", "every=1", "on-demand"] {
+        let folder = TempDir::new().unwrap();
+        let (mut node, _) = start(folder.path(), &["--durability", durability]);
+        node.ask("increment", &json!({"key": "k", "by": 5}));
+        assert_eq!(node.ask("read", &json!({"key": "k"})), 5);
+        for by in [
+            json!(MAX_AMOUNT),
+            json!(0),
+            json!(1),
+            json!(null),
+            json!(2.0),
+        ] {
+            node.ask("increment", &json!({"key": "/k/", "by": by}));
+        }
+        node.ask("decrement", &json!({"key": "k", "by": 3}));
+        for by in [json!(-1), json!(1.5), json!("5"), json!(MAX_AMOUNT + 1)] {
+            node.tell("increment", &json!({"key": "k", "by": by}));
+            let refusal = node.hear();
+            assert_eq!(refusal["fails"], "invalid_request", "{by}");
+            assert!(
+                refusal["message"].as_str().unwrap().contains("args.by"),
+                "{refusal}"
+            );
+        }
+        assert_eq!(node.ask("read", &json!({"key": "k"})), MAX_AMOUNT + 6);
+        if durability == "each" {
+            node.kill();
+        } else {
+            node.close();
+        }
+        let (mut node, _) = start(folder.path(), &[]);
+        assert_eq!(
+            node.ask("read", &json!({"key": "k"})),
+            MAX_AMOUNT + 6,
+            "{durability}"
+        );
+        node.close();
+        trace(folder.path());
+    }
+}
+
+#[test]
+fn each_unknown_argument_is_reported_once() {
+    let folder = TempDir::new().unwrap();
+    let (mut node, _) = start(folder.path(), &[]);
+    for _ in 0..2 {
+        node.ask("increment", &json!({"key": "k", "amount": 5}));
+        node.ask("view", &json!({"tweet": "t", "by": 5}));
+    }
+    node.close();
+    let errors = fs::read_to_string(folder.path().join("errors")).unwrap();
+    let expected = "warning: ignoring the unknown argument \"amount\" of `increment`; expected key, by\n\
+                    warning: ignoring the unknown argument \"by\" of `view`; expected tweet\n";
+    assert_eq!(errors, expected);
+}
+
+#[test]
+fn waiting_requests_share_a_commit_and_are_answered_in_order() {
+    const ROUNDS: u64 = 200;
+    let folder = TempDir::new().unwrap();
+    let (mut node, _) = start(folder.path(), &[]);
+    let round = |user: u64| {
+        let like = json!({"op": "like", "args": {"tweet": "t", "user": user.to_string()}});
+        let [increment, read] =
+            ["increment", "read"].map(|op| json!({"op": op, "args": {"key": "k"}}));
+        format!("{increment}\nnonsense\n{like}\n{read}\n")
+    };
+    // The blank line at the end must not make the node wait for more.
+    node.say(&(1..=ROUNDS).map(round).collect::<String>());
+    for count in 1..=ROUNDS {
+        assert_eq!(node.hear(), json!({"returns": null}));
+        assert_eq!(node.hear()["fails"], "invalid_request");
+        assert_eq!(
+            [node.hear(), node.hear()],
+            [0; 2].map(|_| json!({"returns": count}))
+        );
+    }
+    node.kill();
+    let (mut node, _) = start(folder.path(), &[]);
+    assert_eq!(node.ask("read", &json!({"key": "k"})), ROUNDS);
+    assert_eq!(
+        node.ask("like", &json!({"tweet": "t", "user": ROUNDS.to_string()})),
+        ROUNDS
+    );
+    node.close();
+    let commits = trace(folder.path()).matches("\"commit\"").count();
+    assert!(
+        (1..ROUNDS as usize / 4).contains(&commits),
+        "{commits} commits"
+    );
+}
+
+#[test]
+fn metrics_say_what_a_node_did() {
+    let folder = TempDir::new().unwrap();
+    let (mut node, ready) = start(
+        folder.path(),
+        &["--metrics", "127.0.0.1:0", "--keep-blocks"],
+    );
+    for _ in 0..3 {
+        node.ask("increment", &json!({"key": "k"}));
+    }
+    let metrics = scrape(&ready);
+    for line in [
+        "concord_counter_requests_total{operation=\"increment\"} 3",
+        "concord_counter_durable_seconds_count 3",
+        "concord_counter_announcements_total{outcome=\"sent\"} 3",
+        "concord_counter_entries_total{outcome=\"sent\"} 0",
+        "concord_counter_heads 1",
+    ] {
+        assert!(
+            metrics.lines().any(|said| said == line),
+            "{line}: {metrics}"
+        );
+    }
+    node.close();
+}
