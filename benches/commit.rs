@@ -63,7 +63,7 @@ fn goal(goals: &mut Goals) {
         ratio: Some(bound.ratio(large, small)),
         samples: None,
     };
-    let what = "commit of 1000 keys of a million, on the wall";
+    let what = "commit of 1,000 keys of a million, `SharedCounter::commit`, durable";
     goals.push("C15", what, bound, "concord, of ten thousand", run);
 }
 

@@ -2,6 +2,9 @@
 //! does, in that order of likeness: none of the peers has keys, generations, or a record of writes
 //! that replicas can fetch from each other, so each of them does less. Answers are compared before
 //! anything is timed.
+//!
+//! The groups here time the block core, `State`, which `Counter` and `concord replay` run. The bench `node` times the
+//! path that nodes run.
 
 #[path = "common/mod.rs"]
 mod common;
@@ -11,8 +14,6 @@ mod goals;
 mod groups;
 #[path = "counter/growth.rs"]
 mod growth;
-#[path = "counter/limits.rs"]
-mod limits;
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -188,7 +189,7 @@ fn increments(criterion: &mut Criterion) {
         assert_eq!(counter.total(keys[7].as_str()), 10);
     }
 
-    let mut group = group(criterion, "counter/increment");
+    let mut group = group(criterion, "counter/blocks/increment");
     group.throughput(Throughput::Elements(INCREMENTS as u64));
     let batch = BatchSize::LargeInput;
     group.bench_function("concord", |b| {
@@ -219,7 +220,7 @@ fn increments(criterion: &mut Criterion) {
 /// The aggregated read of one counter among entries of others. The crates hold one counter and
 /// nothing else, so they sum without looking at a key.
 fn reads(criterion: &mut Criterion) {
-    let mut group = group(criterion, "counter/read");
+    let mut group = group(criterion, "counter/blocks/read");
     for sub_counters in [10_u64, 1_000, 100_000] {
         let key = DataKey::new("/LIKES/INCR/t1");
         let mut disk = Disk::<Ids>::default();
@@ -422,7 +423,7 @@ fn merges(criterion: &mut Criterion) {
     };
     let (kit, newer_kit) = (kit(1), kit(2));
 
-    let mut group = group(criterion, "counter/merge");
+    let mut group = group(criterion, "counter/blocks/merge");
     let batch = BatchSize::LargeInput;
     for (news, other, other_crdts, other_kit) in [
         ("all of 1000 are newer", &theirs, &newer_crdts, &newer_kit),

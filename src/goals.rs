@@ -25,6 +25,30 @@ pub struct Goal {
     pub runs: Vec<Run>,
 }
 
+/// One measurement of an operation beside a baseline, for the summary of the counter.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Comparison {
+    pub operation: String,
+    /// The public function or command that was timed, and whether it is in memory or durable.
+    pub function: String,
+    pub baseline: String,
+    /// The time of concord, then that of the baseline.
+    pub nanoseconds: [f64; 2],
+}
+
+impl Comparison {
+    /// Returns a comparison with these fields.
+    pub fn new(operation: &str, function: &str, baseline: &str, nanoseconds: [f64; 2]) -> Self {
+        Self {
+            operation: operation.to_owned(),
+            function: function.to_owned(),
+            baseline: baseline.to_owned(),
+            nanoseconds,
+        }
+    }
+}
+
 /// What a ratio is, and which ones are good enough.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -155,6 +179,26 @@ pub fn save(directory: &Path, bench: &str, goals: &[Goal]) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     let text = serde_json::to_vec_pretty(goals)?;
     fs::write(directory.join(bench).with_extension("json"), text)
+}
+
+/// The file of the comparisons. Its name does not end in `.json`, which stands for goals.
+const COMPARISONS: &str = "comparisons";
+
+/// Replaces the comparisons in `directory`.
+pub fn save_comparisons(directory: &Path, comparisons: &[Comparison]) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    fs::write(
+        directory.join(COMPARISONS),
+        serde_json::to_vec_pretty(comparisons)?,
+    )
+}
+
+/// Returns the comparisons in `directory`, if there are any.
+pub fn read_comparisons(directory: &Path) -> io::Result<Vec<Comparison>> {
+    match fs::read(directory.join(COMPARISONS)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        bytes => Ok(serde_json::from_slice(&bytes?)?),
+    }
 }
 
 /// The bench of what the rest stands on; its goals come first.

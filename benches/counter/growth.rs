@@ -1,13 +1,10 @@
 //! What counting costs as the counter grows.
 
-use std::hint::black_box;
-
 use concord::systems::counter::shell::Live;
-use concord::systems::counter::{DataKey, Direction};
-use criterion::BenchmarkId;
+use concord::systems::counter::transfer::{Entries, Version};
+use criterion::{BatchSize, BenchmarkId};
 
 use super::Criterion;
-use super::goals::{sorted, totals};
 use super::groups::{SIZES, group};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
@@ -24,18 +21,24 @@ pub(crate) fn grown(criterion: &mut Criterion) {
             b.iter(|| writer.increment(next.next().expect("they begin anew")));
         });
 
-        let key = DataKey::new("/LIKES/INCR/t0");
-        let others = totals(&sorted(size as u64));
-        live.merge(&key, Direction::Incr, &others);
-        let reader = live.reader(&key);
-        assert!(reader.value() > others.sum());
-        group.bench_function(id("aggregated read, by sub-counters"), |b| {
-            b.iter(|| black_box(&reader).value());
-        });
-
-        let mut ours = others.clone();
-        group.bench_function(id("merge without news, by sub-counters"), |b| {
-            b.iter(|| black_box(&mut ours).merge(black_box(&others)));
+        let entries = |total| -> Entries {
+            let keys = (0..size).map(|generation| format!("/STATS/incr/k/a/{generation:032x}"));
+            keys.map(|key| {
+                (
+                    key,
+                    Version {
+                        priority: total,
+                        total,
+                    },
+                )
+            })
+            .collect()
+        };
+        let pair = (entries(1), entries(2));
+        group.bench_function(id("merge of newer entries, by sub-counters"), |b| {
+            let merge =
+                |(ours, theirs): &mut (Entries, Entries)| ours.merge(std::mem::take(theirs));
+            b.iter_batched_ref(|| pair.clone(), merge, BatchSize::LargeInput);
         });
     }
     group.finish();

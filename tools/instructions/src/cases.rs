@@ -12,7 +12,8 @@ use concord_systems::causal::{
     Clock, Dependencies, Duplicates, Found, Message, Node, Pending, Scan,
 };
 use concord_systems::counter::shell::Live;
-use concord_systems::counter::{self, DataKey, Direction, Generation, Totals};
+use concord_systems::counter::transfer::{Entries, Version};
+use concord_systems::counter::{self, DataKey, Direction, Generation};
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{self, Disk};
 use concord_systems::pullsync::IntervalSet;
@@ -44,9 +45,9 @@ pub(crate) const CASES: &[Case] = &[
     case("counter/key", 20_000, 1, count_by_key),
     // Every page that shows a number.
     case("counter/read", 20_000, 1, read),
-    // Most of what replicas tell each other is known.
-    case("counter/merge", 1_000, 1, merge),
-    // The core under it all: a write of a node, and each step of its models.
+    // Every message that a node receives.
+    case("counter/merge", 20, SUB_COUNTERS as u64, merge),
+    // A write of `Counter`, and each step of the block models.
     case("counter/step", 1_000, 1, write),
     // Every message that arrives.
     case("causal/delivery", 100, MESSAGES as u64, deliver),
@@ -99,25 +100,34 @@ fn count_by_key(calls: u64) {
 
 const SUB_COUNTERS: u32 = 1_000;
 
-fn sub_counters() -> Totals {
-    Totals::from_sorted((0..SUB_COUNTERS).map(|id| (id, u64::from(id % 7 + 1))))
-}
-
 fn read(calls: u64) {
     let live = Live::new();
-    live.merge(&data_key(), Direction::Incr, &sub_counters());
-    let (reader, sum) = (live.reader(&data_key()), sub_counters().sum());
+    live.load(&data_key(), [7, 2]);
+    let reader = live.reader(&data_key());
     for _ in 0..calls {
-        assert_eq!(black_box(&reader).value(), sum);
+        assert_eq!(black_box(&reader).value(), 5);
     }
 }
 
+/// Merges newer versions of all sub-counters. Copying both sides is counted too.
 fn merge(calls: u64) {
-    let (mut ours, others) = (sub_counters(), sub_counters());
+    let [old, new] = [1, 2].map(|total| -> Entries {
+        let keys = (0..SUB_COUNTERS).map(|generation| format!("/STATS/incr/k/a/{generation:032x}"));
+        keys.map(|key| {
+            (
+                key,
+                Version {
+                    priority: total,
+                    total,
+                },
+            )
+        })
+        .collect()
+    });
     for _ in 0..calls {
-        black_box(&mut ours).merge(black_box(&others));
+        let changes = old.clone().merge(black_box(new.clone()));
+        assert_eq!(changes.entries.len(), new.len());
     }
-    assert_eq!(ours, others);
 }
 
 /// A durable increment of one key, its block and its publication.

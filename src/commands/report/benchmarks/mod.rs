@@ -14,11 +14,13 @@ use anyhow::{Context, Result};
 use concord_cli::internal::{WRITABLE, cores};
 use serde::Deserialize;
 
-use crate::goals::{self, Goal, Run};
+use crate::goals::{self, Comparison, Goal, Run, median};
 use growth::Growth;
 
 /// The function of a group that others are compared with has a name that starts so.
 const BASELINE: &str = "concord";
+
+const SUMMARY_HEADER: &str = "| operation | timed through | time | baseline | its time | ratio |";
 
 /// The picture beside the page.
 pub(super) const PLOT: &str = "growth.svg";
@@ -26,6 +28,7 @@ pub(super) const PLOT: &str = "growth.svg";
 /// Goals, and results of criterion by function, by group and parameter.
 pub(super) struct Benchmarks {
     goals: Vec<Goal>,
+    comparisons: Vec<Comparison>,
     growth: Growth,
     groups: BTreeMap<Group, BTreeMap<String, Timing>>,
 }
@@ -82,8 +85,13 @@ pub(super) fn lacking<'a>(page: &'a str, other: &str) -> Vec<&'a str> {
 
 fn subjects(page: &str) -> Vec<&str> {
     let (goals, groups) = page.split_once("\n## Groups").unwrap_or((page, ""));
-    // A row begins with the id of the goal, what is measured, and the peer.
-    let goals = goals.lines().filter(|line| line.starts_with("| "));
+    // A row begins with the id of the goal, what is measured, and the peer. The counter's summary has a time there.
+    let tables = goals
+        .split("\n\n")
+        .filter(|table| !table.starts_with(SUMMARY_HEADER));
+    let goals = tables
+        .flat_map(str::lines)
+        .filter(|line| line.starts_with("| "));
     let goals = goals.filter_map(|line| {
         let (end, _) = line.match_indices(" | ").nth(2)?;
         Some(&line[2..end])
@@ -98,9 +106,10 @@ impl Benchmarks {
     /// are none.
     pub(super) fn read(directory: &Path) -> Result<Option<Self>> {
         let goals = goals::beside(directory);
+        let context = || format!("cannot read the goals in {}", goals.display());
         let mut benchmarks = Benchmarks {
-            goals: goals::read(&goals)
-                .with_context(|| format!("cannot read the goals in {}", goals.display()))?,
+            goals: goals::read(&goals).with_context(context)?,
+            comparisons: goals::read_comparisons(&goals).with_context(context)?,
             growth: Growth::default(),
             groups: BTreeMap::new(),
         };
@@ -162,37 +171,59 @@ impl Benchmarks {
              comparable: other work on the machine blurs all of it.",
             machine()
         )?;
-        self.write_goals(out)?;
+        let (counter, others): (Vec<&Goal>, _) =
+            self.goals.iter().partition(|goal| goal.id.starts_with('C'));
+        if !self.goals.is_empty() {
+            write_legend(out)?;
+        }
+        write_goals(&others, out)?;
+        self.write_counter(&counter, out)?;
         self.growth.write(PLOT, out)?;
         self.write_groups(out)
     }
 
-    fn write_goals(&self, out: &mut String) -> fmt::Result {
-        let Some(runs) = self.goals.iter().map(|goal| goal.runs.len()).max() else {
+    /// Writes the median of each comparison, then the goals of the counter.
+    fn write_counter(&self, goals: &[&Goal], out: &mut String) -> fmt::Result {
+        if goals.is_empty() && self.comparisons.is_empty() {
             return Ok(());
-        };
-        writeln!(
-            out,
-            "\n## Goals\n\n\
-             `≥`: how many times concord's time the peer takes; `≤`: how many times the peer's time\n\
-             concord takes, or its memory where the row is about that. The median of the runs decides.\n\
-             Where two threads have to run at once, (kept/tries) are the samples in which they did; too\n\
-             few of them are not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
-        )?;
-        let headings: String = (1..=runs).map(|run| format!(" run {run} |")).collect();
-        writeln!(out, "| goal | what | peer |{headings} median | bound | |")?;
-        writeln!(out, "|---|---|---|{}---:|---:|---|", "---:|".repeat(runs))?;
-        for goal in &self.goals {
-            let Goal { id, what, peer, .. } = goal;
-            write!(out, "| {id} | {what} | {peer} |")?;
-            for run in 0..runs {
-                let run = goal.runs.get(run).map(Run::to_string).unwrap_or_default();
-                write!(out, " {run} |")?;
-            }
-            let median = goal.median().map(ratio).unwrap_or_default();
-            writeln!(out, " {median} | {} | {} |", goal.bound, goal.verdict())?;
         }
-        Ok(())
+        writeln!(out, "\n## Counter\n")?;
+        let mut written = Vec::new();
+        for Comparison {
+            operation,
+            function,
+            baseline,
+            ..
+        } in &self.comparisons
+        {
+            if written.contains(&operation) {
+                continue;
+            }
+            if written.is_empty() {
+                writeln!(out, "{SUMMARY_HEADER}\n|---|---|---:|---|---:|---:|")?;
+            }
+            written.push(operation);
+            let runs = self
+                .comparisons
+                .iter()
+                .filter(|run| run.operation == *operation);
+            let times = [0, 1].map(|side| {
+                median(runs.clone().map(|run| run.nanoseconds[side]).collect()).unwrap_or(f64::NAN)
+            });
+            let ([ours, theirs], ratio) = (times.map(nanoseconds), ratio(times[1] / times[0]));
+            writeln!(
+                out,
+                "| {operation} | {function} | {ours} | {baseline} | {theirs} | {ratio} |"
+            )?;
+        }
+        if !written.is_empty() {
+            writeln!(
+                out,
+                "\nAbove 1, concord is faster. Times are medians for one operation, from `cargo bench --bench node`. Durable\n\
+                 times are wall-clock times of one client. The durable increments need `valkey-server` or `redis-server` in PATH.\n"
+            )?;
+        }
+        write_goals(goals, out)
     }
 
     fn write_groups(&self, out: &mut String) -> fmt::Result {
@@ -228,6 +259,37 @@ impl Benchmarks {
         }
         Ok(())
     }
+}
+
+fn write_legend(out: &mut String) -> fmt::Result {
+    writeln!(
+        out,
+        "\n## Goals\n\n\
+             `≥`: how many times concord's time the peer takes; `≤`: how many times the peer's time\n\
+             concord takes, or its memory where the row is about that. The median of the runs decides.\n\
+             Where two threads have to run at once, (kept/tries) are the samples in which they did; too\n\
+             few of them are not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
+    )
+}
+
+fn write_goals(goals: &[&Goal], out: &mut String) -> fmt::Result {
+    let Some(runs) = goals.iter().map(|goal| goal.runs.len()).max() else {
+        return Ok(());
+    };
+    let headings: String = (1..=runs).map(|run| format!(" run {run} |")).collect();
+    writeln!(out, "| goal | what | peer |{headings} median | bound | |")?;
+    writeln!(out, "|---|---|---|{}---:|---:|---|", "---:|".repeat(runs))?;
+    for goal in goals {
+        let Goal { id, what, peer, .. } = goal;
+        write!(out, "| {id} | {what} | {peer} |")?;
+        for run in 0..runs {
+            let run = goal.runs.get(run).map(Run::to_string).unwrap_or_default();
+            write!(out, " {run} |")?;
+        }
+        let median = goal.median().map(ratio).unwrap_or_default();
+        writeln!(out, " {median} | {} | {} |", goal.bound, goal.verdict())?;
+    }
+    Ok(())
 }
 
 impl Timing {
@@ -350,6 +412,26 @@ mod tests {
                    | ≥ 1.70 | met |";
         assert!(text.contains(row), "{text}");
         assert!(!text.contains("## Groups"), "{text}");
+    }
+
+    #[test]
+    fn counter_section_opens_with_median_times() {
+        let directory = tempfile::tempdir().unwrap();
+        result(directory.path(), "merge", "concord", 1500.0);
+        let runs = [[10.0, 4000.0], [30.0, 2000.0], [20.0, 3000.0]];
+        let runs = runs.map(|times| Comparison::new("read", "`read`, in memory", "other", times));
+        goals::save_comparisons(&directory.path().join("goals"), &runs).unwrap();
+        let text = Benchmarks::read(&directory.path().join("merge"))
+            .unwrap()
+            .unwrap()
+            .render();
+        let table = "## Counter\n\n| operation | timed through | time | baseline | its time | ratio |\n\
+                     |---|---|---:|---|---:|---:|\n| read | `read`, in memory | 20.0 ns | other | 3.00 µs | 150.00 |\n\n";
+        assert!(text.contains(table), "{text}");
+        assert_eq!(
+            lacking(&text, &text.replace("20.0 ns", "21.0 ns")),
+            Vec::<&str>::new()
+        );
     }
 
     #[test]
