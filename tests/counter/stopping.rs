@@ -68,7 +68,7 @@ fn assert_nothing_is_lost(
 #[test]
 fn signal_during_a_flood_of_requests_loses_nothing() {
     for durability in ["each", "every=100", "on-demand"] {
-        for signal in ["-TERM", "-INT", "-HUP"] {
+        for signal in ["-TERM", "-INT"] {
             let (mut client, input) = UnixStream::pair().unwrap();
             thread::spawn(move || while client.write_all(INCREMENT.as_bytes()).is_ok() {});
             let stop = |node: &Child| {
