@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar};
 
 use concord_systems::counter::shell::{Counted, Live};
 use concord_systems::counter::transfer::{
@@ -24,12 +24,7 @@ use crate::merkle::codec::{encode_block, sha256};
 
 type Sum = (Direction, DataKey);
 
-/// An engine, and what threads use without its lock.
-pub(super) struct Guarded<B: Backend<Disk<Ids>, Write<Ids>>, N> {
-    pub(super) engine: Mutex<Engine<B, N>>,
-    pub(super) signals: Arc<Signals>,
-}
-
+/// The state that threads use without the engine's lock.
 #[derive(Default)]
 pub(super) struct Signals {
     /// Notified when there may be a new message for a peer, or a peer has replied.

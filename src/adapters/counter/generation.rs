@@ -26,10 +26,10 @@ pub(super) fn open(path: &Path, node: &str, resume: bool) -> Result<Opened, Open
     let mut fresh = [0; 16];
     getrandom::fill(&mut fresh).map_err(OpenError::Random)?;
     let store = Store::open_working(path).map_err(OpenError::Database)?;
-    let recorded = resume.then(|| ticket::redeem(&store));
-    let recorded = recorded.transpose().map_err(OpenError::Database)?;
-    let is_resumed = recorded.as_ref().is_some_and(|recorded| recorded.is_owned);
-    let recorded = recorded.and_then(|recorded| recorded.generation);
+    let (recorded, is_resumed) = match resume {
+        true => ticket::redeem(&store).map_err(OpenError::Database)?,
+        false => (None, false),
+    };
     Ok(Opened {
         store,
         generation: recorded.filter(|_| is_resumed).unwrap_or(Generation(fresh)),

@@ -17,7 +17,7 @@ use concord_systems::merkle::{self, Disk, Exchanged, Write};
 
 use super::archive::Archive;
 use super::commit::{Commit, CommitError, Timer};
-use super::engine::{Engine, Guarded, Retention, Signals, TicketState};
+use super::engine::{Engine, Retention, Signals, TicketState};
 use super::exchange::{Progress, Source, blocks_below, fetched};
 use super::failure::{CallError, OpenError};
 use super::generation::{self, fit};
@@ -54,7 +54,8 @@ where
     B: Backend<Disk<Ids>, Write<Ids>>,
 {
     live: Live,
-    pub(super) guarded: Arc<Guarded<B, N>>,
+    engine: Arc<Mutex<Engine<B, N>>>,
+    pub(super) signals: Arc<Signals>,
     /// Held by the announcement or repair under way, of which there is one at a time.
     pub(super) exchange: Mutex<()>,
     commit: Arc<Commit<B::Error>>,
@@ -64,8 +65,17 @@ where
     pub(super) recorded: Option<Generation>,
 }
 
-/// Runs a merge, which returns the entries that it changed. A node's trace records them before any read of them.
-pub(super) type Observer<'a> = &'a dyn Fn(&mut dyn FnMut() -> Entries);
+/// Sees the entries that each merge changes. A node's trace records them before any read of them.
+pub(super) trait Observer {
+    /// Runs a merge, which returns the changed entries and its result.
+    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E>;
+}
+
+impl Observer for () {
+    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E> {
+        merge().map(|(_, result)| result)
+    }
+}
 
 impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> {
     /// Opens the counter in this file, or makes one, with a fresh generation (CTR-5, CTR-12).
@@ -159,23 +169,25 @@ where
                 .keep_blocks_from_open()
                 .map_err(OpenError::Database)?;
         }
-        let guarded = Arc::new(Guarded {
-            engine: Mutex::new(engine),
-            signals: Arc::clone(&signals),
-        });
-        let writing = Arc::clone(&guarded);
+        let engine = Arc::new(Mutex::new(engine));
+        let writing = Arc::clone(&engine);
         let write = move |totals: &[_]| {
-            let committed = locked(&writing.engine).commit(totals);
+            let committed = locked(&writing).commit(totals);
             committed.map_err(|error| CommitError(Arc::new(error)))
         };
-        let commit = Arc::new(Commit::new(live.clone(), signals, Arc::new(write)));
+        let commit = Arc::new(Commit::new(
+            live.clone(),
+            Arc::clone(&signals),
+            Arc::new(write),
+        ));
         let timer = match durability {
             Durability::Every(period) => Some(Timer::start(&commit, period)),
             Durability::EachIncrement | Durability::OnDemand => None,
         };
         Ok(Self {
             live,
-            guarded,
+            engine,
+            signals,
             exchange: Mutex::new(()),
             commit,
             durability,
@@ -302,9 +314,7 @@ where
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let input = merkle::Input::Announced(announced.to_vec());
-        self.exchange(input, &mut fetch, Retention::ForCaller, &|merge| {
-            drop(merge())
-        })
+        self.exchange(input, &mut fetch, Retention::ForCaller, &())
     }
 
     /// Whether [`SharedCounter::repair`] should run: at start-up and hourly (CTR-20).
@@ -328,12 +338,7 @@ where
         &self,
         mut fetch: impl FnMut(&Address) -> Option<Vec<u8>>,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
-        self.exchange(
-            merkle::Input::Repair,
-            &mut fetch,
-            Retention::ForCaller,
-            &|merge| drop(merge()),
-        )
+        self.exchange(merkle::Input::Repair, &mut fetch, Retention::ForCaller, &())
     }
 
     /// The heads, ascending.
@@ -353,37 +358,16 @@ where
         mut input: merkle::Input<Ids>,
         from: &mut impl Source,
         retention: Retention,
-        observer: Observer<'_>,
+        observer: &impl Observer,
     ) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         let _exchange = locked(&self.exchange);
         self.locked().keep_blocks(retention)?;
         loop {
-            match self.merge(observer, |engine| engine.advance(input, from))? {
+            match observer.observe(|| self.locked().advance(input, from))? {
                 Progress::Fetch(address) => input = fetched(address, from.fetch(&address)),
                 Progress::Ended(exchanged) => return Ok(exchanged),
             }
         }
-    }
-
-    /// Runs a merge under the lock and under `observer`.
-    pub(super) fn merge<T>(
-        &self,
-        observer: Observer<'_>,
-        merge: impl FnOnce(&mut Engine<B, N>) -> Result<(Entries, T), CallError<B::Error>>,
-    ) -> Result<T, CallError<B::Error>> {
-        let (mut merge, mut result) = (Some(merge), None);
-        observer(&mut || {
-            let merged = merge.take().map(|merge| merge(&mut self.locked()));
-            let mut changed = Entries::default();
-            result = merged.map(|merged| {
-                merged.map(|(entries, value)| {
-                    changed = entries;
-                    value
-                })
-            });
-            changed
-        });
-        result.expect("an observer runs the merge once")
     }
 
     /// Locks the engine, with the block log turned on for good.
@@ -396,7 +380,7 @@ where
 
     /// Ignores poisoning: a thread that panics leaves the core at the end of a step.
     pub(super) fn locked(&self) -> MutexGuard<'_, Engine<B, N>> {
-        locked(&self.guarded.engine)
+        locked(&self.engine)
     }
 }
 

@@ -25,24 +25,15 @@ const UNPROVED: &str = "generation";
 /// A file system in memory on Linux. Where it is missing, every start begins a new generation.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// What a store records about its generation.
-pub(super) struct Recorded {
-    pub(super) generation: Option<Generation>,
-    /// Whether this process may write under that generation.
-    pub(super) is_owned: bool,
-}
-
-/// Reads the generation of a store, and uses up its ticket.
-pub(super) fn redeem(store: &Store) -> Result<Recorded, Error> {
+/// Uses up the ticket of a store. Returns the generation that the store names, and whether this process may continue it.
+pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error> {
     let ticket = record::<2>(store, TICKET)?.map(|[generation, secret]| Ticket {
         generation: Generation(generation),
         secret,
     });
     let unproved = record::<1>(store, UNPROVED)?.map(|[generation]| Generation(generation));
-    Ok(Recorded {
-        generation: ticket.map(|ticket| ticket.generation).or(unproved),
-        is_owned: ticket.is_some_and(revoke),
-    })
+    let generation = ticket.map(|ticket| ticket.generation).or(unproved);
+    Ok((generation, ticket.is_some_and(revoke)))
 }
 
 /// Destroys the second copy of a ticket's secret, and returns whether nobody else had done so.

@@ -188,18 +188,9 @@ impl<I: Codec> MerkleTables<I> {
         first: &[u8],
         mut take: impl FnMut(I::Key, Entry<I>) -> Next,
     ) -> Result<(), Flaw> {
-        let entries = ENTRIES.open(from)?;
-        let mut entries = entries.scan(first)?;
-        while let Some((key, entry)) = entries.record() {
-            let bad = || flaw(ENTRIES.handle(), key, "no entry");
-            let at = Bytes::from_bytes(key).ok_or_else(bad)?;
-            let entry = decode_entry(entry).ok_or_else(bad)?;
-            if take(at, entry) == Next::Stop {
-                break;
-            }
-            entries.advance()?;
-        }
-        Ok(())
+        each_entry(from, first, |key, entry| {
+            Some(take(Bytes::from_bytes(key)?, decode_entry(entry)?))
+        })
     }
 
     /// Like [`Self::entries_from`] for sub-counters, without allocating for each.
@@ -208,24 +199,15 @@ impl<I: Codec> MerkleTables<I> {
         first: &str,
         visit: &mut Visitor<'_>,
     ) -> Result<(), Flaw> {
-        let entries = ENTRIES.open(from)?;
-        let mut entries = entries.scan(first.as_bytes())?;
-        while let Some((key, entry)) = entries.record() {
-            let (Ok(key), Some((priority, total))) =
-                (str::from_utf8(key), entry.split_first_chunk())
-            else {
-                return Err(flaw(ENTRIES.handle(), key, "no entry"));
-            };
+        each_entry(from, first.as_bytes(), |key, entry| {
+            let (priority, total) = entry.split_first_chunk()?;
             let version = Version {
                 priority: u64::from_be_bytes(*priority),
                 total: value::decode(total),
             };
-            if visit(key, version).is_break() {
-                break;
-            }
-            entries.advance()?;
-        }
-        Ok(())
+            let is_done = visit(str::from_utf8(key).ok()?, version).is_break();
+            Some(if is_done { Next::Stop } else { Next::Go })
+        })
     }
 
     /// An image without blocks, marks and entries.
@@ -294,6 +276,24 @@ impl<I: Codec> MerkleTables<I> {
         }
         Ok(())
     }
+}
+
+/// Visits the stored key and value of each entry from `first` on. `visit` returns `None` if they cannot be decoded.
+fn each_entry(
+    from: &ReadTransaction,
+    first: &[u8],
+    mut visit: impl FnMut(&[u8], &[u8]) -> Option<Next>,
+) -> Result<(), Flaw> {
+    let entries = ENTRIES.open(from)?;
+    let mut entries = entries.scan(first)?;
+    while let Some((key, entry)) = entries.record() {
+        let next = visit(key, entry).ok_or_else(|| flaw(ENTRIES.handle(), key, "no entry"))?;
+        if next == Next::Stop {
+            break;
+        }
+        entries.advance()?;
+    }
+    Ok(())
 }
 
 const NO_HEAD: &str = "not a stored block of this height";

@@ -175,10 +175,9 @@ impl Shared {
             Input::Announced(blocks) => blocks.clone(),
             _ => Vec::new(),
         };
-        let observer = &|merge: &mut dyn FnMut() -> _| self.observe(merge);
-        let exchanged =
-            self.counter
-                .exchange(input, &mut fetcher, Retention::ForPeers, observer)?;
+        let exchanged = self
+            .counter
+            .exchange(input, &mut fetcher, Retention::ForPeers, self)?;
         self.announcer.traffic.note(sender, &exchanged);
         if sender.is_empty() {
             return Ok(());

@@ -33,7 +33,7 @@ use super::commit::CommitError;
 use super::engine::Retention;
 use super::failure::{CallError, OpenError};
 use super::network::{Address, Ids, Network, Unreachable};
-use super::shared::{Durability, SharedCounter};
+use super::shared::{Durability, Observer, SharedCounter};
 use super::storage::random;
 use crate::database::Database;
 use crate::error::Error;
@@ -453,7 +453,7 @@ impl Node {
         shared.inbox.cancel();
         // Under the lock, so that no sender is between its check of `stop` and its wait.
         drop(shared.counter.locked());
-        shared.counter.guarded.signals.changed.notify_all();
+        shared.counter.signals.changed.notify_all();
         shared.announcer.peers.stop();
         for thread in threads {
             // One that panicked has nothing left to be told.
@@ -515,12 +515,11 @@ fn open(
     Ok((counter, trace))
 }
 
-impl Shared {
-    /// Runs a merge, and records it if there is a trace.
-    fn observe(&self, merge: &mut dyn FnMut() -> Entries) {
+impl Observer for Shared {
+    fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E> {
         match &self.trace {
             Some(trace) => trace.merge(merge),
-            None => drop(merge()),
+            None => ().observe(merge),
         }
     }
 }

@@ -147,14 +147,18 @@ impl Recorder {
     }
 
     /// Runs a merge, and records the entries that it changed before any read can follow.
-    pub(super) fn merge(&self, merge: &mut dyn FnMut() -> Entries) {
+    pub(super) fn merge<T, E>(
+        &self,
+        merge: impl FnOnce() -> Result<(Entries, T), E>,
+    ) -> Result<T, E> {
         let mut writing = locked(&self.writing);
-        let changed = merge();
+        let (changed, result) = merge()?;
         if !changed.is_empty() {
             let args = json!({"entries": to_json(&changed), "node": self.node});
             // The next request says that the trace is broken.
             let _ = writing.write(&done("merge", &args));
         }
+        Ok(result)
     }
 
     /// Runs the last commit, and ends the life with it. Later requests fail, since the trace could not hold them.

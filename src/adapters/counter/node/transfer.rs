@@ -14,6 +14,7 @@ use concord_systems::counter::transfer::{Incarnation, Message};
 use super::wire::{self, Handshake};
 use super::{Event, Shared};
 use crate::counter::failure::CallError;
+use crate::counter::shared::Observer as _;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 
@@ -44,7 +45,7 @@ impl<'a> Session<'a> {
             .locked()
             .replica
             .set_depth(self.peer, self.number, depth);
-        counter.guarded.signals.changed.notify_all();
+        counter.signals.changed.notify_all();
     }
 }
 
@@ -53,7 +54,7 @@ impl Drop for Session<'_> {
         let mut engine = self.node.counter.locked();
         engine.replica.stop_receiving(self.peer, self.number);
         self.node.ended_sessions.fetch_add(1, Relaxed);
-        self.node.counter.guarded.signals.changed.notify_all();
+        self.node.counter.signals.changed.notify_all();
     }
 }
 
@@ -118,10 +119,7 @@ impl Shared {
         peer: Incarnation,
         mut on_start: impl FnMut(),
     ) -> Result<Infallible, ConnectionError> {
-        let (limits, changed) = (
-            self.limits.connections,
-            &self.counter.guarded.signals.changed,
-        );
+        let (limits, changed) = (self.limits.connections, &self.counter.signals.changed);
         link.limit(limits.timeouts.progress)?;
         let (mut is_active, mut ended_sessions) = (false, self.ended_sessions.load(Relaxed));
         loop {
@@ -187,9 +185,7 @@ impl Shared {
                     .entries_received
                     .fetch_add(entry_count(&message), Relaxed);
                 let origin = (session.peer, session.number, peer);
-                let received = self.counter.merge(&|merge| self.observe(merge), |engine| {
-                    engine.receive(origin, message)
-                });
+                let received = self.observe(|| self.counter.locked().receive(origin, message));
                 reply = received.map_err(|error| self.fail(&error))?;
             }
             link.write(&wire::encode_reply(&reply))?;
@@ -198,7 +194,7 @@ impl Shared {
 
     /// Waits briefly until all connected peers have acknowledged all entries.
     pub(super) fn drain(&self) {
-        let changed = &self.counter.guarded.signals.changed;
+        let changed = &self.counter.signals.changed;
         drop(
             changed.wait_timeout_while(self.counter.locked(), DRAIN_TIMEOUT, |engine| {
                 !engine.is_stopped && !engine.replica.is_drained()
