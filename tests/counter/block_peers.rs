@@ -8,14 +8,13 @@ use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 
 use common::served::until;
-use concord::adapters::counter::Node;
 use concord::adapters::peers::{self, Peers, Served};
 use concord::adapters::{Address, Counter, Offline};
 use concord::systems::broadcast::{PubSub as _, TOPIC};
 use tempfile::TempDir;
 
 use crate::node::{KEY, add, config, reads, start};
-use crate::pruning::Fetching;
+use crate::pruning::{Fetching, await_pruning};
 
 const NAME: &str = "old";
 
@@ -109,13 +108,6 @@ impl BlockPeer {
 
 fn open(file: &Path) -> Blocks {
     Blocks(Arc::new(Mutex::new(Counter::open(file, NAME).unwrap())))
-}
-
-fn await_pruning(node: &Node) {
-    until(|| match node.counter().status() {
-        status if status.heads == 0 => Ok(()),
-        status => Err(format!("{status:?}")),
-    });
 }
 
 #[test]

@@ -56,17 +56,11 @@ impl Cluster {
     }
 
     fn start(&self, node: usize, listener: TcpListener) -> Node {
-        let others = NAMES.iter().zip(&self.addresses);
-        let others = others.filter(|(name, _)| **name != NAMES[node]);
-        let peers = others.map(|(name, address)| ((*name).to_owned(), peer(*address)));
+        let mut peers = Vec::from_iter(NAMES.into_iter().zip(self.addresses.clone()));
+        let (name, _) = peers.remove(node);
         let config = Config {
-            name: NAMES[node].to_owned(),
-            store: self.store(node),
             listener,
-            peers: peers.collect(),
-            identity: None,
-            durability: Durability::EachIncrement,
-            limits: limits(),
+            ..config(self.folder.path(), name, &peers)
         };
         Node::start(config, |_| {}).unwrap()
     }

@@ -51,6 +51,13 @@ fn records(file: &Path) -> (usize, usize) {
     (disk.entries.len(), disk.blocks.len())
 }
 
+pub(crate) fn await_pruning(node: &Node) {
+    until(|| match node.counter().status() {
+        status if status.heads == 0 => Ok(()),
+        status => Err(format!("{status:?}")),
+    });
+}
+
 fn size(file: &Path) -> u64 {
     fs::metadata(file).unwrap().len()
 }
@@ -75,10 +82,7 @@ fn a_node_prunes_and_shrinks_a_store_with_history() {
     assert_eq!(records(&file), (100, 10_000));
     let before = size(&file);
     let node = start(folder.path(), "a", &[]);
-    until(|| match node.counter().status() {
-        status if status.heads == 0 => Ok(()),
-        status => Err(format!("{status:?}")),
-    });
+    await_pruning(&node);
     assert!(
         size(&file) < before / 3,
         "{before}, then {} bytes",
