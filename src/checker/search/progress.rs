@@ -39,12 +39,14 @@ fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
     let slowing = ((before - growth) / SPAN as f64).max(0.0);
     let [least, most] = SLOWING.map(|factor| {
         let (mut growth, mut layer, mut all) = (growth, last, f64::from(starts[2 * SPAN + 1]));
-        (0..HORIZON).find_map(|_| {
+        let all = (0..HORIZON).find_map(|_| {
             growth -= factor * slowing;
             layer *= growth.exp();
             all += layer;
-            (layer < 1.0).then_some(all as usize)
-        })
+            (layer < 1.0).then_some(all)
+        })?;
+        // Callers add to the estimate, so it must not saturate.
+        (all < isize::MAX as f64).then_some(all as usize)
     });
     let states = least
         .zip(most)
@@ -128,6 +130,13 @@ mod tests {
                 "{layers}: {states:?}"
             );
         }
+    }
+
+    #[test]
+    fn an_estimate_beyond_any_count_has_no_end_in_sight() {
+        let layers = [1, 10, 100, 1_000, 9_500, 90_000];
+        let estimate = extrapolate(&starts(layers.into_iter()));
+        assert!(matches!(estimate, Some((_, None))), "{estimate:?}");
     }
 
     #[test]
