@@ -23,6 +23,9 @@ pub struct Explanation {
     /// The initial state as a [`readable`] value.
     pub start: Value,
     pub steps: Vec<Explained>,
+    /// Lines that explain what is wrong after the last step, if the model provides any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conclusion: Vec<String>,
     /// Of the explained part of a log: what its next line says.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unexplained: Option<Value>,

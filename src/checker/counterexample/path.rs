@@ -47,6 +47,27 @@ impl Path {
         self.states.push(next);
     }
 
+    /// Replaces each transition that stands for several steps by these steps.
+    pub(crate) fn split(self, model: &Description<'_>) -> Option<Self> {
+        let mut path = Path::new(self.states[0].clone());
+        for (action, next) in self
+            .actions
+            .into_iter()
+            .zip(self.states.into_iter().skip(1))
+        {
+            let declared = model.model.declared().zip(action.value());
+            let mut parts = declared.map_or_else(Vec::new, |(model, value)| model.split(value));
+            parts.retain(|part| !action.value().is_some_and(|whole| whole.equals(&**part)));
+            if parts.is_empty() {
+                path.push(action, next);
+            }
+            for part in parts {
+                path.take(model, Action::Listed(part, 0)).then_some(())?;
+            }
+        }
+        Some(path)
+    }
+
     /// Appends the transition that violates a transition property, since a search finds only its source.
     pub(crate) fn completed(mut self, model: &Description<'_>, property: usize) -> Self {
         if model.properties[property].is_transition

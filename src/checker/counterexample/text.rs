@@ -40,6 +40,8 @@ pub enum Line {
     State(String),
     /// How the steps go on.
     Then(String),
+    /// A line of [`Explanation::conclusion`].
+    Conclusion(String),
 }
 
 impl Display for Line {
@@ -58,6 +60,7 @@ impl Display for Line {
             }
             Line::State(text) => write!(f, "         {text}"),
             Line::Then(text) => write!(f, "       {text}"),
+            Line::Conclusion(text) => write!(f, "    {text}"),
         }
     }
 }
@@ -130,7 +133,12 @@ pub fn tell_path(
         let end = format!("where nothing can happen any more{violating}");
         lines.push(Line::Then(end));
     }
-    if let (Some(explanation), States::Changes) = (explanation, states) {
+    if let Some(Explanation { conclusion, .. }) = explanation
+        && !conclusion.is_empty()
+    {
+        let conclusion = conclusion.iter().map(|line| readable::visible(line));
+        lines.extend(conclusion.map(Line::Conclusion));
+    } else if let (Some(explanation), States::Changes) = (explanation, states) {
         lines.extend(left(explanation, found.kind.is_liveness()));
     }
     lines

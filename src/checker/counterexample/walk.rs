@@ -91,6 +91,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
         lanes,
         steps: steps.collect(),
         start: states.into_iter().next().unwrap_or_default(),
+        conclusion: model.conclusion(&path.states, &path.actions),
         ..Explanation::default()
     }
 }

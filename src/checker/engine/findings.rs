@@ -89,6 +89,9 @@ impl Finding {
         if let (COMPUTABLE, Some(path)) = (self.property.doc.name, &path) {
             self.why = model.failure(path.last());
         }
+        if let (Verdict::Violated, Some(path)) = (self.verdict, &path) {
+            model.confirm(&path.states, &path.actions);
+        }
         self.path = path;
         self
     }

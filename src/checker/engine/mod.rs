@@ -9,7 +9,7 @@ pub(crate) mod shape;
 pub(crate) mod simulation;
 mod symmetry;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod vacuity;
 
 use crate::counterexample::explanation::Explanation;

@@ -37,6 +37,8 @@ pub(crate) struct Search<'a> {
     pub(crate) max_depth: Option<usize>,
     /// Whether the search of a variant ends once its expected violations are found.
     pub(crate) stops_early: bool,
+    /// Whether a search in memory that fails fast ends within the layer. Its counts then depend on the threads.
+    pub(crate) stops_at_once: bool,
     /// Whether reached `sometimes` properties get a path.
     pub(crate) wants_examples: bool,
 }
@@ -49,6 +51,7 @@ impl<'a> Search<'a> {
             observer,
             max_depth: None,
             stops_early: true,
+            stops_at_once: false,
             wants_examples: false,
         }
     }
@@ -79,7 +82,10 @@ impl<'a> Search<'a> {
         model: &Description<'_>,
         backend: &Backend,
     ) -> Result<Findings, SearchError> {
-        let model = &model.with(|options| options.is_shared = backend.shares_fingerprints());
+        let model = &model.with(|options| {
+            options.is_shared = backend.shares_fingerprints();
+            options.is_search = true;
+        });
         let mut limits = self.limits.clone();
         if let Backend::Disk(_) = backend {
             let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
@@ -290,6 +296,7 @@ impl Phases<'_> {
             limits,
             observer,
             max_depth,
+            stops_at_once,
             ..
         } = self.search;
         let (enough, fails_fast) = self.search.awaited(model);
@@ -299,6 +306,7 @@ impl Phases<'_> {
                 compiled: &model.compiled,
                 enough: &enough,
                 fails_fast,
+                stops_at_once,
                 on_found: &|explored, index| {
                     if goes_on && model.options.beyond == Beyond::Cut {
                         announce(model, explored, index, observer);
@@ -372,7 +380,8 @@ impl Phases<'_> {
 /// Executes a path of the spanning tree that decides the property at this index.
 fn execute(model: &Description<'_>, index: usize, stem: &[(u32, u32)]) -> Option<Path> {
     let steps: Vec<_> = stem.iter().map(|(step, _)| *step).collect();
-    Some(Path::of_enabled(model, &steps)?.completed(model, index))
+    let path = Path::of_enabled(model, &steps)?.split(model)?;
+    Some(path.completed(model, index))
 }
 
 /// Reports the violation of an invariant while the search is still running.

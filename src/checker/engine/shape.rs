@@ -25,6 +25,7 @@ fn search(model: &Description<'_>) -> String {
         notes: &model.notes,
         enough: &[],
         fails_fast: false,
+        stops_at_once: false,
         on_found: &|_, _| {},
         limits: &limits,
         clock: &clock,

@@ -140,7 +140,7 @@ impl Description<'_> {
     fn catch_up(&self, table: &mut Table, origins: &[Origin]) {
         for origins in origins[table.len()..].chunk_by(|a, b| a.state == b.state) {
             let state = origins[0].state.as_ref().and_then(State::value);
-            let listed = state.map_or_else(Vec::new, |state| self.model.actions(state));
+            let listed = state.map_or_else(Vec::new, |state| self.model.actions(self, state));
             for origin in origins {
                 let action = listed.get(origin.position as usize);
                 table.insert(origin.number, action.cloned().unwrap_or(Action::Stutter));

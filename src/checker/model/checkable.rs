@@ -115,6 +115,11 @@ pub trait Checkable:
         marks.map(Vec::from_iter).collect()
     }
 
+    /// Returns lines that explain what is wrong at the end of a counterexample. They are shown and saved with it.
+    fn conclusion(&self, _states: &[Self::State], _actions: &[Self::Action]) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The state that stands for this one and all that differ from it only in which of interchangeable nodes is which.
     /// The search then expands one of them. Steps and claims must treat them alike, and no claim may be about liveness.
     fn representative(&self, _state: &Self::State) -> Option<Self::State> {
@@ -152,6 +157,31 @@ pub trait Checkable:
     #[deprecated(note = "the checker asks the system what the process has")]
     fn heap_bytes(&self, _state: &Self::State) -> usize {
         0
+    }
+
+    /// Lists every action of a model whose [`Model::actions`] applies a partial-order reduction. Only searches use the
+    /// reduction; random walks, replay and log validation use this list.
+    #[doc(hidden)]
+    fn unreduced_actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) {
+        self.actions(state, actions);
+    }
+
+    /// Returns the single steps of an action that the reduction lists.
+    #[doc(hidden)]
+    fn split(&self, action: &Self::Action) -> Vec<Self::Action> {
+        vec![action.clone()]
+    }
+
+    /// Returns the form that an action takes after shrinking has removed some earlier ones.
+    #[doc(hidden)]
+    fn renumbered(&self, action: &Self::Action, _removed: &[Self::Action]) -> Self::Action {
+        action.clone()
+    }
+
+    /// Checks a counterexample before it is reported. An error invalidates the check.
+    #[doc(hidden)]
+    fn confirm(&self, _last: &Self::State, _actions: &[Self::Action]) -> Result<(), String> {
+        Ok(())
     }
 
     /// Returns the memoized form of this model, if it has one.

@@ -35,6 +35,7 @@ pub(super) struct Hooks<M: Model> {
     pub(super) is_for_good: fn(&M, usize) -> bool,
     pub(super) kind_of: fn(&M, &M::Action) -> &'static str,
     pub(super) instance_of: fn(&M, &M::Action, &Identifier) -> u64,
+    pub(super) unreduced_actions: fn(&M, &M::State, &mut Vec<M::Action>),
     pub(super) may_terminate: fn(&M, &M::State) -> bool,
     pub(super) representative: fn(&M, &M::State) -> Option<M::State>,
     pub(super) use_symmetry: fn(&mut M) -> Result<(), String>,
@@ -51,6 +52,7 @@ impl<M: Checkable> Hooks<M> {
             is_for_good: M::is_for_good,
             kind_of: M::kind_of,
             instance_of: M::exact_instance_of,
+            unreduced_actions: M::unreduced_actions,
             may_terminate: M::may_terminate,
             representative: M::representative,
             use_symmetry: M::use_symmetry,
@@ -79,6 +81,10 @@ pub(crate) trait Declared {
     fn logged_state(&self, state: &dyn AnyValue) -> Value;
     fn logged_action(&self, action: &dyn AnyValue) -> (String, Value);
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
+    fn conclusion(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<String>;
+    fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue>;
+    fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String>;
+    fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
 }
 
 /// The lanes of a sequence diagram, and the marks of each step.
@@ -144,6 +150,23 @@ impl<M: Checkable> Declared for M {
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram {
         let (states, actions) = (cloned(states), cloned(actions));
         (self.lanes(&states[0]), self.marks(&states, &actions))
+    }
+
+    fn conclusion(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<String> {
+        Checkable::conclusion(self, &cloned(states), &cloned(actions))
+    }
+
+    fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue> {
+        Rc::new(Checkable::renumbered(self, action.get(), &cloned(removed)))
+    }
+
+    fn confirm(&self, last: &dyn AnyValue, actions: &[&dyn AnyValue]) -> Result<(), String> {
+        Checkable::confirm(self, last.get(), &cloned(actions))
+    }
+
+    fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>> {
+        let parts = Checkable::split(self, action.get()).into_iter();
+        parts.map(|part| Rc::new(part) as _).collect()
     }
 }
 

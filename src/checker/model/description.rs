@@ -52,6 +52,8 @@ pub(crate) struct Options {
     pub(crate) is_exact: bool,
     /// Whether a checkpoint or another process relies on the fingerprints.
     pub(crate) is_shared: bool,
+    /// Whether the model's partial-order reduction applies, if it has one.
+    pub(crate) is_search: bool,
     pub(crate) fails_fast: bool,
     /// Whether a warning fails the check.
     pub(crate) denies_warnings: bool,

@@ -43,7 +43,7 @@ pub(crate) trait DynModel: Send + Sync {
     fn configure(&mut self, settings: &Settings) -> Result<(), String>;
 
     fn initial(&self) -> Vec<State>;
-    fn actions(&self, state: &dyn AnyValue) -> Vec<Action>;
+    fn actions(&self, of: &Description<'_>, state: &dyn AnyValue) -> Vec<Action>;
     fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State>;
     fn evaluate(&self, state: &dyn AnyValue, open: u64) -> u64;
     fn kind(&self, of: &Description<'_>, action: &dyn AnyValue) -> u16;

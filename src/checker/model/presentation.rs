@@ -5,16 +5,18 @@ use std::rc::Rc;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::declared::{Diagram, SERIALIZABLE};
+use super::declared::{Declared, Diagram, SERIALIZABLE};
 use super::erased::AnyValue;
 use super::mark::mark_of;
 use super::{Action, Description, State};
 use crate::digest::digest;
 use crate::readable;
-use crate::search::invalid::in_model;
+use crate::search::invalid::{in_model, refuse};
 
 /// A stuttering step among actions in JSON form, where a number could be a real action.
 const STUTTER: &str = "(stutter)";
+
+type Values<'a> = Vec<&'a dyn AnyValue>;
 
 /// An action as a file identifies it.
 pub(crate) enum RecordedAction {
@@ -118,6 +120,47 @@ impl Description<'_> {
             marks[step - 1] = own;
         }
         (lanes, marks)
+    }
+
+    /// Returns the model's explanation of a counterexample.
+    pub(crate) fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {
+        let path = self.declared_path(states, actions);
+        path.map_or_else(Vec::new, |(model, states, actions)| {
+            in_model("`conclusion`", || model.conclusion(&states, &actions))
+        })
+    }
+
+    /// Unwinds if the model rejects a counterexample.
+    pub(crate) fn confirm(&self, states: &[State], actions: &[Action]) {
+        if let Some((model, states, actions)) = self.declared_path(states, actions)
+            && let Err(why) = model.confirm(states[states.len() - 1], &actions)
+        {
+            refuse(why);
+        }
+    }
+
+    /// Returns the form that an action takes without some earlier actions.
+    pub(crate) fn renumbered(&self, action: &Action, removed: &[Action]) -> Action {
+        let Some((model, value)) = self.model.declared().zip(action.value()) else {
+            return action.clone();
+        };
+        let removed = Vec::from_iter(removed.iter().filter_map(Action::value));
+        Action::Listed(model.renumbered(value, &removed), action.position())
+    }
+
+    /// Returns a path without its stuttering steps, or `None` if it has a pseudo-state or the model declares nothing.
+    fn declared_path<'a>(
+        &'a self,
+        states: &'a [State],
+        actions: &'a [Action],
+    ) -> Option<(&'a dyn Declared, Values<'a>, Values<'a>)> {
+        let (mut own_states, mut own_actions) = (vec![states[0].value()?], Vec::new());
+        for (action, state) in actions.iter().zip(&states[1..]) {
+            let state = state.value()?;
+            own_states.extend(action.value().map(|_| state));
+            own_actions.extend(action.value());
+        }
+        Some((self.model.declared()?, own_states, own_actions))
     }
 
     fn inferred_diagram(&self, first: &State, actions: &[Action]) -> Diagram {

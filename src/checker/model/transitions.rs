@@ -151,8 +151,8 @@ impl Description<'_> {
     }
 
     fn repeat_actions(&self, state: &dyn AnyValue, repeats: usize) -> Result<Vec<Action>, String> {
-        let actions = self.model.actions(state);
-        if (0..repeats).any(|_| self.model.actions(state) != actions) {
+        let actions = self.model.actions(self, state);
+        if (0..repeats).any(|_| self.model.actions(self, state) != actions) {
             let why = "`actions` gives other actions, or another order, when it is asked again";
             return Err(format!("{why} in {state:?}"));
         }

@@ -217,9 +217,13 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
             .collect()
     }
 
-    fn actions(&self, state: &dyn AnyValue) -> Vec<Action> {
+    fn actions(&self, of: &Description<'_>, state: &dyn AnyValue) -> Vec<Action> {
+        let list = match &self.definition.hooks {
+            Some(hooks) if !of.options.is_search => hooks.unreduced_actions,
+            _ => M::actions,
+        };
         let mut actions = Vec::new();
-        self.model.get().actions(state.get(), &mut actions);
+        list(self.model.get(), state.get(), &mut actions);
         let erase = |(position, action)| Action::Listed(Rc::new(action), position);
         (0..).zip(actions).map(erase).collect()
     }

@@ -23,7 +23,7 @@ pub(super) struct Transition {
 }
 
 pub(super) fn baseline(model: Description<'static>) -> Baseline<Adapter> {
-    let adapter = Adapter(model);
+    let adapter = Adapter(model.with(|options| options.is_search = true));
     let mut definition = Definition::of(&adapter);
     for (property, compiled) in adapter.0.properties.iter().zip(&adapter.0.compiled.claims) {
         if let Expectation::Always(bit) | Expectation::Sometimes(bit) = *compiled {

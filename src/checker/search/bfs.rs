@@ -90,6 +90,8 @@ pub(crate) struct Setting<'a> {
     pub(crate) enough: &'a [usize],
     /// Whether one of `enough` suffices.
     pub(crate) fails_fast: bool,
+    /// Whether the first state that violates one of `enough` ends the search, without finishing its layer.
+    pub(crate) stops_at_once: bool,
     /// Is called with the index of each property as soon as a state settles it.
     pub(crate) on_found: &'a dyn Fn(&Explored, usize),
     pub(crate) max_depth: Option<usize>,
@@ -186,8 +188,22 @@ impl Search<'_> {
                 let mut block = frontier.expand(&self.explored.visited, self.setting.clock);
                 queue -= block.iter().map(|steps| steps.counts.len()).sum::<usize>();
                 self.take(frontier, &mut block, queue)?;
+                if self.setting.stops_at_once && self.keep_first_violation() {
+                    return Ok(());
+                }
             }
         }
+    }
+
+    /// Forgets all violating states but the first, since the size of a block depends on the threads. Returns whether
+    /// there is one.
+    fn keep_first_violation(&mut self) -> bool {
+        let (found, awaited) = (&mut self.explored.found, self.setting.enough);
+        let first = awaited.iter().filter_map(|at| found[*at]).min();
+        for at in awaited {
+            found[*at].take_if(|state| Some(*state) != first);
+        }
+        first.is_some()
     }
 
     /// Counts the steps of a block, numbers the states that they lead to, and has these judged.

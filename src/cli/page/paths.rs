@@ -43,7 +43,10 @@ fn path(
 ) -> Markup {
     let changes = explanation.changes();
     let action = |step: &Step| is_served.then(|| step.action.to_string());
+    let conclusion = explanation.conclusion.iter().map(|line| visible(line));
+    let conclusion = Vec::from_iter(conclusion).join("\n");
     html! {
+        @if !conclusion.is_empty() { pre .conclusion { (conclusion) } }
         div .path {
             @if !explanation.lanes.is_empty() { figure {
                     (PreEscaped(svg))

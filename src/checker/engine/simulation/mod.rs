@@ -5,7 +5,7 @@
 
 mod coverage;
 mod random_walk;
-mod shrink;
+pub(crate) mod shrink;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 

@@ -12,7 +12,7 @@ const FEW: usize = 6;
 
 /// A path that violates the claim as these [choices](super::RandomWalk::choices) do, and that does so no longer without any
 /// one of its steps.
-pub(super) fn shrink(
+pub(crate) fn shrink(
     model: &Description<'_>,
     claim: usize,
     choices: &[u32],
@@ -43,17 +43,19 @@ fn without(model: &Description<'_>, claim: usize, path: &Path, gap: Range<usize>
         states: path.states[..=gap.start].to_vec(),
         actions: path.actions[..gap.start].to_vec(),
     };
-    for wanted in &path.actions[gap.end..] {
+    let mut removed = path.actions[gap.clone()].to_vec();
+    for original in &path.actions[gap.end..] {
+        let wanted = &model.renumbered(original, &removed);
         // Without the gap, an action may differ in a detail that its text does not show.
         let (kind, text) = (model.kind(wanted), model.describe(wanted));
         let mut alike = model.listed(shorter.last());
         alike.retain(|action| {
             action == wanted || model.listed_kind(action) == kind && model.describe(action) == text
         });
-        if let Some(action) = alike.into_iter().min_by_key(|action| action != wanted)
-            && shorter.take(model, action)
-            && model.violates(claim, shorter.last())
-        {
+        let action = alike.into_iter().min_by_key(|action| action != wanted);
+        if !action.is_some_and(|action| shorter.take(model, action)) {
+            removed.push(original.clone());
+        } else if model.violates(claim, shorter.last()) {
             return Some(shorter);
         }
     }

@@ -29,7 +29,7 @@ use crate::checker::{
 };
 
 /// As `common::soak`, whose crate depends on this one.
-fn soak<T>(short: T, long: T) -> T {
+pub(crate) fn soak<T>(short: T, long: T) -> T {
     let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
     if soaks { long } else { short }
 }
