@@ -4,7 +4,7 @@
 //!
 //! # Features
 //!
-//! All are enabled by default. Without any, the crate provides [`Check`] and the checker.
+//! All but `proptest` are enabled by default. Without any, the crate provides [`Check`], [`crdt`] and the checker.
 //!
 //! | feature | adds |
 //! |---|---|
@@ -13,6 +13,7 @@
 //! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
 //! | `distributed` | `Process`, `--hosts` and `--workers` |
 //! | `logs`, `graphs` | log validation; state graphs and drawings |
+//! | `proptest` | CRDT schedules as a proptest strategy |
 //! | `registry` | `model`, `logs` and `graphs`; implied by `cli` and `systems` |
 
 #[cfg(all(feature = "cli", feature = "systems"))]
@@ -34,7 +35,7 @@ pub use concord_checker::checker::Process;
 pub use concord_checker::conformance::{Log, Mapping};
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
-pub use concord_checker::{Check, Checked, Disk, Verdict, stateright};
+pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, stateright};
 #[cfg(feature = "registry")]
 pub use concord_checker::{model, model_with};
 #[cfg(feature = "systems")]
@@ -60,10 +61,14 @@ mod manual {
     struct Catalog;
     #[doc = include_str!("../docs/use/counter.md")]
     struct Counter;
+    #[doc = include_str!("../docs/use/crdts.md")]
+    struct Crdts;
     #[doc = include_str!("../docs/use/library.md")]
     struct Library;
     #[doc = include_str!("../docs/use/logs.md")]
     struct Logs;
     #[doc = include_str!("../docs/use/pullsync.md")]
     struct Pullsync;
+    #[doc = include_str!("../README.md")]
+    struct Readme;
 }

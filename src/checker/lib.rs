@@ -1,6 +1,7 @@
 //! A model checker for safety and liveness properties of any [`stateright::Model`].
 //!
 //! - [`Check`]: the entry point. States properties, fairness and limits, and runs the search.
+//! - [`crdt`]: checks a replicated data type on its real code, against convergence and specifications.
 //! - [`cluster`]: a model of message-passing nodes with a network, disks, clients and faults.
 //! - [`checker`]: reports, counterexamples, and the [`Checkable`](checker::Checkable) trait.
 //! - [`conformance`]: validates logs against a model, and generates test cases from it.
@@ -13,6 +14,7 @@ pub mod cluster;
 #[cfg(feature = "logs")]
 pub mod conformance;
 mod counterexample;
+pub mod crdt;
 mod digest;
 mod engine;
 #[cfg(feature = "graphs")]

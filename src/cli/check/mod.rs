@@ -556,7 +556,10 @@ fn relax(run: &mut Run) -> Vec<String> {
     let mut silent: Vec<String> = silent.map(|(kind, _)| kind.clone()).collect();
     run.actions.retain(|_, number| *number > 0);
     for property in &mut run.properties {
-        if property.verdict == Verdict::Unreached {
+        // A CRDT check that compared nothing is no pass under any bounds.
+        if property.verdict == Verdict::Unreached
+            && property.name != concord_checker::crdt::COMPARED
+        {
             property.expected = None;
             silent.push(property.name.clone());
         }

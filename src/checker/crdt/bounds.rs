@@ -1,0 +1,162 @@
+//! The size of the explored executions, and the network that they assume.
+
+use std::fmt::{self, Display};
+
+pub(super) const MAX_REPLICAS: usize = 8;
+/// The maximum of `replicas * operations`: each possible operation has a bit and a fresh character.
+const OPERATION_SLOTS: usize = 64;
+const MAX_BUDGET: usize = 100;
+const FRESH: &[u8; OPERATION_SLOTS] =
+    b"abcdefghijklmnopqrstuvwxABCDEFGHIJKLMNOPQRSTUVWXyzYZ0123456789+#";
+
+/// The order in which a replica receives the messages that [`apply`](super::Replicated::apply) returns.
+///
+/// States, deltas and replies arrive in any order under every setting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Delivery {
+    /// An operation arrives after every operation that its author had.
+    #[default]
+    Causal,
+    /// The operations of each author arrive in order (FIFO).
+    PerSender,
+    /// Operations arrive in any order.
+    Any,
+    /// Operations are not sent. Replicas exchange only states, deltas or sync messages.
+    Never,
+}
+
+impl Delivery {
+    /// The orders from strongest to weakest, and then `Never`.
+    pub(super) const ALL: [Delivery; 4] = [Self::Causal, Self::PerSender, Self::Any, Self::Never];
+
+    /// The name among the bounds of reports and counterexamples.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Delivery::Causal => "causal",
+            Delivery::PerSender => "per_sender",
+            Delivery::Any => "any",
+            Delivery::Never => "never",
+        }
+    }
+}
+
+impl Display for Delivery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Delivery::Causal => "causal order",
+            Delivery::PerSender => "per-sender order",
+            Delivery::Any => "any order",
+            Delivery::Never => "sync only",
+        })
+    }
+}
+
+/// Maximum counts over all replicas of one execution. A count is `None` if the type has no such callback.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Bounds {
+    pub(super) replicas: usize,
+    pub(super) operations: usize,
+    pub(super) delivery: Delivery,
+    pub(super) duplicates: usize,
+    pub(super) merges: Option<usize>,
+    pub(super) deltas: Option<usize>,
+    pub(super) requests: Option<usize>,
+    pub(super) sessions: Option<usize>,
+    pub(super) reloads: Option<usize>,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Bounds {
+            replicas: 3,
+            operations: 3,
+            delivery: Delivery::default(),
+            duplicates: 0,
+            merges: None,
+            deltas: None,
+            requests: None,
+            sessions: None,
+            reloads: None,
+        }
+    }
+}
+
+impl Bounds {
+    /// Returns the numeric bounds by name.
+    pub(super) fn numbers(&mut self) -> Vec<(&'static str, &mut usize)> {
+        let numbers = [
+            ("replicas", Some(&mut self.replicas)),
+            ("operations", Some(&mut self.operations)),
+            ("duplicates", Some(&mut self.duplicates)),
+            ("merges", self.merges.as_mut()),
+            ("deltas", self.deltas.as_mut()),
+            ("requests", self.requests.as_mut()),
+            ("sessions", self.sessions.as_mut()),
+            ("reloads", self.reloads.as_mut()),
+        ];
+        let present = |(name, number): (_, Option<_>)| Some((name, number?));
+        numbers.into_iter().filter_map(present).collect()
+    }
+
+    pub(super) fn validate(mut self) -> Result<(), String> {
+        let (replicas, operations, max) = (self.replicas, self.operations, self.max_operations());
+        if !(1..=MAX_REPLICAS).contains(&replicas) {
+            return Err(format!(
+                "1 to {MAX_REPLICAS} replicas are supported, got {replicas}"
+            ));
+        }
+        if operations > max {
+            return Err(format!(
+                "at most {max} operations are supported with {replicas} replicas, got {operations}"
+            ));
+        }
+        match self.numbers().iter().find(|(_, n)| **n > MAX_BUDGET) {
+            Some((name, n)) => Err(format!(
+                "at most {MAX_BUDGET} {name} are supported, got {n}"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn max_operations(&self) -> usize {
+        OPERATION_SLOTS / self.replicas.max(1)
+    }
+
+    /// Returns whether operations can also travel in states, deltas or sync messages.
+    pub(super) fn has_sync(&self) -> bool {
+        let mechanisms = [self.merges, self.deltas, self.requests, self.sessions];
+        mechanisms.iter().any(Option::is_some)
+    }
+
+    /// Returns the bit of a replica's operation. Operations are numbered from 1.
+    pub(super) fn slot(&self, replica: u8, number: u8) -> usize {
+        let (replica, index) = (usize::from(replica), usize::from(number) - 1);
+        // Each replica's first eight characters are consecutive, which keeps short counterexamples readable.
+        match index {
+            ..8 => 8 * replica + index,
+            _ => index * self.replicas + replica,
+        }
+    }
+
+    pub(super) fn fresh(&self, replica: u8, number: u8) -> char {
+        FRESH[self.slot(replica, number)].into()
+    }
+}
+
+/// Writes the bounds other than the number of operations.
+impl Display for Bounds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let replicas = counted(self.replicas, "replica");
+        write!(f, "{replicas}, {}", self.delivery)?;
+        for (name, count) in self.clone().numbers().into_iter().skip(2) {
+            if *count > 0 {
+                write!(f, ", {}", counted(*count, name.trim_end_matches('s')))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

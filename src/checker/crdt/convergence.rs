@@ -1,0 +1,280 @@
+//! The builder for a check of a replicated type.
+
+use std::any::{Any, type_name};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::bounds::{Bounds, Delivery};
+use super::executor::Callbacks;
+use super::model::ConvergenceModel;
+use super::networks::NetworkTable;
+use super::report::Report;
+use super::run::{Plan, run};
+use super::schedule::{Schedule, replay};
+use super::spec::Specification;
+use super::{Replicated, Violation};
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::rerun::Rerun;
+use crate::engine::check::Check;
+use crate::search::backend::SearchError;
+
+/// A check that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
+///
+/// Every count is a maximum over all replicas of one execution. A state, a delta, a reply or a session must transfer
+/// every operation that its sender has applied or received, including operations that wait for a missing one.
+pub struct Convergence<R: Replicated> {
+    name: String,
+    callbacks: Callbacks<R>,
+    bounds: Bounds,
+    plan: Plan,
+}
+
+impl<R: Replicated + 'static> Convergence<R> {
+    /// Creates a check of 3 replicas under causal delivery. `new` constructs the replica with an index from 0.
+    #[must_use]
+    pub fn new(new: impl Fn(usize) -> R + Send + Sync + 'static) -> Self {
+        let name = type_name::<R>().split('<').next().unwrap_or_default();
+        Convergence {
+            name: name.rsplit("::").next().unwrap_or(name).to_owned(),
+            callbacks: Callbacks {
+                new: Arc::new(new),
+                state: None,
+                delta: None,
+                request: None,
+                reply: None,
+                session: None,
+                reload: None,
+                specifications: Vec::new(),
+            },
+            bounds: Bounds::default(),
+            plan: Plan::default(),
+        }
+    }
+
+    /// Sets the name in reports and counterexamples. The default is the name of the type.
+    #[must_use]
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Sets the number of replicas, at most 8.
+    #[must_use]
+    pub fn replicas(mut self, replicas: usize) -> Self {
+        self.bounds.replicas = replicas;
+        self
+    }
+
+    /// Sets the maximum number of operations. `replicas * operations` must not exceed 64.
+    ///
+    /// Without it, [`run`](Convergence::run) raises the number within the [time budget](Convergence::timeout).
+    #[must_use]
+    pub fn operations(mut self, operations: usize) -> Self {
+        self.bounds.operations = operations;
+        self.plan.operations = Some(operations);
+        self
+    }
+
+    /// Sets the order in which operations arrive.
+    #[must_use]
+    pub fn delivery(mut self, delivery: Delivery) -> Self {
+        self.bounds.delivery = delivery;
+        self
+    }
+
+    /// Allows `count` receipts of a message that has already arrived. An operation that came with a state counts as
+    /// arrived.
+    #[must_use]
+    pub fn duplicates(mut self, count: usize) -> Self {
+        self.bounds.duplicates = count;
+        self
+    }
+
+    /// Lets replicas merge `count` full states, each sent by another replica at any earlier time. `state` must not change
+    /// the replica.
+    ///
+    /// With a count of 0, states only serve to test whether a divergence [heals](Violation::heals).
+    #[must_use]
+    pub fn merges(
+        mut self,
+        count: usize,
+        state: impl Fn(&R) -> R::Message + Send + Sync + 'static,
+    ) -> Self {
+        self.bounds.merges = Some(count);
+        self.callbacks.state = Some(Arc::new(state));
+        self
+    }
+
+    /// Lets replicas send `count` deltas, which may arrive late. `delta(sender, receiver)` returns the changes that the
+    /// receiver lacks, and must not change the receiver.
+    ///
+    /// For delta mutators, return the delta from [`Replicated::apply`] instead.
+    #[must_use]
+    pub fn deltas(
+        mut self,
+        count: usize,
+        delta: impl Fn(&mut R, &R) -> R::Message + Send + Sync + 'static,
+    ) -> Self {
+        self.bounds.deltas = Some(count);
+        self.callbacks.delta = Some(Arc::new(delta));
+        self
+    }
+
+    /// Lets replicas send `count` sync requests, such as state vectors. Any one peer may answer each request, and both
+    /// the request and the reply may arrive late.
+    #[must_use]
+    pub fn requests<Q: 'static>(
+        mut self,
+        count: usize,
+        request: impl Fn(&mut R) -> Q + Send + Sync + 'static,
+        reply: impl Fn(&mut R, &Q) -> R::Message + Send + Sync + 'static,
+    ) -> Self {
+        self.bounds.requests = Some(count);
+        self.callbacks.request = Some(Arc::new(move |replica| Box::new(request(replica))));
+        self.callbacks.reply = Some(Arc::new(move |replica, request: &dyn Any| {
+            let request = request.downcast_ref();
+            reply(replica, request.expect("the request callback returned it"))
+        }));
+        self
+    }
+
+    /// Lets pairs of replicas run `count` sync sessions. `session` runs a protocol of any number of rounds to its end,
+    /// after which both replicas have the operations of both. No other step interleaves with it.
+    #[must_use]
+    pub fn sessions(
+        mut self,
+        count: usize,
+        session: impl Fn(&mut R, &mut R) + Send + Sync + 'static,
+    ) -> Self {
+        self.bounds.sessions = Some(count);
+        self.callbacks.session = Some(Arc::new(session));
+        self
+    }
+
+    /// Replaces a replica by the result of `reload`, `count` times: saving and loading, or compaction. That must change
+    /// neither its value nor its future behavior.
+    #[must_use]
+    pub fn reloads(
+        mut self,
+        count: usize,
+        reload: impl Fn(R) -> R + Send + Sync + 'static,
+    ) -> Self {
+        self.bounds.reloads = Some(count);
+        self.callbacks.reload = Some(Arc::new(reload));
+        self
+    }
+
+    /// Adds a [specification](super::spec), at most 8.
+    #[must_use]
+    pub fn satisfies(mut self, specification: Specification<R::Op, R::Value>) -> Self {
+        self.callbacks.specifications.push(specification);
+        self
+    }
+
+    /// Sets the maximum time of a run.
+    ///
+    /// With [`operations`](Convergence::operations), there is no default, and a search that times out is inconclusive.
+    /// Without, this is the time budget for searches and walks, 10 seconds by default.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.plan.limits.timeout = Some(timeout);
+        self
+    }
+
+    /// Sets the maximum number of states of one search.
+    #[must_use]
+    pub fn max_states(mut self, states: usize) -> Self {
+        self.plan.limits.max_states = Some(states);
+        self
+    }
+
+    /// Sets the maximum memory of the process in bytes. Without [`operations`](Convergence::operations), the default
+    /// is 4 GiB.
+    #[must_use]
+    pub fn memory(mut self, bytes: usize) -> Self {
+        self.plan.limits.memory = Some(bytes);
+        self
+    }
+
+    /// Sets the number of threads, 1 by default. Verdicts and counterexamples do not depend on it.
+    #[must_use]
+    pub fn threads(mut self, threads: usize) -> Self {
+        self.plan.limits.threads = threads.max(1);
+        self
+    }
+
+    /// Sets the maximum number of random walks after the search. Walks have more operations and syncs than the bounds.
+    ///
+    /// The default is 10,000 without [`operations`](Convergence::operations), and 0 with it.
+    #[must_use]
+    pub fn walks(mut self, count: u64) -> Self {
+        self.plan.walks = Some(count);
+        self
+    }
+
+    /// Sets the seed of the random walks, 0 by default.
+    #[must_use]
+    pub fn seed(mut self, seed: u64) -> Self {
+        self.plan.seed = seed;
+        self
+    }
+
+    /// Searches every execution with 1 operation, then 2, and so on, and stops at the first violation.
+    #[must_use = "call `assert_holds` or inspect the report"]
+    pub fn run(&self) -> Report {
+        run(&self.model(), &self.plan)
+    }
+
+    /// Runs the check under causal, per-sender and any order, each without and with duplicates. The rows share the
+    /// timeout. Under [`Delivery::Never`], only duplicates vary.
+    #[must_use]
+    pub fn networks(&self) -> NetworkTable {
+        NetworkTable::new(&self.model(), &self.plan)
+    }
+
+    /// Runs the one execution that a schedule selects, and then delivers every outstanding message.
+    ///
+    /// # Errors
+    ///
+    /// The first violation, without the steps that it does not need.
+    ///
+    /// # Panics
+    ///
+    /// If the bounds are unsupported, or the type is not deterministic.
+    pub fn replay(&self, schedule: &Schedule) -> Result<(), Violation> {
+        let mut model = self.model();
+        model.bounds.operations = (self.plan.operations).unwrap_or(model.bounds.max_operations());
+        catch_unwind(AssertUnwindSafe(|| replay(&model, schedule))).unwrap_or_else(|panic| {
+            let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
+            panic!("{error}")
+        })
+    }
+
+    /// Replays a saved counterexample with the bounds and the delivery order that it records.
+    #[must_use]
+    pub fn rerun(&self, recorded: &Counterexample) -> Rerun {
+        self.model().rerun(recorded)
+    }
+
+    /// Returns the model with these bounds, and 3 operations unless they are set. Limits and walks are not part of it.
+    #[must_use]
+    pub fn model(&self) -> ConvergenceModel {
+        let specifications = self.callbacks.specifications.iter();
+        ConvergenceModel {
+            name: self.name.clone(),
+            data_type: Arc::new(self.callbacks.clone()),
+            specifications: specifications.map(|it| (it.name, it.statement)).collect(),
+            bounds: self.bounds,
+            is_reduced: true,
+            reactions: Arc::default(),
+        }
+    }
+}
+
+/// Lets `concord::model` register the type for the command.
+impl<R: Replicated + 'static> From<Convergence<R>> for Check<ConvergenceModel> {
+    fn from(convergence: Convergence<R>) -> Self {
+        convergence.model().check()
+    }
+}

@@ -1,0 +1,327 @@
+//! Input histories: the identity of a replica, and the table that memoizes its reactions.
+//!
+//! The table holds no value of the user's types, so all threads share it.
+
+use std::hash::BuildHasher;
+use std::iter::successors;
+use std::ops::Index;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use foldhash::HashMap;
+use foldhash::fast::FixedState;
+use xxhash_rust::xxh3::xxh3_128;
+
+use super::bounds::Bounds;
+use super::executor;
+
+const SHARDS: usize = 64;
+
+/// The index of a history. The empty history of replica `r` has the index `r`.
+pub(super) type HistoryId = u32;
+/// The index of a distinct value.
+pub(super) type ValueId = u32;
+/// A set of operations, by [`Bounds::slot`].
+pub(super) type OpSet = u64;
+
+/// An input to a replica. A message is named by the history whose last input produced it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Input {
+    /// Constructs the replica.
+    Start,
+    /// Applies the operation with this index in `ops`.
+    Apply(u32),
+    Receive(HistoryId),
+    /// Reads the full state. The replica does not change, so its history continues from before this input.
+    SendState,
+    /// Computes a delta for the replica with this history.
+    SendDelta(HistoryId),
+    Request,
+    Reply(HistoryId),
+    /// Runs a session with the replica that has this history. The flag is set on the initiator's side.
+    Session(HistoryId, bool),
+    Reload,
+}
+
+impl Input {
+    pub(super) fn sends(self) -> bool {
+        use Input::{Apply, Reply, Request, SendDelta, SendState};
+        matches!(
+            self,
+            Apply(_) | SendState | SendDelta(_) | Request | Reply(_)
+        )
+    }
+}
+
+/// A sequence of inputs to one replica, with the facts that follow from the inputs alone.
+#[derive(Clone, Copy)]
+pub(super) struct Inputs {
+    /// The history before the last input. An empty history is its own parent.
+    pub(super) parent: HistoryId,
+    pub(super) last: Input,
+    pub(super) replica: u8,
+    /// The number of inputs.
+    pub(super) len: u16,
+    /// The number of own operations.
+    pub(super) applied: u8,
+    /// The longest proper prefix that ends with sending a message.
+    previous_send: Option<HistoryId>,
+    /// The operations that the replica has applied or received.
+    pub(super) seen: OpSet,
+    /// The causal closure of `seen`.
+    pub(super) past: OpSet,
+    /// Whether the author of every operation in `past` had a causally closed set.
+    pub(super) is_causal: bool,
+    /// Whether any input came from another replica.
+    pub(super) has_received: bool,
+    /// A hash of the inputs that is equal in every table and process.
+    pub(super) digest: [u8; 16],
+}
+
+impl Inputs {
+    pub(super) fn is_closed(&self) -> bool {
+        self.seen == self.past
+    }
+}
+
+/// The inputs of a replica, and its reaction to the last one.
+pub(super) struct History {
+    pub(super) inputs: Inputs,
+    /// Whether the last input produced a message.
+    pub(super) has_message: bool,
+    /// A hash of the value and the operations, against which replays are checked.
+    pub(super) checksum: u32,
+    /// The texts of the possible operations. `None` if the bounds allow no further operation.
+    pub(super) ops: Option<Arc<[Arc<str>]>>,
+    /// Set before the history is published, unless the replica panicked.
+    pub(super) value: OnceLock<ValueId>,
+    pub(super) failure: OnceLock<Box<Failure>>,
+}
+
+pub(super) enum Failure {
+    Panic(String),
+    /// The index of each violated specification, with the reason.
+    Specifications(Vec<(usize, String)>),
+}
+
+impl History {
+    pub(super) fn panic(&self) -> Option<&str> {
+        match &**self.failure.get()? {
+            Failure::Panic(message) => Some(message),
+            Failure::Specifications(_) => None,
+        }
+    }
+
+    pub(super) fn violated(&self) -> &[(usize, String)] {
+        match self.failure.get().map(Box::as_ref) {
+            Some(Failure::Specifications(violated)) => violated,
+            _ => &[],
+        }
+    }
+}
+
+/// A distinct value. Values cannot cross threads, so another thread gets its copy by replaying `witness`.
+pub(super) struct Value {
+    pub(super) text: Box<str>,
+    pub(super) witness: HistoryId,
+}
+
+type Shard = Mutex<HashMap<(HistoryId, Input), HistoryId>>;
+
+/// The histories of one search or one walk.
+pub(super) struct Histories {
+    /// Unique in the process.
+    pub(super) id: u64,
+    pub(super) bounds: Bounds,
+    all: boxcar::Vec<History>,
+    children: [Shard; SHARDS],
+    values: boxcar::Vec<Value>,
+    values_by_hash: Mutex<HashMap<(u64, usize), ValueId>>,
+}
+
+impl Histories {
+    pub(super) fn new(bounds: Bounds) -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        Histories {
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
+            bounds,
+            all: boxcar::Vec::new(),
+            children: std::array::from_fn(|_| Shard::default()),
+            values: boxcar::Vec::new(),
+            values_by_hash: Mutex::default(),
+        }
+    }
+
+    /// Returns the facts about `parent` followed by `input`.
+    pub(super) fn extend(&self, parent: HistoryId, input: Input) -> Inputs {
+        if input == Input::Start {
+            return Inputs {
+                parent,
+                last: input,
+                replica: parent as u8,
+                len: 0,
+                applied: 0,
+                previous_send: None,
+                seen: 0,
+                past: 0,
+                is_causal: true,
+                has_received: false,
+                digest: u128::from(parent).to_le_bytes(),
+            };
+        }
+        let before = &self[parent].inputs;
+        let mut after = Inputs {
+            parent,
+            last: input,
+            len: before.len + 1,
+            previous_send: self.sends(parent).next(),
+            digest: self.digest(before, input),
+            ..*before
+        };
+        match input {
+            Input::Apply(_) => {
+                after.applied += 1;
+                after.seen |= self.operation(&after);
+                after.past |= after.seen;
+                after.is_causal &= before.is_closed();
+            }
+            Input::Receive(source) | Input::Session(source, _) => {
+                let (is_session, source) = (matches!(input, Input::Session(..)), &self[source]);
+                after.seen |= match source.inputs.last {
+                    Input::Apply(_) if !is_session => self.operation(&source.inputs),
+                    _ => source.inputs.seen,
+                };
+                after.past |= source.inputs.past;
+                after.is_causal &= source.inputs.is_causal;
+                after.has_received |= is_session || source.has_message;
+            }
+            _ => {}
+        }
+        after
+    }
+
+    fn digest(&self, before: &Inputs, input: Input) -> [u8; 16] {
+        let of = |id: HistoryId| self[id].inputs.digest;
+        let (tag, argument) = match input {
+            Input::Start => (0, [0; 16]),
+            Input::Apply(index) => (1, u128::from(index).to_le_bytes()),
+            Input::Receive(id) => (2, of(id)),
+            Input::SendState => (3, [0; 16]),
+            Input::SendDelta(id) => (4, of(id)),
+            Input::Request => (5, [0; 16]),
+            Input::Reply(id) => (6, of(id)),
+            Input::Reload => (7, [0; 16]),
+            Input::Session(id, initiates) => (8 + u8::from(initiates), of(id)),
+        };
+        xxh3_128([before.digest, [tag; 16], argument].as_flattened()).to_le_bytes()
+    }
+
+    /// Returns the replica's latest own operation.
+    pub(super) fn operation(&self, inputs: &Inputs) -> OpSet {
+        1 << self.bounds.slot(inputs.replica, inputs.applied)
+    }
+
+    /// Returns the nonempty prefixes of a history, longest first.
+    pub(super) fn prefixes(&self, id: HistoryId) -> impl Iterator<Item = HistoryId> {
+        successors(Some(id), |id| Some(self[*id].inputs.parent))
+            .take_while(|id| self[*id].inputs.last != Input::Start)
+    }
+
+    /// Returns the prefixes of a history that end with sending a message, longest first.
+    pub(super) fn sends(&self, id: HistoryId) -> impl Iterator<Item = HistoryId> {
+        let inputs = &self[id].inputs;
+        let first = inputs.last.sends().then_some(id).or(inputs.previous_send);
+        successors(first, |id| self[*id].inputs.previous_send)
+    }
+
+    /// Returns the histories that end with the operations in a history's causal past, in causal order.
+    pub(super) fn operations(&self, id: HistoryId) -> Vec<HistoryId> {
+        let (mut found, mut operations, mut pending) = (0, Vec::new(), vec![id]);
+        while let Some(id) = pending.pop() {
+            for prefix in self.prefixes(id) {
+                let inputs = &self[prefix].inputs;
+                match inputs.last {
+                    _ if inputs.past & !found == 0 => break,
+                    Input::Apply(_) if found & self.operation(inputs) == 0 => {
+                        found |= self.operation(inputs);
+                        operations.push(prefix);
+                    }
+                    Input::Receive(source) | Input::Session(source, _) => pending.push(source),
+                    _ => {}
+                }
+            }
+        }
+        operations.sort_unstable_by_key(|id| self.causal_rank(*id));
+        operations
+    }
+
+    /// Returns a key that sorts an operation after all that its author had seen.
+    pub(super) fn causal_rank(&self, operation: HistoryId) -> (u32, u8) {
+        let inputs = &self[operation].inputs;
+        (inputs.past.count_ones(), inputs.replica)
+    }
+
+    /// Returns the history that a replica has after this one's last input.
+    pub(super) fn continuation(&self, id: HistoryId) -> HistoryId {
+        let (history, parent) = (&self[id], self[id].inputs.parent);
+        // Sending a state that changes the value, or panics, is a violation and must stay visible.
+        match history.inputs.last == Input::SendState && history.value == self[parent].value {
+            true => parent,
+            false => id,
+        }
+    }
+
+    /// Returns the memoized history that extends `parent` by `input`.
+    pub(super) fn child(&self, parent: HistoryId, input: Input) -> Option<HistoryId> {
+        self.shard(parent).get(&(parent, input)).copied()
+    }
+
+    /// Adds a history that [`Histories::child`] does not return yet.
+    pub(super) fn push(&self, history: History) -> HistoryId {
+        HistoryId::try_from(self.all.push(history)).expect("memory ends before 2^32 histories")
+    }
+
+    /// Memoizes a history. Returns the equal one of another thread if that came first.
+    pub(super) fn publish(&self, id: HistoryId) -> HistoryId {
+        let Inputs { parent, last, .. } = self[id].inputs;
+        *self.shard(parent).entry((parent, last)).or_insert(id)
+    }
+
+    fn shard(&self, parent: HistoryId) -> MutexGuard<'_, HashMap<(HistoryId, Input), HistoryId>> {
+        let shard = &self.children[FixedState::default().hash_one(parent) as usize % SHARDS];
+        shard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn value(&self, id: ValueId) -> &Value {
+        &self.values[id as usize]
+    }
+
+    /// Returns the `Debug` text of a history's value.
+    pub(super) fn text(&self, id: HistoryId) -> &str {
+        let value = self[id].value.get();
+        value.map_or("(panicked)", |value| &self.value(*value).text)
+    }
+
+    /// Returns the `nth` distinct value with this hash. Adds `new` if there are only `nth` of them.
+    pub(super) fn nth_value(&self, hash: u64, nth: usize, new: impl FnOnce() -> Value) -> ValueId {
+        let by_hash = self.values_by_hash.lock();
+        let mut by_hash = by_hash.unwrap_or_else(PoisonError::into_inner);
+        let entry = by_hash.entry((hash, nth));
+        *entry.or_insert_with(|| self.values.push(new()) as ValueId)
+    }
+}
+
+impl Index<HistoryId> for Histories {
+    type Output = History;
+
+    #[inline]
+    fn index(&self, id: HistoryId) -> &History {
+        &self.all[id as usize]
+    }
+}
+
+impl Drop for Histories {
+    fn drop(&mut self) {
+        executor::release(self.id);
+    }
+}

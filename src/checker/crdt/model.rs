@@ -1,0 +1,276 @@
+//! A replicated type as a model of the checker.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use serde_json::Value;
+use stateright::Model;
+
+use super::action::{Action, Kind};
+use super::bounds::{Bounds, Delivery};
+use super::executor::{self, DataType};
+use super::history::{Histories, HistoryId, Input};
+use super::properties::{SPECIFICATIONS, properties};
+use super::state::{State, Step};
+use super::{diagnosis, reduction};
+use crate::cluster::letter;
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::rerun::Rerun;
+use crate::engine::check::Check;
+use crate::model::{self, Bound, Checkable, Claim, Goal, Lane, Mark, MarkKind, probe};
+use crate::readable;
+use crate::search::audit;
+use crate::search::invalid::refuse;
+
+/// The audit repeats a new reaction less often than a model's transition: most reactions are replayed later anyway.
+const MAX_REPEATS: usize = 4;
+
+/// The executions of a replicated type within fixed bounds. [`Convergence::model`](super::Convergence::model) builds it.
+#[derive(Clone)]
+pub struct ConvergenceModel {
+    pub(super) name: String,
+    pub(super) data_type: Arc<dyn DataType>,
+    /// The name and the statement of each specification.
+    pub(super) specifications: Vec<(&'static str, &'static str)>,
+    pub(super) bounds: Bounds,
+    /// Cleared only by the tests of the reduction.
+    pub(super) is_reduced: bool,
+    /// The number of reactions that this model and its clones have executed, without replays.
+    pub(super) reactions: Arc<AtomicUsize>,
+}
+
+impl ConvergenceModel {
+    /// Returns a check of the model that stops at the first violation.
+    #[must_use]
+    pub fn check(self) -> Check<Self> {
+        let name = self.name.clone();
+        let check = Check::new(self).named(name);
+        check.documented(properties).fail_fast()
+    }
+
+    pub(super) fn rerun(mut self, recorded: &Counterexample) -> Rerun {
+        for (name, number) in self.bounds.numbers() {
+            let saved = recorded.bounds.get(name).and_then(Value::as_u64);
+            *number = saved.map_or(*number, |saved| saved.try_into().unwrap_or(usize::MAX));
+        }
+        let saved = recorded.bounds.get("delivery").and_then(Value::as_str);
+        let delivery = Delivery::ALL
+            .into_iter()
+            .find(|it| Some(it.name()) == saved);
+        self.bounds.delivery = delivery.unwrap_or(self.bounds.delivery);
+        match self.validate() {
+            Ok(()) => self.check().rerun(recorded),
+            Err(why) => Rerun::unusable(why),
+        }
+    }
+
+    pub(super) fn validate(&self) -> Result<(), String> {
+        let (count, max) = (self.specifications.len(), SPECIFICATIONS.len());
+        if count > max {
+            return Err(format!(
+                "at most {max} specifications are supported, got {count}"
+            ));
+        }
+        self.bounds.validate()
+    }
+
+    /// Returns the initial state, with an empty table. The table is freed with the last state that descends from it.
+    pub(super) fn start(&self) -> State {
+        self.validate().unwrap_or_else(|why| refuse(why));
+        let mut state = State {
+            table: Arc::new(Histories::new(self.bounds)),
+            histories: Default::default(),
+            sent_states: None,
+            taken: Default::default(),
+            active: 0,
+        };
+        for replica in state.replicas() {
+            let id = self.execute(&state.table, replica.into(), Input::Start);
+            state.histories[usize::from(replica)] = id;
+        }
+        state
+    }
+
+    /// Returns the history that extends `parent` by `input`. Executes the reaction unless it is memoized.
+    pub(super) fn react(&self, table: &Histories, parent: HistoryId, input: Input) -> HistoryId {
+        let known = table.child(parent, input);
+        known.unwrap_or_else(|| self.execute(table, parent, input))
+    }
+
+    fn execute(&self, table: &Histories, parent: HistoryId, input: Input) -> HistoryId {
+        let count = self.reactions.fetch_add(1, Ordering::Relaxed);
+        let repeats = audit::repeats(count, count).min(MAX_REPEATS);
+        executor::execute(&self.data_type, table, table.extend(parent, input), repeats)
+    }
+
+    /// Takes a step, whether or not the bounds allow it.
+    pub(super) fn take(&self, state: &State, step: Step) -> State {
+        let (table, parent, mut next) = (&*state.table, state.id(step.replica), state.clone());
+        let id = self.react(table, parent, step.input);
+        next.histories[usize::from(step.replica)] = table.continuation(id);
+        if step.input == Input::SendState {
+            let sent = Arc::make_mut(next.sent_states.get_or_insert_default());
+            sent.push(id);
+            sent.sort_by_key(|id| table[*id].inputs.replica);
+        }
+        if let (Input::Session(peer, _), None) = (step.input, table[id].panic()) {
+            let id = self.react(table, peer, Input::Session(parent, false));
+            next.histories[usize::from(table[peer].inputs.replica)] = id;
+        }
+        let taken = &mut next.taken[step.kind as usize];
+        *taken = taken.saturating_add(1);
+        next.active = match step.kind.is_local() {
+            true => state.active | 1 << step.replica,
+            false => 0,
+        };
+        next
+    }
+
+    /// Returns the names of the invariants that a state violates.
+    pub(super) fn violated(&self, state: &State) -> Vec<&'static str> {
+        let mut claims = self.claims();
+        claims.retain(|claim| matches!(claim.goal, Goal::Always(holds) if !holds(self, state)));
+        claims.iter().map(|claim| claim.name).collect()
+    }
+
+    /// Executes actions on new replicas, one instance of each, and returns the states from the initial one on.
+    pub(super) fn execute_directly(&self, actions: &[Action]) -> Option<Vec<State>> {
+        let mut states = vec![self.start()];
+        for action in actions {
+            states.push(self.next_state(states.last()?, action.clone())?);
+        }
+        Some(states)
+    }
+}
+
+impl Model for ConvergenceModel {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![self.start()]
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        match self.is_reduced {
+            true => reduction::actions(self, state, actions),
+            false => self.unreduced_actions(state, actions),
+        }
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        let step = state.step(&action).filter(|_| !state.has_panicked())?;
+        let mut followers = action.followers.into_iter();
+        followers.try_fold(self.take(state, step), |state, action| {
+            self.next_state(&state, action)
+        })
+    }
+
+    fn properties(&self) -> Vec<stateright::Property<Self>> {
+        probe::offer::<Self>();
+        model::safety(&self.claims())
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        action.to_string()
+    }
+}
+
+impl Checkable for ConvergenceModel {
+    fn bounds(&self) -> model::Bounds {
+        let mut bounds = self.bounds;
+        let numbers = bounds.numbers().into_iter();
+        let mut named = model::bounds(numbers.map(|(name, number)| (name, *number)));
+        named.insert("delivery".to_owned(), self.bounds.delivery.name().into());
+        named
+    }
+
+    fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
+        let numbers = self.bounds.numbers().into_iter();
+        numbers.map(|(name, n)| (name, Bound::number(n))).collect()
+    }
+
+    fn kinds(&self) -> Vec<&'static str> {
+        let is_possible = |kind: &Kind| kind.budget(&self.bounds) > 0;
+        let has_messages = self.bounds.delivery != Delivery::Never
+            || [Kind::SendDelta, Kind::Reply].iter().any(is_possible);
+        let kinds = Kind::ALL.into_iter().filter(is_possible);
+        let kinds = kinds.filter(|kind| has_messages || *kind != Kind::Receive);
+        kinds.map(Kind::name).collect()
+    }
+
+    fn kind_of(&self, action: &Action) -> &'static str {
+        action.kind.name()
+    }
+
+    fn may_terminate(&self, _: &State) -> bool {
+        true
+    }
+
+    fn describe(&self, action: &Action) -> String {
+        action.to_string()
+    }
+
+    fn claims(&self) -> Vec<Claim<Self>> {
+        model::claims(properties(self))
+    }
+
+    fn readable(&self, state: &State) -> Value {
+        let replicas = state.replicas();
+        readable::parts(replicas.map(|r| (letter(r), state.text(r).into())))
+    }
+
+    fn lanes(&self, initial: &State) -> Vec<Lane> {
+        let lane = |replica| Lane {
+            name: letter(replica).into(),
+            runs: true,
+        };
+        initial.replicas().map(lane).collect()
+    }
+
+    fn marks(&self, _: &[State], actions: &[Action]) -> Vec<Vec<Mark>> {
+        let mark = |action: &Action| {
+            let lane = letter(action.replica);
+            match (action.kind, action.receives, action.peer) {
+                (_, Some(name), _) => {
+                    let sent = actions.iter().position(|it| it.sends == Some(name));
+                    let mark = Mark::new(MarkKind::Message, lane).from(letter(name.sender));
+                    mark.saying(name.to_string())
+                        .sent(sent.map_or(0, |at| at + 1))
+                }
+                (Kind::Session, _, Some(peer)) => {
+                    Mark::new(MarkKind::Answer, lane).from(letter(peer))
+                }
+                (Kind::Reload, ..) => Mark::new(MarkKind::Write, lane),
+                _ => Mark::new(MarkKind::Local, lane),
+            }
+        };
+        actions.iter().map(|action| vec![mark(action)]).collect()
+    }
+
+    fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {
+        diagnosis::conclusion(self, states, actions)
+    }
+
+    fn unreduced_actions(&self, state: &State, actions: &mut Vec<Action>) {
+        if !state.has_panicked() {
+            let steps = state.steps(&state.messages(), !0, 0).into_iter();
+            actions.extend(steps.map(|step| state.action(step)));
+        }
+    }
+
+    fn split(&self, action: &Action) -> Vec<Action> {
+        let mut parts = vec![action.clone()];
+        let followers = std::mem::take(&mut parts[0].followers);
+        parts.extend(followers);
+        parts
+    }
+
+    fn renumbered(&self, action: &Action, removed: &[Action]) -> Action {
+        action.renumbered(removed, &self.bounds)
+    }
+
+    fn confirm(&self, last: &State, actions: &[Action]) -> Result<(), String> {
+        diagnosis::confirm(self, last, actions)
+    }
+}

@@ -1,0 +1,36 @@
+//! Catches panics of the checked type without printing them.
+
+use std::cell::{Cell, RefCell};
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+use crate::search::invalid::panic_message;
+
+thread_local! {
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+    static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Returns the result of `call`, or the message and location of its panic.
+pub(super) fn catch<T>(call: impl FnOnce() -> T) -> Result<T, String> {
+    install_hook();
+    let was_catching = IS_CATCHING.replace(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(call));
+    IS_CATCHING.set(was_catching);
+    result.map_err(|panic| {
+        let location = LOCATION.take().unwrap_or_default();
+        panic_message(&*panic) + &location
+    })
+}
+
+/// A search can meet one panic thousands of times. All other panics go to the previous hook.
+fn install_hook() {
+    static INSTALLED: Once = Once::new();
+    INSTALLED.call_once(|| {
+        let previous = panic::take_hook();
+        panic::set_hook(Box::new(move |info| match IS_CATCHING.get() {
+            true => LOCATION.set(info.location().map(|location| format!(" (at {location})"))),
+            false => previous(info),
+        }));
+    });
+}

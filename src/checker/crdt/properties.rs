@@ -1,0 +1,114 @@
+//! The properties of every replicated type.
+
+use super::history::Input;
+use super::model::ConvergenceModel;
+use super::state::State;
+use crate::model::{Claim, Predicate, Stated};
+
+pub(super) const CONVERGES: &str = "converges";
+pub(super) const NO_PANIC: &str = "no_panic";
+/// The name of the witness that replicas were compared. For `concord-cli`; not part of the public API.
+#[doc(hidden)]
+pub const COMPARED: &str = "replicas_compared";
+
+/// Predicates are function pointers, so a specification's index must be part of the function.
+pub(super) const SPECIFICATIONS: [Predicate<ConvergenceModel>; 8] = [
+    satisfies::<0>,
+    satisfies::<1>,
+    satisfies::<2>,
+    satisfies::<3>,
+    satisfies::<4>,
+    satisfies::<5>,
+    satisfies::<6>,
+    satisfies::<7>,
+];
+
+pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceModel>> {
+    let invariant = |name, statement, predicate| {
+        let claim = Claim::always(name, predicate);
+        claim.stated(statement).witness(COMPARED)
+    };
+    let mut properties = vec![
+        invariant(
+            CONVERGES,
+            "Replicas that have the same causally closed set of operations read the same value.",
+            |_, state| divergence(state).is_none(),
+        ),
+        invariant(NO_PANIC, "No call to a replica panics.", |_, state| {
+            !state.has_panicked()
+        }),
+    ];
+    for ((name, statement), predicate) in model.specifications.iter().zip(SPECIFICATIONS) {
+        properties.push(invariant(name, statement, predicate));
+    }
+    let compared = Claim::sometimes(COMPARED, |_, state| is_compared(state));
+    let statement = "Two replicas have the same operations after an exchange.";
+    properties.push(compared.stated(statement));
+    properties
+}
+
+/// A set of properties: one bit each, with [`CONVERGES`] lowest.
+pub(super) type PropertySet = u16;
+
+/// Returns the invariants that a state violates, and [`COMPARED`] if it reaches that.
+pub(super) fn decided(state: &State) -> PropertySet {
+    let flags = [
+        divergence(state).is_some(),
+        state.has_panicked(),
+        is_compared(state),
+    ];
+    let specifications = state.replicas().flat_map(|r| state.history(r).violated());
+    let specifications = specifications.map(|(index, _)| flags.len() + index);
+    let indices = (0..flags.len())
+        .filter(|at| flags[*at])
+        .chain(specifications);
+    indices.fold(0, |set, index| set | 1 << index)
+}
+
+/// A violation of [`CONVERGES`].
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Divergence {
+    /// Two replicas differ.
+    Between(u8, u8),
+    /// An input without a new operation changed this replica's value.
+    Within(u8),
+}
+
+pub(super) fn divergence(state: &State) -> Option<Divergence> {
+    let differ = |(a, b): &(u8, u8)| state.history(*a).value != state.history(*b).value;
+    let has_changed = |replica: &u8| {
+        let after = state.history(*replica);
+        let before = &state.table[after.inputs.parent];
+        after.inputs.last != Input::Start
+            && after.inputs.is_closed()
+            && after.inputs.seen == before.inputs.seen
+            && after.value.get().is_some()
+            && after.value != before.value
+    };
+    let between = comparable(state).find(differ);
+    let between = between.map(|(a, b)| Divergence::Between(a, b));
+    between.or_else(|| state.replicas().find(has_changed).map(Divergence::Within))
+}
+
+/// Returns the pairs of replicas that have the same causally closed set of operations.
+fn comparable(state: &State) -> impl Iterator<Item = (u8, u8)> {
+    let pairs = state.replicas().flat_map(|b| (0..b).map(move |a| (a, b)));
+    pairs.filter(|(a, b)| {
+        let (a, b) = (state.history(*a), state.history(*b));
+        a.inputs.seen == b.inputs.seen
+            && a.inputs.is_closed()
+            && a.value.get().and(b.value.get()).is_some()
+    })
+}
+
+fn is_compared(state: &State) -> bool {
+    comparable(state).any(|(a, b)| {
+        let (a, b) = (&state.history(a).inputs, &state.history(b).inputs);
+        a.seen != 0 && (a.has_received || b.has_received)
+    })
+}
+
+fn satisfies<const INDEX: usize>(_: &ConvergenceModel, state: &State) -> bool {
+    let mut violated = state.replicas().flat_map(|r| state.history(r).violated());
+    violated.all(|(index, _)| *index != INDEX)
+}

@@ -1,0 +1,153 @@
+//! The result of [`Convergence::run`](super::Convergence::run).
+
+use std::fmt::{self, Debug, Display};
+
+use super::bounds::{Bounds, counted};
+use super::violation::Violation;
+use crate::model::Verdict;
+
+/// The verdict on a replicated type, with the executions that it covers.
+#[derive(Clone)]
+pub struct Report {
+    pub(super) name: String,
+    pub(super) bounds: Bounds,
+    pub(super) exhaustive: Option<Exhaustive>,
+    pub(super) sampled: Option<Sampled>,
+    pub(super) outcome: Outcome,
+}
+
+#[derive(Clone)]
+pub(super) enum Outcome {
+    Holds,
+    Violated(Violation),
+    /// A limit ended the search, or it compared nothing.
+    Inconclusive(String),
+    /// The type or the bounds cannot be checked.
+    Error(String),
+}
+
+/// The largest search that finished without a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Exhaustive {
+    /// Every execution with at most this many operations is covered.
+    pub operations: usize,
+    /// The global states that the search visited.
+    pub states: usize,
+    /// The distinct reactions that it executed. With several threads, a few are counted twice.
+    pub reactions: usize,
+}
+
+/// The random walks that followed the search. They prove nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sampled {
+    pub walks: u64,
+    /// The maximum number of operations in one walk.
+    pub operations: usize,
+    pub seed: u64,
+}
+
+impl Report {
+    /// Returns whether the search finished, compared replicas, and neither it nor a walk found a violation.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        self.verdict() == Verdict::Holds
+    }
+
+    /// Asserts that the type [holds](Report::holds).
+    ///
+    /// # Panics
+    ///
+    /// With the whole report, if it does not.
+    #[track_caller]
+    pub fn assert_holds(&self) {
+        assert!(self.holds(), "{self}");
+    }
+
+    /// Returns `Holds` or `Violated`. Returns `Unknown` after a limit or an [error](Report::error), or if no two
+    /// replicas were compared.
+    #[must_use]
+    pub fn verdict(&self) -> Verdict {
+        match self.outcome {
+            Outcome::Holds => Verdict::Holds,
+            Outcome::Violated(_) => Verdict::Violated,
+            Outcome::Inconclusive(_) | Outcome::Error(_) => Verdict::Unknown,
+        }
+    }
+
+    /// Returns the violation. One that the search found has the fewest possible operations.
+    #[must_use]
+    pub fn violation(&self) -> Option<&Violation> {
+        match &self.outcome {
+            Outcome::Violated(violation) => Some(violation),
+            _ => None,
+        }
+    }
+
+    /// Returns why the type could not be checked, such as nondeterminism or unsupported bounds.
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        match &self.outcome {
+            Outcome::Error(why) => Some(why),
+            _ => None,
+        }
+    }
+
+    /// Returns the part that was searched completely.
+    #[must_use]
+    pub fn exhaustive(&self) -> Option<Exhaustive> {
+        self.exhaustive
+    }
+
+    /// Returns the part that was sampled.
+    #[must_use]
+    pub fn sampled(&self) -> Option<Sampled> {
+        self.sampled
+    }
+
+    /// Returns the verdict with its reason or extent, in one line.
+    pub(super) fn summary(&self) -> String {
+        match &self.outcome {
+            Outcome::Holds => {
+                let operations = self.exhaustive.map_or(0, |it| it.operations);
+                format!("holds up to {}", counted(operations, "operation"))
+            }
+            Outcome::Violated(violation) => {
+                let operations = counted(violation.operations(), "operation");
+                let steps = counted(violation.counterexample().steps.len(), "step");
+                let property = violation.property();
+                format!("{property} is violated with {operations} in {steps}")
+            }
+            Outcome::Inconclusive(why) => format!("inconclusive: {why}"),
+            Outcome::Error(why) => format!("error: {why}"),
+        }
+    }
+}
+
+impl Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{} ({}): {}", self.name, self.bounds, self.summary())?;
+        if let Some(exhaustive) = self.exhaustive {
+            let operations = counted(exhaustive.operations, "operation");
+            let states = counted(exhaustive.states, "state");
+            let reactions = counted(exhaustive.reactions, "reaction");
+            writeln!(
+                f,
+                "  exhaustive: up to {operations} ({states}, {reactions})"
+            )?;
+        }
+        if let Some(sampled) = self.sampled {
+            let walks = counted(sampled.walks as usize, "random walk");
+            let (operations, seed) = (counted(sampled.operations, "operation"), sampled.seed);
+            writeln!(f, "  sampled: {walks} of up to {operations}, seed {seed}")?;
+        }
+        self.violation().map_or(Ok(()), |it| writeln!(f, "{it}"))
+    }
+}
+
+impl Debug for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}

@@ -1,0 +1,168 @@
+//! Specifications: which value a replica must read, given the operations that it has and which of them saw which.
+//!
+//! Convergence alone accepts a counter that always reads 0. Add a specification with
+//! [`Convergence::satisfies`](super::Convergence::satisfies). Each built-in one has a standard operation and value type;
+//! [`Specification::project`] adapts it to other types.
+//!
+//! A specification is checked whenever a replica's set of operations is causally closed.
+
+mod list;
+mod map;
+mod register;
+mod set;
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+pub use list::{Edit, list, non_interleaving};
+pub use map::{MapOp, map, multi_value_map};
+pub use register::{last_writer_wins, multi_value_register};
+pub use set::{SetOp, add_wins_set, remove_wins_set};
+
+use super::history::OpSet;
+
+/// An operation that a replica has applied or received.
+#[derive(Debug)]
+pub struct Event<'a, O, V> {
+    /// The index of its author.
+    pub replica: usize,
+    pub op: &'a O,
+    /// The value that its author read before it.
+    pub before: &'a V,
+    /// The value that its author read after it.
+    pub after: &'a V,
+    pub(super) id: OpSet,
+    pub(super) seen: OpSet,
+}
+
+impl<O, V> Event<'_, O, V> {
+    /// The visibility relation: returns whether the author had `other` when it applied this operation.
+    #[must_use]
+    pub fn saw(&self, other: &Self) -> bool {
+        self.seen & other.id != 0
+    }
+}
+
+type CheckFn<O, V> = dyn Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync;
+
+/// A condition on a replica's events and its value. Events are in an order that respects visibility.
+///
+/// An author with a gap in its operations may have buffered some of them, so visibility is unknown for its operation.
+/// Sets with such an operation are skipped, except by [`counter`], [`list()`] and [`non_interleaving`].
+pub struct Specification<O, V> {
+    pub(super) name: &'static str,
+    pub(super) statement: &'static str,
+    pub(super) uses_visibility: bool,
+    pub(super) check: Arc<CheckFn<O, V>>,
+}
+
+impl<O, V> Clone for Specification<O, V> {
+    fn clone(&self) -> Self {
+        Specification {
+            check: Arc::clone(&self.check),
+            ..*self
+        }
+    }
+}
+
+impl<O: 'static, V: 'static> Specification<O, V> {
+    /// Creates a specification that accepts a value or returns why it is wrong.
+    pub fn new(
+        name: &'static str,
+        check: impl Fn(&[Event<'_, O, V>], &V) -> Result<(), String> + Send + Sync + 'static,
+    ) -> Self {
+        Specification {
+            name,
+            statement: "The value is correct for the operations that the replica has.",
+            uses_visibility: true,
+            check: Arc::new(check),
+        }
+    }
+
+    /// Creates a specification that computes the only correct value.
+    pub fn expecting(
+        name: &'static str,
+        expected: impl Fn(&[Event<'_, O, V>]) -> V + Send + Sync + 'static,
+    ) -> Self
+    where
+        V: PartialEq + Debug,
+    {
+        Self::new(name, move |events, value| {
+            let expected = expected(events);
+            ensure(*value == expected, || format!("expected {expected:?}"))
+        })
+    }
+
+    /// Sets the name of the property. The specifications of one check need distinct names.
+    #[must_use]
+    pub fn named(mut self, name: &'static str) -> Self {
+        self.name = name;
+        self
+    }
+
+    /// Describes the specification in one sentence, which reports show.
+    #[must_use]
+    pub fn stated(mut self, statement: &'static str) -> Self {
+        self.statement = statement;
+        self
+    }
+
+    /// Adapts the specification to other types. Operations that `op` maps to `None` are left out.
+    pub fn project<P, W>(
+        self,
+        op: impl Fn(&P) -> Option<O> + Send + Sync + 'static,
+        value: impl Fn(&W) -> V + Send + Sync + 'static,
+    ) -> Specification<P, W> {
+        let check = move |events: &[Event<'_, P, W>], read: &W| {
+            let parts = events.iter().filter_map(|event| {
+                let op = op(event.op)?;
+                Some((event, op, value(event.before), value(event.after)))
+            });
+            let parts = Vec::from_iter(parts);
+            let events = parts.iter().map(|(event, op, before, after)| Event {
+                replica: event.replica,
+                op,
+                before,
+                after,
+                id: event.id,
+                seen: event.seen,
+            });
+            (self.check)(&Vec::from_iter(events), &value(read))
+        };
+        Specification {
+            name: self.name,
+            statement: self.statement,
+            uses_visibility: self.uses_visibility,
+            check: Arc::new(check),
+        }
+    }
+
+    fn without_visibility(mut self) -> Self {
+        self.uses_visibility = false;
+        self
+    }
+}
+
+/// A counter that starts at 0. An operation is the amount to add.
+#[must_use]
+pub fn counter() -> Specification<i64, i64> {
+    Specification::expecting("counter", |events| {
+        (events.iter()).fold(0, |sum: i64, event| sum.wrapping_add(*event.op))
+    })
+    .stated("The value is the sum of the operations.")
+    .without_visibility()
+}
+
+fn ensure(condition: bool, why: impl FnOnce() -> String) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(why()) }
+}
+
+/// Returns the selected events that no other selected event saw.
+fn latest<'a, 'e, O, V>(
+    events: &'a [Event<'e, O, V>],
+    selects: impl Fn(&O) -> bool,
+) -> Vec<&'a Event<'e, O, V>> {
+    let selected = || events.iter().filter(|event| selects(event.op));
+    let overwritten = selected().fold(0, |all, event| all | event.seen);
+    selected().filter(|it| overwritten & it.id == 0).collect()
+}

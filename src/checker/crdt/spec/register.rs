@@ -1,0 +1,57 @@
+//! Specifications of registers that start empty. An operation is the value to write.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+use super::{Event, Specification, ensure, latest};
+
+/// A multi-value register.
+#[must_use]
+pub fn multi_value_register<T: Clone + Ord + Debug + 'static>() -> Specification<T, BTreeSet<T>> {
+    Specification::expecting("multi_value_register", |events: &[Event<'_, T, _>]| {
+        let writes = latest(events, |_| true).into_iter();
+        writes.map(|write| write.op.clone()).collect()
+    })
+    .stated("The values are those of the writes that no other write saw.")
+}
+
+/// A last-writer-wins register, with any rule for ordering concurrent writes.
+#[must_use]
+pub fn last_writer_wins<T: PartialEq + Debug + 'static>() -> Specification<T, Option<T>> {
+    Specification::new("last_writer_wins", has_write_order).stated(
+        "Every read returns its last write, in one total order of writes that respects visibility.",
+    )
+}
+
+/// Builds the order from the last write to the first. Placing a write only removes constraints, so any choice will do.
+fn has_write_order<T: PartialEq + Debug>(
+    events: &[Event<'_, T, Option<T>>],
+    value: &Option<T>,
+) -> Result<(), String> {
+    let mut unplaced = events.iter().fold(0, |all, event| all | event.id);
+    // The writes that each read had, with its result.
+    let mut reads = vec![(unplaced, value)];
+    reads.extend(events.iter().map(|it| (it.seen & unplaced, it.before)));
+    while unplaced != 0 {
+        let remaining = || events.iter().filter(|event| unplaced & event.id != 0);
+        let can_be_last = |write: &&Event<'_, T, _>| {
+            let mut its_reads = reads.iter().filter(|(writes, _)| writes & write.id != 0);
+            !remaining().any(|other| other.saw(write))
+                && its_reads.all(|(_, read)| read.as_ref() == Some(write.op))
+        };
+        let Some(last) = remaining().find(can_be_last) else {
+            let latest = Vec::from_iter(latest(events, |_| true).iter().map(|write| write.op));
+            return Err(match value {
+                Some(value) if latest.contains(&value) => {
+                    "no order of the writes explains both it and the earlier reads".to_owned()
+                }
+                _ => format!("expected one of {latest:?}"),
+            });
+        };
+        reads.retain(|(writes, _)| writes & last.id == 0);
+        unplaced &= !last.id;
+    }
+    ensure(reads.iter().all(|(_, read)| read.is_none()), || {
+        "expected None before the first write".to_owned()
+    })
+}

@@ -1,0 +1,341 @@
+//! The reduced search agrees with the unreduced one, and with a brute-force search on clones, on random types.
+
+use std::collections::{BTreeSet, HashSet};
+use std::hash::{BuildHasher, Hash};
+
+use foldhash::quality::FixedState;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use super::bounds::Bounds;
+use super::properties::{COMPARED, CONVERGES};
+use super::{Convergence, ConvergenceModel, Delivery, Replicated};
+use crate::engine::check::Check;
+use crate::engine::tests::soak;
+use crate::model::Verdict;
+
+fn mix(value: impl Hash) -> u64 {
+    FixedState::default().hash_one(value)
+}
+
+/// A grow-only set that a few random input histories corrupt. A search that loses one of them can get another verdict.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Trapped {
+    items: BTreeSet<char>,
+    history: u64,
+    is_corrupt: bool,
+    seed: u64,
+    /// About one history in this many is a trap.
+    rarity: u64,
+}
+
+impl Trapped {
+    fn note(&mut self, input: impl Hash) {
+        self.history = mix((self.history, input));
+        // A corruption can also go away again.
+        let is_trap = self.history.is_multiple_of(self.rarity);
+        self.is_corrupt = is_trap || self.is_corrupt && !self.history.is_multiple_of(3);
+    }
+
+    /// Returns a copy as a message, after noting that it was sent.
+    fn send(&mut self, input: impl Hash) -> Trapped {
+        self.note(input);
+        self.clone()
+    }
+
+    fn session(&mut self, other: &mut Trapped) {
+        other.receive(self);
+        self.receive(other);
+    }
+}
+
+impl Replicated for Trapped {
+    type Op = (char, bool);
+    type Message = Trapped;
+    type Value = (BTreeSet<char>, bool);
+
+    fn ops(&self, fresh: char) -> Vec<(char, bool)> {
+        let count = 1 + usize::from(self.history.is_multiple_of(4));
+        [(fresh, true), (fresh, false)][..count].into()
+    }
+
+    fn apply(&mut self, op: &(char, bool)) -> Option<Trapped> {
+        self.items.insert(op.0);
+        let message = Trapped {
+            items: [op.0].into(),
+            ..self.send(op)
+        };
+        (op.1 || !self.seed.is_multiple_of(4)).then_some(message)
+    }
+
+    fn receive(&mut self, message: &Trapped) {
+        self.items.extend(&message.items);
+        self.note(message.history);
+        // In some types a corruption spreads, so that two replicas can agree on it.
+        self.is_corrupt |= message.is_corrupt && self.seed.is_multiple_of(2);
+    }
+
+    fn value(&self) -> Self::Value {
+        (self.items.clone(), self.is_corrupt)
+    }
+}
+
+fn new(seed: u64, rarity: u64, index: usize) -> Trapped {
+    Trapped {
+        items: BTreeSet::new(),
+        history: mix((seed, index)),
+        is_corrupt: false,
+        seed,
+        rarity,
+    }
+}
+
+fn model(seed: u64, rarity: u64, bounds: Bounds) -> ConvergenceModel {
+    let check = Convergence::new(move |index| new(seed, rarity, index))
+        .merges(0, Trapped::clone)
+        .deltas(0, |from, to| from.send(to.history))
+        .requests(0, |it| it.send(0).history, |it, request| it.send(request))
+        .sessions(0, Trapped::session)
+        .reloads(0, |mut it| it.send(1));
+    ConvergenceModel {
+        bounds,
+        ..check.model()
+    }
+}
+
+fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
+    use Delivery::{Any, Causal, Never, PerSender};
+    let mut bounds = Bounds {
+        replicas: random.random_range(2..=3),
+        delivery: [Causal, PerSender, Any, Never][random.random_range(0..4)],
+        ..Bounds::default()
+    };
+    let extras = random.random_range(0..=2);
+    bounds.operations = match (bounds.replicas, extras) {
+        (2, 0) => 4,
+        (2, 1) | (_, 0) => 3,
+        (2, _) | (_, 1) => 2,
+        _ => random.random_range(1..=2),
+    };
+    for _ in 0..extras {
+        *match random.random_range(0..6) {
+            0 => &mut bounds.duplicates,
+            1 => bounds.merges.get_or_insert(0),
+            2 => bounds.deltas.get_or_insert(0),
+            3 => bounds.requests.get_or_insert(0),
+            4 => bounds.sessions.get_or_insert(0),
+            _ => bounds.reloads.get_or_insert(0),
+        } += 1;
+    }
+    bounds
+}
+
+#[test]
+fn reductions_preserve_verdicts_on_random_types() {
+    let (count, mut violated) = (soak(100, 10_000), 0);
+    for seed in 0..count {
+        let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
+        let context = format!("seed {seed}: {bounds:?}");
+        let harmless = model(seed, u64::MAX, bounds);
+        _ = Check::new(harmless.clone()).run();
+        let histories = harmless
+            .reactions
+            .load(std::sync::atomic::Ordering::Relaxed);
+        let rarity = histories as u64 / 2 + 1;
+
+        let reduced = model(seed, rarity, bounds);
+        let unreduced = ConvergenceModel {
+            is_reduced: false,
+            ..reduced.clone()
+        };
+        let [reduced, unreduced] = [reduced, unreduced].map(|model| Check::new(model).run());
+        assert_eq!(reduced.error(), None, "{context}");
+        for property in [CONVERGES, COMPARED] {
+            let verdicts = [&reduced, &unreduced].map(|it| it.verdict(property));
+            assert_eq!(verdicts[0], verdicts[1], "{context}\n{unreduced}");
+        }
+        let is_violated = reduced.verdict(CONVERGES) == Verdict::Violated;
+        let first = World::new(bounds, |index| new(seed, rarity, index));
+        assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
+        violated += u64::from(is_violated);
+    }
+    assert!((count / 4..count * 3 / 4).contains(&violated), "{violated}");
+}
+
+type Operations = BTreeSet<char>;
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Replica {
+    data: Trapped,
+    /// The messages that it has received, by their history.
+    received: BTreeSet<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Content {
+    /// An operation, with those that its author had, and its message.
+    Operation(char, Operations, Option<Trapped>),
+    State(Trapped),
+    /// A delta or a reply, with its receiver.
+    Addressed(usize, Trapped),
+    Request(u64),
+}
+
+/// A global state of the brute-force search. A replica's items are the operations that it has.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct World {
+    replicas: Vec<Replica>,
+    /// By sender.
+    sent: Vec<Vec<Content>>,
+    /// The remaining operations, duplicates, sent states, merges, deltas, requests, sessions and reloads.
+    left: [usize; 8],
+}
+
+impl World {
+    fn new(bounds: Bounds, new: impl Fn(usize) -> Trapped) -> Self {
+        let replica = |index| Replica {
+            data: new(index),
+            received: BTreeSet::new(),
+        };
+        let (b, duplicates) = (bounds, Some(bounds.duplicates));
+        let left = [
+            Some(b.operations),
+            duplicates,
+            b.merges,
+            b.merges,
+            b.deltas,
+            b.requests,
+            b.sessions,
+            b.reloads,
+        ];
+        World {
+            replicas: (0..bounds.replicas).map(replica).collect(),
+            sent: vec![Vec::new(); bounds.replicas],
+            left: left.map(Option::unwrap_or_default),
+        }
+    }
+
+    /// Returns whether both have the same causally closed set of operations, but not the same value.
+    fn differ(&self, one: &Trapped, other: &Trapped) -> bool {
+        let is_closed = self.sent.iter().flatten().all(|content| match content {
+            Content::Operation(op, had, _) => !one.items.contains(op) || had.is_subset(&one.items),
+            _ => true,
+        });
+        is_closed && one.items == other.items && one.value() != other.value()
+    }
+
+    fn successors(&self, bounds: Bounds) -> Vec<World> {
+        let mut successors = Vec::new();
+        let mut add = |budget: Option<usize>, change: &dyn Fn(&mut World)| {
+            if budget.is_none_or(|budget| self.left[budget] > 0) {
+                let mut next = self.clone();
+                budget.inspect(|budget| next.left[*budget] -= 1);
+                change(&mut next);
+                successors.push(next);
+            }
+        };
+        for (me, Replica { data, received }) in self.replicas.iter().enumerate() {
+            let is_own = |item: char| (item as usize - 'a' as usize) / 8 == me;
+            let applied = data.items.iter().filter(|item| is_own(**item)).count();
+            for op in data.ops(char::from(b'a' + (8 * me + applied) as u8)) {
+                add(Some(0), &|it| {
+                    let message = it.replicas[me].data.apply(&op);
+                    it.sent[me].push(Content::Operation(op.0, data.items.clone(), message));
+                });
+            }
+            add(Some(2), &|it| {
+                it.sent[me].push(Content::State(data.clone()))
+            });
+            add(Some(5), &|it| {
+                let request = it.replicas[me].data.send(0).history;
+                it.sent[me].push(Content::Request(request));
+            });
+            add(Some(7), &|it| _ = it.replicas[me].data.send(1));
+            for peer in (0..bounds.replicas).filter(|peer| *peer != me) {
+                add(Some(4), &|it| {
+                    let delta = it.replicas[me].data.send(self.replicas[peer].data.history);
+                    it.sent[me].push(Content::Addressed(peer, delta));
+                });
+                add(Some(6), &|it| {
+                    let [one, other] = it.replicas.get_disjoint_mut([me, peer]).unwrap();
+                    one.data.session(&mut other.data);
+                });
+                for (at, content) in self.sent[peer].iter().enumerate() {
+                    let (message, is_duplicate, budget) = match content {
+                        Content::Operation(op, had, message) => {
+                            let is_missing = |it: &&char| !data.items.contains(it);
+                            let mut missing = had.iter().filter(is_missing);
+                            let is_enabled = match bounds.delivery {
+                                Delivery::Causal => missing.next().is_none(),
+                                Delivery::PerSender => {
+                                    missing.all(|it| (*it as u8 - b'a') / 8 != peer as u8)
+                                }
+                                Delivery::Any => true,
+                                Delivery::Never => false,
+                            };
+                            match message {
+                                Some(message) if is_enabled => {
+                                    (message, data.items.contains(op), None)
+                                }
+                                // `diverges` handles an operation without a message.
+                                _ => continue,
+                            }
+                        }
+                        Content::State(state) => {
+                            (state, received.contains(&state.history), Some(3))
+                        }
+                        Content::Addressed(to, it) if *to == me => {
+                            (it, received.contains(&it.history), None)
+                        }
+                        Content::Addressed(..) => continue,
+                        Content::Request(request) => {
+                            add(None, &|it| {
+                                it.sent[peer].remove(at);
+                                let reply = it.replicas[me].data.send(request);
+                                it.sent[me].push(Content::Addressed(peer, reply));
+                            });
+                            continue;
+                        }
+                    };
+                    add(if is_duplicate { Some(1) } else { budget }, &|it| {
+                        it.replicas[me].data.receive(message);
+                        let is_state =
+                            matches!(content, Content::State(_) | Content::Addressed(..));
+                        it.replicas[me]
+                            .received
+                            .extend(is_state.then_some(message.history));
+                    });
+                }
+            }
+        }
+        successors
+    }
+}
+
+fn diverges(first: World, bounds: Bounds) -> bool {
+    let (mut visited, mut pending) = (HashSet::new(), vec![first]);
+    while let Some(world) = pending.pop() {
+        for next in world.successors(bounds) {
+            let data =
+                |world: &World| Vec::from_iter(world.replicas.iter().map(|it| it.data.clone()));
+            let (before, after) = (data(&world), data(&next));
+            let is_silent = |content: &Content| matches!(content, Content::Operation(.., None));
+            // Every operation changes the value, so one that can never be sent is lost.
+            let is_lost = !bounds.has_sync()
+                && bounds.delivery != Delivery::Never
+                && next.sent.iter().flatten().any(is_silent);
+            if is_lost
+                || before.iter().zip(&after).any(|(a, b)| next.differ(a, b))
+                || after
+                    .iter()
+                    .any(|a| after.iter().any(|b| next.differ(a, b)))
+            {
+                return true;
+            }
+            if visited.insert(mix(&next)) {
+                pending.push(next);
+            }
+        }
+    }
+    false
+}

@@ -1,0 +1,143 @@
+//! A counterexample of a replicated type, in the forms that users want it in.
+
+use std::fmt::{self, Debug, Display};
+
+use serde::Deserialize as _;
+
+use super::action::Action;
+use super::diagnosis;
+use super::model::ConvergenceModel;
+use super::networks::Network;
+use super::test_code::TestCode;
+use crate::counterexample::explanation::{Explanation, Saved};
+use crate::counterexample::format::Counterexample;
+use crate::counterexample::sequence::Sequence;
+use crate::counterexample::text::{States, tell};
+use crate::counterexample::walk::explain_found;
+use crate::model::Description;
+
+/// An execution that violates a property.
+///
+/// It displays as its steps, the values side by side, each replica's history, and whether a full sync heals it.
+#[derive(Clone)]
+pub struct Violation(Box<Details>);
+
+#[derive(Clone)]
+struct Details {
+    counterexample: Counterexample,
+    explanation: Explanation,
+    values: Vec<String>,
+    operations: usize,
+    network: Network,
+    heals: Option<bool>,
+    test: TestCode,
+}
+
+impl Violation {
+    /// Returns `None` if the counterexample's steps cannot be taken.
+    pub(super) fn new(
+        model: &ConvergenceModel,
+        description: &Description<'_>,
+        counterexample: Counterexample,
+    ) -> Option<Self> {
+        let steps = counterexample.steps.iter();
+        let actions = steps.map(|step| Action::deserialize(&step.action).ok());
+        let actions: Vec<_> = actions.collect::<Option<_>>()?;
+        let mut explanation = explain_found(description, &counterexample)?;
+        let mut documented = description.schema().documented.iter();
+        let property = documented.find(|doc| doc.name == counterexample.property)?;
+        property.statement.clone_into(&mut explanation.statement);
+        let states = model.execute_directly(&actions)?;
+        let last = states.last()?;
+        Some(Violation(Box::new(Details {
+            explanation,
+            values: last.replicas().map(|r| last.text(r).to_owned()).collect(),
+            operations: last.issued().count_ones() as usize,
+            network: diagnosis::network(&states, &actions),
+            heals: diagnosis::heal(model, last).map(|healing| healing.heals),
+            test: TestCode::new(&counterexample.property, last, &actions),
+            counterexample,
+        })))
+    }
+
+    /// Returns the name of the violated property: `converges`, `no_panic`, or that of a specification.
+    #[must_use]
+    pub fn property(&self) -> &str {
+        &self.0.counterexample.property
+    }
+
+    /// Returns the number of operations in the execution.
+    #[must_use]
+    pub fn operations(&self) -> usize {
+        self.0.operations
+    }
+
+    /// Returns the `Debug` text of each replica's final value.
+    #[must_use]
+    pub fn values(&self) -> &[String] {
+        &self.0.values
+    }
+
+    /// Returns the strongest network that allows this execution.
+    #[must_use]
+    pub fn network(&self) -> Network {
+        self.0.network
+    }
+
+    /// Returns whether all replicas read one correct value after a further full sync, or `None` after a panic.
+    ///
+    /// The sync uses merges, deltas, requests or sessions, whichever the type has first. Without any, every operation
+    /// is delivered again.
+    #[must_use]
+    pub fn heals(&self) -> Option<bool> {
+        self.0.heals
+    }
+
+    /// Returns the steps, for [`Convergence::rerun`](super::Convergence::rerun).
+    #[must_use]
+    pub fn counterexample(&self) -> &Counterexample {
+        &self.0.counterexample
+    }
+
+    /// Returns the counterexample in the form that `concord check --out` saves as JSON.
+    #[must_use]
+    pub fn saved(&self) -> Saved {
+        Saved {
+            counterexample: self.0.counterexample.clone(),
+            explanation: Some(self.0.explanation.clone()),
+        }
+    }
+
+    /// Returns the sequence diagram, which renders as SVG or Mermaid.
+    #[must_use]
+    pub fn diagram(&self) -> Sequence<'_> {
+        Sequence::of(&self.0.counterexample, &self.0.explanation)
+    }
+
+    /// Returns a `#[test]` that makes the same calls without the checker, and fails until the type is fixed.
+    ///
+    /// `constructor` is Rust code for the argument of [`Convergence::new`](super::Convergence::new), such as
+    /// `"MySet::new"`. If the execution needs other callbacks, the test calls them as the functions `state`, `delta`,
+    /// `request`, `reply`, `session` and `reload`.
+    #[must_use]
+    pub fn to_test(&self, constructor: &str) -> String {
+        self.0.test.render(constructor)
+    }
+}
+
+impl Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (found, explanation) = (&self.0.counterexample, &self.0.explanation);
+        write!(f, "  {}: {}", found.property, explanation.statement)?;
+        let mut lines = tell(found, Some(explanation), States::Changes).into_iter();
+        lines.try_for_each(|line| write!(f, "\n{line}"))
+    }
+}
+
+impl Debug for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}
+
+impl std::error::Error for Violation {}
