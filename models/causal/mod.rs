@@ -5,6 +5,7 @@ mod incarnations;
 mod variants;
 
 mod calls;
+mod crdt;
 mod delivery;
 pub mod oracle;
 mod properties;
@@ -59,6 +60,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         ),
         lockstep::model::<delivery::Delivery>(),
         lockstep::model::<wire::Wire>(),
+        crdt::model(),
     ];
     models.map(Into::into).into()
 }

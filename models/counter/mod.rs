@@ -1,6 +1,7 @@
 //! Models of the counter: replicas on a cluster, and the reads of one process.
 
 mod calls;
+mod crdt;
 mod grouped;
 mod oracle;
 mod properties;
@@ -85,6 +86,7 @@ fn models() -> Vec<Box<dyn Subject>> {
     models
         .into_iter()
         .chain(transfer::models())
+        .chain([crdt::model()])
         .map(Into::into)
         .collect()
 }

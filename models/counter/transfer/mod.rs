@@ -6,7 +6,7 @@
 
 mod block_peer;
 mod display;
-mod host;
+pub(super) mod host;
 mod properties;
 mod transition;
 mod variants;
