@@ -1,0 +1,3 @@
+//! A survey of public CRDT libraries with `concord::crdt`.
+
+pub mod glue;
