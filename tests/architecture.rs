@@ -172,7 +172,7 @@ fn only_sync_names_primitives_of_concurrency() {
 
 #[test]
 fn checker_folders_import_only_from_lower_layers() {
-    const LAYERS: [&str; 10] = [
+    const LAYERS: [&str; 11] = [
         "readable",
         "search",
         "model",
@@ -181,6 +181,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "conformance",
         "graph",
         "engine",
+        "actors",
         "crdt",
         "registry",
     ];

@@ -34,6 +34,7 @@
 //! assert_eq!(checked.states(), 2);
 //! ```
 
+pub use crate::actors::{SearchableActor, SearchableHistory};
 pub use crate::engine::check::Check;
 pub use crate::engine::checked::{Checked, Path};
 pub use crate::model::Searchable;

@@ -8,6 +8,7 @@
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
 
+mod actors;
 pub mod check;
 pub mod checker;
 pub mod cluster;

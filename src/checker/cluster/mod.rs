@@ -239,10 +239,8 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn tabling<'a>(&'a self, wanted: Wanted<'a, Self>) -> Option<Tabling<'a>> {
-        // A representative needs the whole state.
-        self.listeners.is_empty().then(|| {
-            let mut machine = Machine::default();
-            Tabling(Box::new(Memoized::new(self, wanted, &mut machine)), machine)
-        })
+        let mut machine = Machine::default();
+        let learner = Memoized::new(self, wanted, &mut machine);
+        Some(Tabling(Box::new(learner), machine))
     }
 }

@@ -136,7 +136,7 @@ pub(super) fn reads_of<R>(work: impl FnOnce() -> R) -> (R, Vec<u8>) {
 
 /// Does a part of the work of [`reads_of`], and gives the parts that this alone read, one bit each:
 /// `of` tells those of a view.
-pub(super) fn parts_read_by<R>(of: impl Fn(u8) -> u32, work: impl FnOnce() -> R) -> (R, u32) {
+pub(super) fn parts_read_by<R>(of: impl Fn(u8) -> u64, work: impl FnOnce() -> R) -> (R, u64) {
     let before = NOTED.replace(0);
     let result = work();
     let noted = NOTED.replace(before | NOTED.get());

@@ -15,8 +15,8 @@ use crate::conformance::{Log, LogError, Specification, Validated};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
-    Checkable, Definition, Description, DynModel, Kind, Mode, Options, Parameter, Property,
-    PropertyInfo, Searchable, Stated, Typed,
+    Checkable, Condition, Definition, Description, DynModel, Kind, Mode, Options, Parameter,
+    Property, PropertyInfo, Searchable, Stated, Typed,
 };
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
@@ -30,7 +30,7 @@ use crate::search::limits::{Limits, Observer, Progress};
 /// The model's own properties are checked first, then those added here. Predicates take the model and a state.
 pub struct Check<M: Model> {
     pub(crate) model: M,
-    definition: Definition<M>,
+    pub(crate) definition: Definition<M>,
     options: Options,
     limits: Limits,
     max_depth: Option<usize>,
@@ -88,7 +88,9 @@ impl<M: Model + 'static> Check<M> {
         p: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
         self.definition.properties.push(property);
-        self.definition.predicates.push(Arc::new(p));
+        self.definition
+            .predicates
+            .push(Condition::Added(Arc::new(p)));
         self
     }
 
@@ -152,7 +154,9 @@ impl<M: Model + 'static> Check<M> {
         from: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
         to: impl Fn(&M, &M::State) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.definition.predicates.push(Arc::new(from));
+        self.definition
+            .predicates
+            .push(Condition::Added(Arc::new(from)));
         self.property(PropertyInfo::new(name, Kind::LeadsTo), to)
     }
 

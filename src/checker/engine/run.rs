@@ -412,29 +412,21 @@ fn explore(
         true => Detail::Graph,
         false => Detail::NewStates,
     };
-    let values = || model.values(setting.pool, detail);
+    let mut states = model.frontier(setting.pool, detail);
     let signer = &mut Sampler::new(model, &model.compiled, model.options.is_exact);
     let explored = match backend {
-        Backend::Memory => model.with_frontier(setting.pool, detail, |frontier| {
-            bfs::explore(frontier, setting, None)
-        }),
+        Backend::Memory => bfs::explore(states.frontier(), setting, None),
         Backend::Disk(disk) => {
-            disk::explore(&mut *values(), signer, setting, disk, &identity(model, job))?
+            disk::explore(&mut *states, signer, setting, disk, &identity(model, job))?
         }
         #[cfg(feature = "distributed")]
         Backend::Distributed(process) => {
             use crate::search::distributed::search;
             let identity = identity(model, job);
-            return search(
-                &mut *values(),
-                signer,
-                setting,
-                &questions,
-                process,
-                identity,
-            );
+            return search(&mut *states, signer, setting, &questions, process, identity);
         }
     };
+    drop(states);
     // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
     let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
     let answers = match explored.edges.is_some() && is_reproducible {

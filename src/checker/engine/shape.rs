@@ -33,9 +33,8 @@ fn search(model: &Description<'_>) -> String {
         pool: ThreadPool::ALONE,
     };
     let mut note = |steps: &Steps, row| sum.add(steps, row);
-    let explored = model.with_frontier(setting.pool, Detail::Graph, |frontier| {
-        explore(frontier, &setting, Some(&mut note))
-    });
+    let mut states = model.frontier(setting.pool, Detail::Graph);
+    let explored = explore(states.frontier(), &setting, Some(&mut note));
     for kind in &model.kinds.declared {
         sum.0.update(kind);
     }

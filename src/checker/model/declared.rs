@@ -88,7 +88,7 @@ pub(crate) trait Declared {
 }
 
 /// The lanes of a sequence diagram, and the marks of each step.
-pub(super) type Diagram = (Vec<Lane>, Vec<Vec<Mark>>);
+pub(crate) type Diagram = (Vec<Lane>, Vec<Vec<Mark>>);
 
 impl<M: Checkable> Declared for M {
     fn bounds(&self) -> Bounds {
@@ -170,7 +170,7 @@ impl<M: Checkable> Declared for M {
     }
 }
 
-fn cloned<T: Clone + 'static>(values: &[&dyn AnyValue]) -> Vec<T> {
+pub(super) fn cloned<T: Clone + 'static>(values: &[&dyn AnyValue]) -> Vec<T> {
     values.iter().map(|any| any.get::<T>().clone()).collect()
 }
 

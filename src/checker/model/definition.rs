@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use stateright::{Expectation, Model};
+use stateright::Model;
 
 use super::bound::set_by_name;
-use super::declared::Hooks;
+use super::declared::{Diagram, Hooks, Tabling, Wanted};
 use super::probe::probe;
 use super::schema::Schema;
-use super::{Bound, Checkable, Goal, Kind, Predicate, Property, PropertyInfo, Stated};
+use super::{Bound, Checkable, Goal, Predicate, Property, PropertyInfo, Stated};
 use crate::search::fairness::Strength;
 use crate::search::identifier::Identifier;
 
@@ -22,6 +22,8 @@ pub(super) type TransitionFn<M, S = <M as Model>::State> =
     Arc<dyn Fn(&M, &S, &<M as Model>::Action, &S) -> bool + Send + Sync>;
 type Representative<S> = fn(&S) -> S;
 type Documentation<M> = fn(&M) -> Vec<Stated<M>>;
+type Memoizer<M> = Box<dyn for<'a> Fn(&'a M, Wanted<'a, M>) -> Option<Tabling<'a>> + Send + Sync>;
+type Illustrator<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> Diagram;
 type Setter<M> = Box<dyn Fn(&mut M, u64) -> Result<(), String> + Send + Sync>;
 
 /// A state predicate.
@@ -30,6 +32,20 @@ pub(crate) enum Condition<M: Model> {
     Own(Predicate<M>),
     /// Added through `Check`.
     Added(StateFn<M, bool>),
+    /// Added through `Check`, and handed only some components of the state. The model's memoizer defines their bits.
+    Partial(StateFn<M, bool>, u8),
+}
+
+impl<M: Model> Clone for Condition<M> {
+    fn clone(&self) -> Self {
+        match self {
+            Condition::Own(predicate) => Condition::Own(*predicate),
+            Condition::Added(predicate) => Condition::Added(Arc::clone(predicate)),
+            Condition::Partial(predicate, reads) => {
+                Condition::Partial(Arc::clone(predicate), *reads)
+            }
+        }
+    }
 }
 
 impl<M: Model> Condition<M> {
@@ -37,7 +53,9 @@ impl<M: Model> Condition<M> {
     pub(crate) fn holds(&self, model: &M, state: &M::State) -> bool {
         match self {
             Condition::Own(predicate) => predicate(model, state),
-            Condition::Added(predicate) => predicate(model, state),
+            Condition::Added(predicate) | Condition::Partial(predicate, _) => {
+                predicate(model, state)
+            }
         }
     }
 }
@@ -66,7 +84,7 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) name: String,
     /// Properties that follow the model's own, and their predicates in the same order.
     pub(crate) properties: Vec<PropertyInfo>,
-    pub(crate) predicates: Vec<StateFn<M, bool>>,
+    pub(crate) predicates: Vec<Condition<M>>,
     /// The conditions of transition properties by name. Their predicates apply to initial states only.
     pub(crate) transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub(crate) deadlock: bool,
@@ -82,6 +100,10 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) label: Option<StateFn<M, String>>,
     pub(crate) representative: Option<Representative<M::State>>,
     pub(crate) parameters: Vec<Parameter<M>>,
+    /// Replaces [`Checkable::tabling`].
+    pub(crate) memoizer: Option<Memoizer<M>>,
+    /// Replaces [`Checkable::lanes`] and [`Checkable::marks`].
+    pub(crate) diagram: Option<Illustrator<M>>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -117,6 +139,8 @@ impl<M: Model + 'static> Definition<M> {
             label: None,
             representative: None,
             parameters: Vec::new(),
+            memoizer: None,
+            diagram: None,
         }
     }
 
@@ -134,8 +158,7 @@ impl<M: Model + 'static> Definition<M> {
         let docs = stated.map(|stated| stated.iter().filter_map(Stated::doc).collect());
         schema.extend(&self.properties, docs, self.last_own);
         let own = own.into_iter().map(Condition::Own);
-        let added = self.predicates.iter().cloned().map(Condition::Added);
-        let mut conditions: Vec<_> = own.chain(added).collect();
+        let mut conditions: Vec<_> = own.chain(self.predicates.iter().cloned()).collect();
         if self.deadlock || settings.deadlock {
             schema.add_no_deadlock();
             conditions.push(self.no_deadlock());
@@ -200,12 +223,7 @@ fn declared_schema<M: Model>(model: &M, hooks: &Hooks<M>) -> (Schema, Vec<Predic
 fn plain_schema<M: Model + 'static>(model: &M) -> (Schema, Vec<Predicate<M>>) {
     let (mut schema, mut predicates) = (Schema::default(), Vec::new());
     for own in model.properties() {
-        let kind = match own.expectation {
-            Expectation::Always => Kind::Always,
-            Expectation::Sometimes => Kind::Sometimes,
-            Expectation::Eventually => Kind::Eventually,
-        };
-        schema.properties.push(PropertyInfo::new(own.name, kind));
+        (schema.properties).push(PropertyInfo::of_stateright(own.name, &own.expectation));
         predicates.push(own.condition);
     }
     schema.omitted = probe(model).1;

@@ -6,14 +6,13 @@ use std::sync::atomic::AtomicUsize;
 use super::action_numbers::ActionNumbers;
 use super::kinds::Kinds;
 use super::schema::{MAX_PREDICATES, Schema};
-use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Tabling, Typed};
+use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Typed};
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::Strength;
 use crate::search::fingerprint::Hashing;
-use crate::search::frontier::{Detail, Frontier};
+use crate::search::frontier::Detail;
 use crate::search::identifier::Identifier;
 use crate::search::liveness::Liveness;
-use crate::search::memo::Memoized;
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
 use crate::search::properties::{CompiledProperties, Expectation};
@@ -193,36 +192,12 @@ impl<'a> Description<'a> {
         }
     }
 
-    /// Returns a frontier that keeps states as values.
-    pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
+    /// Returns a frontier for any backend.
+    pub(crate) fn frontier(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
         match self.has_pseudo_states() {
             true => Box::new(Replayed::new(self, pool, detail)),
             false => self.model.frontier(self, pool, detail),
         }
-    }
-
-    /// Calls `search` with the fastest frontier for a search in memory.
-    pub(crate) fn with_frontier<R>(
-        &self,
-        pool: ThreadPool,
-        detail: Detail,
-        search: impl FnOnce(&mut dyn Frontier) -> R,
-    ) -> R {
-        if !self.has_pseudo_states()
-            && let Some(Tabling(learner, mut machine)) = self.model.memoized(self)
-        {
-            machine.stutter = self.options.may_stop.then(|| self.kinds.pseudo());
-            let audits = self.options.mode == Mode::Audited;
-            return search(&mut Memoized::new(
-                learner,
-                machine,
-                &self.states,
-                pool,
-                detail,
-                audits,
-            ));
-        }
-        search(self.values(pool, detail).frontier())
     }
 
     fn has_pseudo_states(&self) -> bool {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use stateright::Model;
 
-use super::declared::Declared;
+use super::declared::{Declared, Diagram};
 use super::schema::Schema;
-use super::{Description, Settings, Tabling};
+use super::{Description, Settings};
 use crate::search::disk::Reloading;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::{Fingerprint, hash};
@@ -67,14 +67,16 @@ pub(crate) trait DynModel: Send + Sync {
     fn format_action(&self, action: &dyn AnyValue) -> String;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
 
-    /// Returns a frontier that works on the model's own types.
+    /// Returns the sequence diagram of a path, if the model has its own.
+    fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram>;
+
+    /// Returns a frontier that works on the model's own types, memoized if possible.
     fn frontier<'a>(
         &'a self,
         of: &'a Description<'a>,
         pool: ThreadPool,
         detail: Detail,
     ) -> Box<dyn Reloading + 'a>;
-    fn memoized<'a>(&'a self, of: &'a Description<'a>) -> Option<Tabling<'a>>;
 
     /// Runs stateright's breadth-first search on the model's own types.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]

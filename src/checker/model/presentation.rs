@@ -98,9 +98,6 @@ impl Description<'_> {
 
     /// Returns the sequence diagram of a path, which has one more state than actions.
     pub(crate) fn diagram(&self, states: &[State], actions: &[Action]) -> Diagram {
-        let Some(model) = self.model.declared() else {
-            return self.inferred_diagram(&states[0], actions);
-        };
         // The model is shown its own transitions only; `steps` maps them back to the path.
         let (mut steps, mut own_actions) = (vec![0], Vec::new());
         let mut own_states = Vec::from_iter(states[0].value());
@@ -111,7 +108,11 @@ impl Description<'_> {
                 own_states.push(state);
             }
         }
-        let (lanes, own_marks) = model.diagram(&own_states, &own_actions);
+        let declared = || Some(self.model.declared()?.diagram(&own_states, &own_actions));
+        let own = self.model.diagram(&own_states, &own_actions);
+        let Some((lanes, own_marks)) = own.or_else(declared) else {
+            return self.inferred_diagram(&states[0], actions);
+        };
         let mut marks = vec![Vec::new(); actions.len()];
         for (step, mut own) in steps[1..].iter().zip(own_marks) {
             for sent in own.iter_mut().filter_map(|mark| mark.sent.as_mut()) {

@@ -1,7 +1,7 @@
 //! Properties and fairness.
 
 use serde::{Deserialize, Serialize};
-use stateright::Model;
+use stateright::{Expectation, Model};
 
 use super::probe;
 
@@ -183,6 +183,15 @@ pub(crate) struct PropertyInfo {
 }
 
 impl PropertyInfo {
+    pub(crate) fn of_stateright(name: &'static str, expectation: &Expectation) -> Self {
+        let kind = match expectation {
+            Expectation::Always => Kind::Always,
+            Expectation::Sometimes => Kind::Sometimes,
+            Expectation::Eventually => Kind::Eventually,
+        };
+        Self::new(name, kind)
+    }
+
     pub(crate) fn new(name: &'static str, kind: Kind) -> Self {
         let doc = Property {
             name,

@@ -1,25 +1,27 @@
 //! The code that is compiled for each model: the search loop's view of it, and the erasure of its types.
 
+use std::any::Any;
 use std::mem::discriminant;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
 use stateright::Model;
 
-use super::declared::Declared;
+use super::declared::{Declared, Diagram, cloned};
 use super::definition::TransitionFn;
 use super::erased::AnyValue;
 use super::kinds::variant_index;
 use super::schema::Schema;
 use super::{
-    Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_SYMMETRY, Restore,
-    SYMMETRY_WITH_LIVENESS, Searchable, Settings, State, Tabling, Wanted,
+    Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_DEADLOCK,
+    NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State, Tabling, Wanted,
 };
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::search::fingerprint::Fingerprint;
 use crate::search::frontier::{Detail, Listed, StateSpace};
 use crate::search::invalid::{in_model, refuse};
+use crate::search::memo::{Inspector, Memoized, ReloadedRows};
 use crate::search::pool::ThreadPool;
 
 /// A model with its definition.
@@ -290,27 +292,28 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         }
     }
 
+    fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram> {
+        Some((self.definition.diagram?)(
+            self.model.get(),
+            &cloned(states),
+            &cloned(actions),
+        ))
+    }
+
     fn frontier<'a>(
         &'a self,
         of: &'a Description<'a>,
         pool: ThreadPool,
         detail: Detail,
     ) -> Box<dyn Reloading + 'a> {
-        Box::new(Replayed::new(self.space(of), pool, detail))
-    }
-
-    fn memoized<'a>(&'a self, of: &'a Description<'a>) -> Option<Tabling<'a>> {
-        // All of these need the whole state.
-        let is_reduced = of.options.symmetry && self.definition.representative.is_some();
-        if is_reduced || self.schema.checks_deadlock || !self.transitions.is_empty() {
-            return None;
-        }
         let space = self.space(of);
-        let wanted = Wanted {
-            conditions: &self.conditions,
-            classify: Box::new(move |action| space.kind_and_instance(None, action, 0)),
+        let Some(Tabling(learner, machine)) = space.memoized() else {
+            return Box::new(Replayed::new(space, pool, detail));
         };
-        (self.definition.hooks.as_ref()?.tabling)(space.model, wanted)
+        let (inspector, is_audited) = (Box::new(space), of.options.mode == Mode::Audited);
+        Box::new(ReloadedRows::new(Memoized::new(
+            learner, machine, inspector, &of.states, pool, detail, is_audited,
+        )))
     }
 
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
@@ -337,7 +340,39 @@ impl<M: Model> Clone for Space<'_, M> {
 
 impl<M: Model> Copy for Space<'_, M> {}
 
-impl<M: Searchable> Space<'_, M> {
+impl<'a, M: Searchable> Space<'a, M> {
+    /// Returns the memoized form of the model, if it has one.
+    fn memoized(self) -> Option<Tabling<'a>> {
+        let (typed, of) = (self.typed, self.of);
+        let wanted = Wanted {
+            conditions: &typed.conditions,
+            classify: Box::new(move |action| self.kind_and_instance(None, action, 0)),
+        };
+        let mut tabling = match (&typed.definition.memoizer, &typed.definition.hooks) {
+            (Some(memoize), _) => memoize(self.model, wanted),
+            (None, hooks) => (hooks.as_ref()?.tabling)(self.model, wanted),
+        }?;
+        let machine = &mut tabling.1;
+        machine.stutter = of.options.may_stop.then(|| of.kinds.pseudo());
+        machine.is_symmetric = initial(self.model)
+            .iter()
+            .any(|it| self.representative(it).is_some());
+        // These predicates execute the steps out of a state.
+        let deadlock = typed
+            .schema
+            .bit(NO_DEADLOCK)
+            .filter(|_| typed.schema.checks_deadlock);
+        for bit in typed
+            .transitions
+            .iter()
+            .map(|(bit, _)| *bit)
+            .chain(deadlock)
+        {
+            machine.opaque |= 1 << bit;
+        }
+        Some(tabling)
+    }
+
     #[inline]
     fn kind(self, action: &M::Action) -> u16 {
         match &self.typed.definition.hooks {
@@ -498,6 +533,25 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
             self.of.audit_state(state, repeats);
         }
     }
+}
+
+impl<M: Searchable> Inspector for Space<'_, M> {
+    fn is_within_boundary(&self, state: &dyn Any) -> bool {
+        self.model.within_boundary(decoded(state))
+    }
+
+    fn predicates(&self, state: &dyn Any, open: u64) -> u64 {
+        self.typed.evaluate_typed(decoded(state), open)
+    }
+
+    fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint {
+        self.typed.fingerprint(self.of, decoded::<M::State>(state))
+    }
+}
+
+fn decoded<S: 'static>(state: &dyn Any) -> &S {
+    let state = state.downcast_ref();
+    state.expect("a decoder returns the states of its model")
 }
 
 /// Returns the initial states within the boundary.

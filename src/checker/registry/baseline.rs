@@ -8,7 +8,7 @@ use crate::counterexample::path::Path;
 use crate::counterexample::sequence::Sequence;
 use crate::counterexample::walk::explain;
 use crate::model::baseline::Baseline;
-use crate::model::{Definition, Description, State};
+use crate::model::{Condition, Definition, Description, State};
 use crate::readable;
 use crate::search::properties::Expectation;
 
@@ -29,7 +29,9 @@ pub(super) fn baseline(model: Description<'static>) -> Baseline<Adapter> {
         if let Expectation::Always(bit) | Expectation::Sometimes(bit) = *compiled {
             let holds = move |adapter: &Adapter, state: &State| adapter.0.holds(bit, state);
             definition.properties.push(*property);
-            definition.predicates.push(Arc::new(holds));
+            definition
+                .predicates
+                .push(Condition::Added(Arc::new(holds)));
         }
     }
     Baseline::of(Arc::new(adapter), &definition)

@@ -83,6 +83,11 @@ impl Labels {
         [None].into_iter().chain(labelled).collect()
     }
 
+    /// Continues the numbering of a checkpoint.
+    pub(crate) fn recall(&mut self, instances: &[Option<Instance>]) {
+        self.0.extend(instances.iter().flatten().cloned());
+    }
+
     /// Converts `labels` from the numbering of `other` to this one.
     pub(crate) fn adopt(&mut self, other: &Labels, labels: &mut [u32]) {
         let instances = other.instances().into_iter();

@@ -102,6 +102,16 @@ pub(crate) struct Steps {
 }
 
 impl Steps {
+    pub(crate) fn with_capacity(states: usize, steps: usize) -> Self {
+        Steps {
+            counts: Vec::with_capacity(states),
+            kinds: Vec::with_capacity(steps),
+            unknown: Vec::with_capacity(steps),
+            places: Vec::with_capacity(steps),
+            ..Steps::default()
+        }
+    }
+
     /// The ways to initial states with these fingerprints.
     pub(crate) fn beginning(unknown: Vec<Fingerprint>) -> Self {
         Steps {

@@ -102,6 +102,11 @@ impl Identifier {
         self.collision.get().map(String::as_str)
     }
 
+    /// Returns the hash function if other runs or processes rely on the fingerprints.
+    pub(super) fn shared_hashing(&self) -> Option<Hashing> {
+        self.is_shared.then_some(self.hashing)
+    }
+
     pub(crate) fn is_exact(&self) -> bool {
         self.is_exact || self.collision().is_some()
     }
@@ -143,15 +148,20 @@ impl Identifier {
             .collision
             .get_or_init(|| format!("  {one:?}\n  {other:?}"));
         if self.is_shared {
-            refuse(format_args!(
-                "two unequal values have one fingerprint:\n{both}\n{SHARED}: make `Hash` cover all that `==` \
-                 compares or, if it does, change the fingerprint seed"
-            ));
+            refuse_collision(both);
         }
         if self.mask.swap(0, Ordering::Relaxed) != 0 {
             resume_unwind(Box::new(Restart));
         }
     }
+}
+
+/// Refuses a search whose fingerprints are shared, given the text of two values that collide.
+pub(super) fn refuse_collision(both: &str) -> ! {
+    refuse(format_args!(
+        "two unequal values have one fingerprint:\n{both}\n{SHARED}: make `Hash` cover all that `==` compares or, if \
+         it does, change the fingerprint seed"
+    ))
 }
 
 /// Runs `search`, and runs it again if an [`Identifier`] became exact after it had skipped states.

@@ -16,17 +16,15 @@ use super::Cluster;
 use super::actions::{Action, ActionOf};
 use super::bounds::{ClientProgram, Links};
 use super::change::{Change, Tally, Traffic};
-use super::network::Network;
 use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
-use super::state::{Host, State};
+use super::state::Host;
 use super::transition::{Step, Told, at_rest_cause, first_pair};
 use crate::model::{Condition, Wanted};
-use crate::search::fairness::{Instance, Labels};
 use crate::search::memo::{
-    Asked, Becomes, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
+    Asked, Becomes, Decoder, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
 };
-use parts::Parts;
+use parts::{Loaded, Parts};
 
 /// Knows what to compute for each question.
 pub(super) struct Memoized<'a, P: Protocol> {
@@ -35,13 +33,9 @@ pub(super) struct Memoized<'a, P: Protocol> {
     /// The predicates that are asked for, one bit each.
     open: u64,
     /// Of each predicate, the parts that it was ever seen to read, one bit each.
-    read: Vec<u32>,
-    labels: Labels,
+    read: Vec<u64>,
     parts: Parts<P>,
-    /// The state that was last computed with, and its row.
-    state: State<P>,
-    row: Vec<u32>,
-    in_flight: Vec<u32>,
+    loaded: Loaded<P>,
     asks: HashMap<Question, Rc<Asks<P>>>,
     questions: HashMap<KeyOf<P>, Question, FixedState>,
     /// Moves by action, host, and calls made: nothing else matters to the step of a node, unless it
@@ -120,14 +114,11 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let state = cluster.initial();
         let mut memo = Memoized {
             cluster,
-            open: u64::MAX,
+            open: 0,
             read: vec![0; wanted.conditions.len()],
             wanted,
-            labels: Labels::default(),
-            parts: Parts::new(&cluster.bounds, machine),
-            state,
-            row: Vec::new(),
-            in_flight: Vec::new(),
+            parts: Parts::new(&cluster.bounds, state.clone(), machine),
+            loaded: Loaded::new(state),
             asks: HashMap::new(),
             questions: HashMap::default(),
             moves: HashMap::default(),
@@ -150,7 +141,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         if cluster.bounds.faults.crashes > 0 {
             machine.has_later = Some(memo.ask(Asks::MayCrash, machine));
         }
-        memo.group(machine);
         memo
     }
 
@@ -189,41 +179,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
     }
 
-    /// Makes [`Memoized::state`] the state of a row, but for what is in flight.
-    fn load(&mut self, row: &[u32]) {
-        let is_loaded = |part: u8| self.row.get(usize::from(part)) == row.get(usize::from(part));
-        let nodes = self.cluster.bounds.replicas;
-        let value = |part: u8| row[usize::from(part)];
-        for node in 0..nodes {
-            let part = self.parts.host(node);
-            if !is_loaded(part) {
-                self.state.hosts[node] = Arc::clone(self.parts.hosts[node].get(value(part)));
-            }
-        }
-        if !is_loaded(self.parts.ghost()) {
-            self.state.ghost = Arc::clone(self.parts.ghosts.get(value(self.parts.ghost())));
-        }
-        if !is_loaded(self.parts.count()) {
-            let counts = self.parts.counts.get(value(self.parts.count()));
-            self.state.set_counts(counts.clone());
-        }
-        self.row.clear();
-        self.row.extend_from_slice(row);
-    }
-
-    /// Adds to [`Memoized::state`] what is in flight: few questions are about it.
-    fn load_network(&mut self, row: &[u32]) {
-        let nodes = self.cluster.bounds.replicas;
-        let first = usize::from(self.parts.inbox(0));
-        let inboxes = &row[first..first + nodes];
-        if self.in_flight != inboxes {
-            self.in_flight = inboxes.to_vec();
-            let inboxes = inboxes.iter().zip(&self.parts.inboxes);
-            let inboxes = inboxes.map(|(inbox, numbered)| &**numbered.get(*inbox));
-            self.state.network = Arc::new(Network::watched(inboxes));
-        }
-    }
-
     /// The answer to a question, learnt if need be.
     fn answer(&mut self, question: Question, row: &[u32], machine: &mut Machine) -> u32 {
         loop {
@@ -249,24 +204,21 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     }
 
     /// The moves that actions are in the loaded state.
-    fn entries(
-        &mut self,
-        actions: Vec<Action<P>>,
-        machine: &mut Machine,
-    ) -> impl Iterator<Item = Entry> + use<P> {
-        let entries: Vec<Entry> = actions
+    fn entries(&mut self, actions: Vec<Action<P>>, machine: &mut Machine) -> Vec<Entry> {
+        actions
             .into_iter()
             .map(|action| Entry::Move(self.move_of(action, machine)))
-            .collect();
-        entries.into_iter()
+            .collect()
     }
 
     fn move_of(&mut self, action: Action<P>, machine: &mut Machine) -> u32 {
         let cluster = self.cluster;
-        let host = cluster.actor(&action).map(|node| (node, self.row[node]));
+        let host = cluster
+            .actor(&action)
+            .map(|node| (node, self.loaded.row[node]));
         // The token of a call tells how many were made.
         let made = match &action {
-            ActionOf::Call { client, .. } => self.state.clients[usize::from(*client)].made,
+            ActionOf::Call { client, .. } => self.loaded.state.clients[usize::from(*client)].made,
             _ => 0,
         };
         let key = (action, host.map_or(0, |(_, host)| host), made);
@@ -276,15 +228,17 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let action = &key.0;
         let step = match host {
             None => None,
-            Some(_) => cluster.step(&self.state, action).map(Rc::new),
+            Some(_) => cluster.step(&self.loaded.state, action).map(Rc::new),
         };
         let change = match (host, &step) {
             (None, _) => cluster.outside(action),
             (Some((node, _)), None) => {
-                let change = cluster.at_rest(&self.state.hosts[node], action);
+                let change = cluster.at_rest(&self.loaded.state.hosts[node], action);
                 change.expect("only what is possible is asked about")
             }
-            (Some((node, _)), Some(step)) => cluster.whole(&self.state.hosts[node], action, step),
+            (Some((node, _)), Some(step)) => {
+                cluster.whole(&self.loaded.state.hosts[node], action, step)
+            }
         };
         let effects = step.as_ref().map_or(0, |step| step.effects.len());
         let added = self.add(action, action.clone(), change, step, effects, machine);
@@ -338,28 +292,29 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             event = Some(Rc::new(Event {
                 action: cause,
                 node,
-                before: Arc::clone(&self.state.hosts[node]),
-                after: Arc::clone(self.parts.hosts[node].get(after)),
+                before: Arc::clone(&self.loaded.state.hosts[node]),
+                after: Arc::clone(&self.parts.hosts[node][after]),
                 step,
                 effects,
                 tally: change.tally,
             }));
         }
         self.events.push(event);
-        let (kind, label) = self.kind_and_label(action);
-        let added = machine.add_move(Move {
+        let (kind, label) = self.kind_and_label(action, machine);
+        let added = machine.add_move(&Move {
             kind,
             label,
-            changes,
+            rank: 0,
+            changes: &changes,
             later,
         });
         assert_eq!(added, number, "moves and events have the same numbers");
         added
     }
 
-    fn kind_and_label(&mut self, action: &Action<P>) -> (u16, u32) {
+    fn kind_and_label(&self, action: &Action<P>, machine: &mut Machine) -> (u16, u32) {
         let (kind, instance) = (self.wanted.classify)(action);
-        (kind, self.labels.label(instance))
+        (kind, machine.labels.label(instance))
     }
 
     /// The crashes in the midst of the step of a move.
@@ -375,8 +330,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
             Entry::Move(self.add(&action, cause, change, step, interruption.effects, machine))
         });
-        let list = list.collect();
-        machine.add_list(list)
+        let list = Vec::from_iter(list);
+        machine.add_list(&list)
     }
 
     fn event(&self, number: u32) -> Rc<Event<P>> {
@@ -393,8 +348,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             Some(step) => (&step.cause, &step.effects[..event.effects]),
             None => (&at_rest, &[][..]),
         };
-        self.state.hosts[node] = Arc::clone(&event.after);
-        let state = &self.state;
+        self.loaded.state.hosts[node] = Arc::clone(&event.after);
+        let state = &self.loaded.state;
         let (ghost, mut reads) = reads_of(|| {
             let abandoned = match event.tally.stopped {
                 Some(_) => {
@@ -417,14 +372,14 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         // The move tells what its own node was and is.
         let own = [View::host(node), View::disk(node), View::runs(node)];
         reads.retain(|read| own.iter().all(|view| view.number() != *read));
-        self.state.hosts[node] = Arc::clone(&event.before);
+        self.loaded.state.hosts[node] = Arc::clone(&event.before);
         (self.number_ghost(ghost), reads)
     }
 
     /// The number of a history that follows the loaded one, and mostly is the same.
     fn number_ghost(&mut self, ghost: P::Ghost) -> u32 {
-        let number = self.row[usize::from(self.parts.ghost())];
-        if ghost == **self.parts.ghosts.get(number) {
+        let number = self.loaded.row[usize::from(self.parts.ghost())];
+        if ghost == *self.parts.ghosts[number] {
             return number;
         }
         self.parts.number_ghost(Arc::new(ghost))
@@ -433,7 +388,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// The values of some predicates and what they read; none if they read something for the first
     /// time: then they are grouped anew.
     fn holds(&mut self, bits: u64, machine: &mut Machine) -> Option<(u64, Vec<u8>)> {
-        let (cluster, state) = (self.cluster, &self.state);
+        let (cluster, state) = (self.cluster, &self.loaded.state);
         let mut values = 0;
         let mut is_new = false;
         let of = |read| self.parts.of(machine, read);
@@ -479,7 +434,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
 
     fn learn(&mut self, missing: &Missing, machine: &mut Machine) {
         let (question, row) = (missing.question, &*missing.row);
-        self.load(row);
+        self.loaded.load(&self.parts, row);
         let cluster = self.cluster;
         let nodes = cluster.bounds.replicas;
         let asks = Rc::clone(&self.asks[&question]);
@@ -487,9 +442,9 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             *asks,
             Asks::Node(_) | Asks::Arrivals(_) | Asks::Takes(_) | Asks::Holds(_)
         ) {
-            self.load_network(row);
+            self.loaded.load_network(&self.parts, row);
         }
-        let state = &self.state;
+        let state = &self.loaded.state;
         let mut actions = Vec::new();
         let (answer, reads) = match &*asks {
             Asks::Node(node) => {
@@ -505,10 +460,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                     })
                     .collect();
                 let own = self.entries(actions, machine);
-                (
-                    machine.add_list(queries.into_iter().chain(own).collect()),
-                    reads,
-                )
+                (machine.add_list(&[queries, own].concat()), reads)
             }
             Asks::Query(node, query, gives_up) => {
                 let query = query.clone();
@@ -518,8 +470,8 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let acts = actions.into_iter();
                 let list =
                     acts.map(|action| Entry::List(self.ask_again(Key::Act(action), machine)));
-                let list = list.collect();
-                (machine.add_list(list), reads)
+                let list = Vec::from_iter(list);
+                (machine.add_list(&list), reads)
             }
             Asks::Act(action) => {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
@@ -528,26 +480,26 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let effects = step.effects.len();
                 let step = Some(Rc::new(step));
                 let added = self.add(action, action.clone(), change, step, effects, machine);
-                (machine.add_list(vec![Entry::Move(added)]), reads)
+                (machine.add_list(&[Entry::Move(added)]), reads)
             }
             Asks::Calls => {
                 let ((), reads) = reads_of(|| cluster.call_actions(state, &mut actions));
-                let list = self.entries(actions, machine).collect();
-                (machine.add_list(list), reads)
+                let list = self.entries(actions, machine);
+                (machine.add_list(&list), reads)
             }
             Asks::Arrivals(to) => {
                 let pair = match cluster.bounds.links {
                     Links::Concurrent => None,
                     Links::InTurn => self.next_pair(row, machine),
                 };
-                let state = &self.state;
+                let state = &self.loaded.state;
                 let ((), mut reads) = reads_of(|| cluster.arrivals(state, pair, *to, &mut actions));
                 // Where nothing is in flight, only that was read, and nobody's turn matters.
                 if cluster.bounds.links == Links::InTurn && reads.len() > 1 {
                     reads.insert(1, View::NEXT_PAIR.number());
                 }
-                let list = self.entries(actions, machine).collect();
-                (machine.add_list(list), reads)
+                let list = self.entries(actions, machine);
+                (machine.add_list(&list), reads)
             }
             Asks::MayCrash => {
                 let (open, reads) = reads_of(|| state.node_faults());
@@ -557,14 +509,14 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             Asks::Inbox(node, traffic) => {
                 let node = usize::from(*node);
                 let number = row[usize::from(self.parts.inbox(node))];
-                let mut inbox = Arc::clone(self.parts.inboxes[node].get(number));
+                let mut inbox = Arc::clone(&self.parts.inboxes[node][number]);
                 cluster.carry(traffic, &mut inbox);
                 let inbox = self.parts.number_inbox(node, inbox, machine);
                 (inbox, vec![View::inbox(node).number()])
             }
             Asks::Counts(tally) => {
                 let number = row[usize::from(self.parts.count())];
-                let mut counts = self.parts.counts.get(number).clone();
+                let mut counts = self.parts.counts[number].clone();
                 let given_up = tally.apply(&cluster.bounds.clients, &mut counts);
                 given_up.expect("the budgets suffice for what is possible");
                 let counts = self.parts.number_counts(counts, machine);
@@ -582,7 +534,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             Asks::Senders => {
                 let inboxes = (0..nodes).map(|node| {
                     let number = row[usize::from(self.parts.inbox(node))];
-                    self.parts.inboxes[node].get(number).senders()
+                    self.parts.inboxes[node][number].senders()
                 });
                 let senders = inboxes.fold(0, |all, senders| all | senders);
                 let reads = (0..nodes).map(|node| View::senders(node).number());
@@ -595,7 +547,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             Asks::NextPair => {
                 let takes = (0..nodes).map(|node| self.view(View::takes(node), row, machine) as u8);
                 let takes: Vec<u8> = takes.collect();
-                let state = &self.state;
+                let state = &self.loaded.state;
                 let (pair, mut reads) = reads_of(|| {
                     first_pair(takes.iter().copied(), |to, from| state.connected(to, from))
                 });
@@ -620,10 +572,15 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         machine.tables.learn(question, row, &reads, answer);
     }
 
-    fn difference(&mut self, sample: &Sample, open: u64, machine: &mut Machine) -> Option<String> {
-        self.load(&sample.row);
-        self.load_network(&sample.row);
-        let (cluster, state) = (self.cluster, self.state.clone());
+    fn difference(
+        &mut self,
+        sample: &Sample<'_>,
+        open: u64,
+        machine: &mut Machine,
+    ) -> Option<String> {
+        self.loaded.load(&self.parts, sample.row);
+        self.loaded.load_network(&self.parts, sample.row);
+        let (cluster, state) = (self.cluster, self.loaded.state.clone());
         for (bit, predicate) in self.wanted.conditions.iter().enumerate() {
             let known = sample.bits >> bit & 1 == 1;
             if open >> bit & 1 == 1 && predicate.holds(cluster, &state) != known {
@@ -638,7 +595,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 continue;
             };
             let row = self.parts.row(&cluster.protocol, &next, machine);
-            let (kind, label) = self.kind_and_label(&action);
+            let (kind, label) = self.kind_and_label(&action, machine);
             let text = cluster.text(&action);
             let Some((at, target)) = looked_up.next() else {
                 return Some(format!("`{text}` is missing"));
@@ -654,7 +611,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         Some(format!("step {at} is not possible"))
     }
 
-    fn instances(&self) -> Vec<Option<Instance>> {
-        self.labels.instances()
+    fn decoder(&self) -> &dyn Decoder {
+        &self.parts
     }
 }

@@ -1,50 +1,29 @@
 //! The parts of the states of a cluster, by number.
 
-use std::hash::Hash;
+use std::any::Any;
 use std::sync::Arc;
-
-use foldhash::fast::FixedState;
-use indexmap::IndexSet;
 
 use super::super::bounds::{ClusterBounds, Faults};
 use super::super::network::Network;
 use super::super::protocol::Protocol;
 use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
-use crate::search::memo::{Machine, View as Seen};
-
-/// Different values by number.
-pub(super) struct Numbered<T>(IndexSet<T, FixedState>);
-
-impl<T: Eq + Hash> Numbered<T> {
-    fn new() -> Self {
-        Numbered(IndexSet::with_hasher(FixedState::default()))
-    }
-
-    /// The number of a value, and whether it is new.
-    fn number(&mut self, value: T) -> (u32, bool) {
-        let (number, is_new) = self.0.insert_full(value);
-        (number as u32, is_new)
-    }
-
-    pub(super) fn get(&self, number: u32) -> &T {
-        &self.0[number as usize]
-    }
-}
+use crate::search::memo::{Contents, Decoder, Interner, Machine, View as Seen};
 
 /// All values that the parts of a state ever had, and what follows from each.
 ///
 /// A row has a part for each node, one for what is in flight to each, history, and counts.
 pub(super) struct Parts<P: Protocol> {
     nodes: usize,
+    initial: State<P>,
     /// By node: equality of machines leaves out what is constant at a node.
-    pub(super) hosts: Vec<Numbered<Arc<Host<P>>>>,
-    disks: Vec<Numbered<P::Disk>>,
-    pub(super) inboxes: Vec<Numbered<Arc<Network<P::Message>>>>,
-    pub(super) ghosts: Numbered<Arc<P::Ghost>>,
-    pub(super) counts: Numbered<Counts>,
-    left: Numbered<Faults>,
-    clients: Numbered<Vec<Client>>,
+    pub(super) hosts: Vec<Interner<Arc<Host<P>>>>,
+    disks: Vec<Interner<P::Disk>>,
+    pub(super) inboxes: Vec<Interner<Arc<Network<P::Message>>>>,
+    pub(super) ghosts: Interner<Arc<P::Ghost>>,
+    pub(super) counts: Interner<Counts>,
+    left: Interner<Faults>,
+    clients: Interner<Vec<Client>>,
 }
 
 /// Classes of a host, of an inbox and of counts, in the tables of a machine.
@@ -60,17 +39,18 @@ const MESSAGE_FAULTS: usize = LEFT + 5;
 const CLASSES: usize = LEFT + 6;
 
 impl<P: Protocol> Parts<P> {
-    pub(super) fn new(bounds: &ClusterBounds<P>, machine: &mut Machine) -> Self {
+    pub(super) fn new(bounds: &ClusterBounds<P>, initial: State<P>, machine: &mut Machine) -> Self {
         let nodes = bounds.replicas;
         let parts = Parts {
             nodes,
-            hosts: (0..nodes).map(|_| Numbered::new()).collect(),
-            disks: (0..nodes).map(|_| Numbered::new()).collect(),
-            inboxes: (0..nodes).map(|_| Numbered::new()).collect(),
-            ghosts: Numbered::new(),
-            counts: Numbered::new(),
-            left: Numbered::new(),
-            clients: Numbered::new(),
+            initial,
+            hosts: (0..nodes).map(|_| Interner::default()).collect(),
+            disks: (0..nodes).map(|_| Interner::default()).collect(),
+            inboxes: (0..nodes).map(|_| Interner::default()).collect(),
+            ghosts: Interner::default(),
+            counts: Interner::default(),
+            left: Interner::default(),
+            clients: Interner::default(),
         };
         machine.tables.classes = vec![Vec::new(); CLASSES];
         let views = &mut machine.tables.views;
@@ -125,7 +105,7 @@ impl<P: Protocol> Parts<P> {
     }
 
     /// The parts that a view looks at, one bit each.
-    pub(super) fn of(&self, machine: &Machine, view: u8) -> u32 {
+    pub(super) fn of(&self, machine: &Machine, view: u8) -> u64 {
         match machine.tables.views[usize::from(view)] {
             Seen::Part(part) | Seen::Class(part, _) => 1 << part,
             // Predicates see no other answer than who sent what is in flight.
@@ -141,10 +121,10 @@ impl<P: Protocol> Parts<P> {
         host: Host<P>,
         machine: &mut Machine,
     ) -> u32 {
-        let (number, is_new) = self.hosts[node].number(Arc::new(host.watched(node)));
+        let (number, is_new) = self.hosts[node].insert(Arc::new(host.watched(node)));
         if is_new {
-            let host = self.hosts[node].get(number);
-            let (disk, _) = self.disks[node].number(host.durable(protocol).clone());
+            let host = &self.hosts[node][number];
+            let (disk, _) = self.disks[node].insert(host.durable(protocol).clone());
             let classes = &mut machine.tables.classes;
             classes[DISK + node].push(disk);
             classes[RUNS + node].push(u32::from(host.runs()));
@@ -158,29 +138,29 @@ impl<P: Protocol> Parts<P> {
         inbox: Arc<Network<P::Message>>,
         machine: &mut Machine,
     ) -> u32 {
-        let (number, is_new) = self.inboxes[node].number(inbox);
+        let (number, is_new) = self.inboxes[node].insert(inbox);
         if is_new {
-            let senders = self.inboxes[node].get(number).senders();
+            let senders = self.inboxes[node][number].senders();
             machine.tables.classes[SENDERS + node].push(senders.into());
         }
         number
     }
 
     pub(super) fn number_ghost(&mut self, ghost: Arc<P::Ghost>) -> u32 {
-        self.ghosts.number(ghost).0
+        self.ghosts.intern(ghost)
     }
 
     pub(super) fn number_counts(&mut self, counts: Counts, machine: &mut Machine) -> u32 {
-        let (number, is_new) = self.counts.number(counts);
+        let (number, is_new) = self.counts.insert(counts);
         if is_new {
-            let counts = self.counts.get(number);
+            let counts = &self.counts[number];
             let classes = &mut machine.tables.classes;
-            classes[LEFT].push(self.left.number(counts.left).0);
+            classes[LEFT].push(self.left.intern(counts.left));
             let open = counts.left.open();
-            classes[NODE_FAULTS].push(self.left.number(open.of_nodes()).0);
-            classes[MESSAGE_FAULTS].push(self.left.number(open.of_messages()).0);
+            classes[NODE_FAULTS].push(self.left.intern(open.of_nodes()));
+            classes[MESSAGE_FAULTS].push(self.left.intern(open.of_messages()));
             classes[ISOLATED].push(counts.isolated.into());
-            classes[CLIENTS].push(self.clients.number(counts.clients.clone()).0);
+            classes[CLIENTS].push(self.clients.intern(counts.clients.clone()));
             classes[STRUCK].push(counts.struck);
         }
         number
@@ -204,5 +184,76 @@ impl<P: Protocol> Parts<P> {
         row.push(self.number_ghost(Arc::clone(&state.ghost)));
         row.push(self.number_counts(state.counts(), machine));
         row
+    }
+}
+
+/// A state that is assembled from parts, with the row that it was last loaded from.
+pub(super) struct Loaded<P: Protocol> {
+    pub(super) state: State<P>,
+    pub(super) row: Vec<u32>,
+    in_flight: Vec<u32>,
+}
+
+impl<P: Protocol> Loaded<P> {
+    pub(super) fn new(state: State<P>) -> Self {
+        let (row, in_flight) = Default::default();
+        Loaded {
+            state,
+            row,
+            in_flight,
+        }
+    }
+
+    /// Loads every part of a row except the network, which few questions read.
+    pub(super) fn load(&mut self, parts: &Parts<P>, row: &[u32]) {
+        let changed = |part: u8| {
+            let value = row[usize::from(part)];
+            (self.row.get(usize::from(part)) != Some(&value)).then_some(value)
+        };
+        for node in 0..parts.nodes {
+            if let Some(host) = changed(parts.host(node)) {
+                self.state.hosts[node] = Arc::clone(&parts.hosts[node][host]);
+            }
+        }
+        if let Some(ghost) = changed(parts.ghost()) {
+            self.state.ghost = Arc::clone(&parts.ghosts[ghost]);
+        }
+        if let Some(counts) = changed(parts.count()) {
+            self.state.set_counts(parts.counts[counts].clone());
+        }
+        row.clone_into(&mut self.row);
+    }
+
+    pub(super) fn load_network(&mut self, parts: &Parts<P>, row: &[u32]) {
+        let inboxes = &row[usize::from(parts.inbox(0))..][..parts.nodes];
+        if self.in_flight != inboxes {
+            inboxes.clone_into(&mut self.in_flight);
+            let inboxes = inboxes.iter().zip(&parts.inboxes);
+            let inboxes = inboxes.map(|(inbox, all)| &*all[*inbox]);
+            self.state.network = Arc::new(Network::watched(inboxes));
+        }
+    }
+}
+
+impl<P: Protocol> Decoder for Parts<P> {
+    fn scratch(&self) -> Box<dyn Any + Send> {
+        Box::new(Loaded::new(self.initial.clone()))
+    }
+
+    fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
+        let loaded: &mut Loaded<P> = scratch.downcast_mut().expect("it comes from `scratch`");
+        loaded.load(self, row);
+        loaded.load_network(self, row);
+        &loaded.state
+    }
+
+    fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents)) {
+        let contents: Option<&dyn Contents> = match part.checked_sub(self.nodes) {
+            None => self.hosts[part].get(value).map(|it| it as _),
+            Some(node) if node < self.nodes => self.inboxes[node].get(value).map(|it| it as _),
+            _ if part == usize::from(self.ghost()) => self.ghosts.get(value).map(|it| it as _),
+            _ => self.counts.get(value).map(|it| it as _),
+        };
+        contents.into_iter().for_each(visit);
     }
 }

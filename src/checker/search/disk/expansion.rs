@@ -67,6 +67,7 @@ impl Expansion {
         compiled: &CompiledProperties,
     ) -> Option<u64> {
         let end = self.expanded() + states;
+        model.narrow(compiled.open(&self.found));
         let sum = model.load(self.expanded()..end, tree)?;
         // A checkpoint is made between whole loads.
         let unlimited = Limits::default();

@@ -21,7 +21,7 @@ use super::backend::SearchError;
 pub(crate) use checkpoint::{Identity, Standing, Sums};
 pub(crate) use expansion::Expansion;
 pub(crate) use journal::Entry;
-pub(crate) use replayed::{Reloading, Replayed, Tree};
+pub(crate) use replayed::{Reloading, Replay, Replayed, Tree};
 pub(crate) use search::explore;
 pub(crate) use store::{SAVE_EVERY, Store};
 

@@ -1,7 +1,7 @@
-//! A frontier that keeps no layer, but computes its states again.
+//! A frontier that keeps no layer, but computes its states again along the spanning tree.
 //!
-//! Neighbours in a layer share most of their way from an initial state. So a thread keeps the way to its last state, and
-//! expands each ancestor of its states once.
+//! Neighbours in a layer share most of their path from an initial state. A thread therefore keeps the path to its last
+//! state, and expands each ancestor of its states once.
 
 use std::ops::Range;
 
@@ -14,36 +14,37 @@ use crate::search::values::Values;
 /// A generous estimate of the heap bytes that a state owns for each byte of its `Debug` text.
 const HEAP_PER_TEXT: usize = 16;
 
-/// What the search on disk asks of a model.
+/// A frontier whose layers can be loaded by id, as the search on disk and across processes needs.
 pub(crate) trait Reloading {
     fn frontier(&mut self) -> &mut dyn Frontier;
 
-    /// Returns how many ancestors were expanded again since a layer was last kept.
-    fn replayed(&self) -> usize;
+    /// Returns whether a layer of this many states should be kept, given the memory limit.
+    fn is_worth_keeping(&self, states: usize, memory: usize) -> bool;
 
-    /// Estimates whether this many states fit into `bytes`, from the last one that was loaded.
-    fn fits(&self, states: usize, bytes: usize) -> bool;
-
-    /// A layer begins, or goes on after a checkpoint. If it `is_kept`, all of it will be loaded, and later ways begin there.
+    /// Begins a layer, or continues it after a checkpoint. If it `is_kept`, all of it will be loaded, and later replays
+    /// start there.
     fn enter(&mut self, first: u32, is_kept: bool);
 
-    /// Makes the next states of the layer those that the frontier expands. Gives the sum of their fingerprints; none if a
-    /// step is no longer there.
+    /// Reports the predicates that are still open, before states are loaded for expansion.
+    fn narrow(&mut self, _open: u64) {}
+
+    /// Makes the next states of the layer those that the frontier expands. Returns the sum of their fingerprints, or
+    /// `None` if a step no longer exists.
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64>;
 
-    /// The table was emptied: a successor that was met before may be asked for again.
-    fn spilled(&mut self);
+    /// Reports which of the candidates since the last call are new, and the id of the first new one. The frontier may
+    /// use `bytes` to retain states until they are loaded.
+    fn retain(&mut self, _first: u32, _are_new: &[bool], _bytes: usize) {}
 
-    /// Goes on with the labels of a checkpoint.
-    fn recall(&mut self, instances: &[Option<Instance>]);
-}
-
-impl dyn Reloading + '_ {
-    /// Returns whether a layer of this many states should be kept: it fits into a small part of `memory`, and replays
-    /// have lately cost more than loading it does.
-    pub(crate) fn is_worth_keeping(&self, states: usize, memory: usize) -> bool {
-        self.replayed() >= 2 * states && self.fits(states, memory / 32)
+    fn retained_bytes(&self) -> usize {
+        0
     }
+
+    /// Reports that the table was emptied, so that a successor that was met before may be unknown again.
+    fn spilled(&mut self) {}
+
+    /// Continues with the labels of a checkpoint.
+    fn recall(&mut self, instances: &[Option<Instance>]);
 }
 
 /// The spanning tree, with its [`Ancestry::index`].
@@ -52,33 +53,31 @@ pub(crate) struct Tree<'a> {
     pub(crate) index: &'a [u32],
 }
 
-pub(crate) struct Replayed<M: StateSpace> {
-    space: M,
-    pool: ThreadPool,
-    values: Values<M>,
+/// The states from which others are computed again.
+pub(crate) struct Replay<S> {
     /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
-    base: Option<Layer<M::State>>,
+    base: Option<Layer<S>>,
     /// The current layer so far, if it is kept.
-    kept: Option<Layer<M::State>>,
-    /// Of each thread.
-    ways: Vec<Way<M>>,
+    kept: Option<Layer<S>>,
+    /// One for each thread.
+    ways: Vec<Way<S>>,
+    /// The ancestors that were expanded since a layer was last kept.
     replayed: usize,
-    last: Option<M::State>,
 }
 
-struct Layer<S> {
+pub(crate) struct Layer<S> {
     first: u32,
     states: Vec<S>,
 }
 
 /// The ancestors of a state, the parent first.
-struct Way<M: StateSpace> {
-    ancestors: Vec<Ancestor<M::State>>,
+pub(crate) struct Way<S> {
+    ancestors: Vec<Ancestor<S>>,
     expansions: usize,
 }
 
 struct Ancestor<S> {
-    /// None for the parent of the initial states.
+    /// `None` for the parent of the initial states.
     id: Option<u32>,
     /// The number of its step on the way.
     step: u32,
@@ -86,103 +85,73 @@ struct Ancestor<S> {
     successors: Vec<Option<S>>,
 }
 
-impl<M: StateSpace> Replayed<M> {
-    pub(crate) fn new(space: M, pool: ThreadPool, detail: Detail) -> Self {
-        Replayed {
-            space,
-            pool,
-            values: Values::new(space, pool, detail),
+impl<S> Replay<S> {
+    pub(crate) fn new(threads: usize) -> Self {
+        let way = |_| Way {
+            ancestors: Vec::new(),
+            expansions: 0,
+        };
+        Replay {
             base: None,
             kept: None,
-            ways: Vec::new(),
+            ways: (0..threads).map(way).collect(),
             replayed: 0,
-            last: None,
         }
     }
-}
 
-impl<M: StateSpace> Reloading for Replayed<M> {
-    fn frontier(&mut self) -> &mut dyn Frontier {
-        &mut self.values
+    /// Returns whether replays have lately cost more than loading a layer does, and the layer fits into a small part of
+    /// `memory`.
+    pub(crate) fn is_worth_keeping(
+        &self,
+        states: usize,
+        memory: usize,
+        bytes_per_state: impl FnOnce() -> usize,
+    ) -> bool {
+        self.replayed >= 2 * states && states.saturating_mul(bytes_per_state()) <= memory / 32
     }
 
-    fn replayed(&self) -> usize {
-        self.replayed
-    }
-
-    fn fits(&self, states: usize, bytes: usize) -> bool {
-        self.last.as_ref().is_some_and(|state| {
-            let text = std::mem::needs_drop::<M::State>().then(|| format!("{state:?}").len());
-            let each = size_of::<M::State>() + text.unwrap_or(0) * HEAP_PER_TEXT;
-            states.saturating_mul(each) <= bytes
-        })
-    }
-
-    fn enter(&mut self, first: u32, is_kept: bool) {
+    /// See [`Reloading::enter`].
+    pub(crate) fn enter(&mut self, first: u32, is_kept: bool) {
         self.base = self.kept.take().or(self.base.take());
         self.kept = is_kept.then(|| Layer {
             first,
             states: Vec::new(),
         });
-        self.ways.clear();
-        self.ways.resize_with(self.pool.threads(), || Way {
-            ancestors: Vec::new(),
-            expansions: 0,
-        });
+        self.ways.iter_mut().for_each(|way| way.ancestors.clear());
     }
 
-    fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
-        let (space, base) = (self.space, self.base.as_ref());
-        let share = ids.len().div_ceil(self.ways.len()).max(1);
-        let shares = ids.clone().step_by(share).zip(&mut self.ways);
-        let loaded = self.pool.each(shares.collect(), |(first, way)| {
-            let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
-            for id in (first..ids.end).take(share) {
-                let state = way.to(id, space, tree, base)?;
-                sum = sum.wrapping_add(space.fingerprint(&state).low);
-                states.push(state);
-            }
-            Some((states, sum))
-        });
-        let (mut all, mut sum) = (Vec::with_capacity(ids.len()), 0_u64);
-        for share in loaded {
-            let (mut states, of_these) = share?;
-            all.append(&mut states);
-            sum = sum.wrapping_add(of_these);
-        }
+    pub(crate) fn ways(&mut self) -> (&mut [Way<S>], Option<&Layer<S>>) {
+        (&mut self.ways, self.base.as_ref())
+    }
+
+    /// Records the next states of the layer.
+    pub(crate) fn loaded(&mut self, states: impl Iterator<Item = S>) {
         for way in &mut self.ways {
             self.replayed += std::mem::take(&mut way.expansions);
         }
-        self.last = all.last().cloned().or(self.last.take());
         if let Some(kept) = &mut self.kept {
             self.replayed = 0;
-            kept.states.extend_from_slice(&all);
-        }
-        self.values.replace(all);
-        Some(sum)
-    }
-
-    fn spilled(&mut self) {
-        self.values.forget_recent();
-    }
-
-    fn recall(&mut self, instances: &[Option<Instance>]) {
-        for instance in instances {
-            self.values.labels.label(instance.clone());
+            kept.states.extend(states);
         }
     }
 }
 
-impl<M: StateSpace> Way<M> {
-    /// The state with this id, which is in the same layer as the last one and behind it.
-    fn to(
+impl<S> Way<S> {
+    /// Returns the state with this id, which comes after the last one in the same layer. `expand` lists the successors
+    /// of a state or, without one, the initial states.
+    pub(crate) fn to(
         &mut self,
         id: u32,
-        space: M,
         tree: &Tree<'_>,
-        base: Option<&Layer<M::State>>,
-    ) -> Option<M::State> {
-        // Up to an ancestor whose successors can be had.
+        base: Option<&Layer<S>>,
+        mut expand: impl FnMut(Option<&S>, &mut Vec<Option<S>>),
+    ) -> Option<S> {
+        let mut expand = |ancestor: &mut Ancestor<S>, state: Option<&S>| {
+            self.expansions += 1;
+            ancestor.successors.clear();
+            expand(state, &mut ancestor.successors);
+        };
+        // Up to an ancestor whose successors are at hand.
         let (mut child, mut height) = (id, 0);
         loop {
             let id = tree.ancestry.parent(tree.index, child);
@@ -202,13 +171,13 @@ impl<M: StateSpace> Way<M> {
                 break;
             }
             let Some(parent) = id else {
-                ancestor.successors = space.initial().into_iter().map(Some).collect();
+                expand(ancestor, None);
                 break;
             };
             if let Some(state) =
                 base.and_then(|base| base.states.get((parent - base.first) as usize))
             {
-                self.expand(height, state, space);
+                expand(ancestor, Some(state));
                 break;
             }
             (child, height) = (parent, height + 1);
@@ -223,16 +192,89 @@ impl<M: StateSpace> Way<M> {
                 return Some(state);
             }
             height -= 1;
-            self.expand(height, &state, space);
+            expand(&mut self.ancestors[height], Some(&state));
         }
     }
+}
 
-    fn expand(&mut self, height: usize, state: &M::State, space: M) {
-        let successors = &mut self.ancestors[height].successors;
-        successors.clear();
-        self.expansions += 1;
-        space.steps(state, &mut Vec::new(), |_, next| {
-            successors.push(Some(next))
+/// A frontier of values that are computed again.
+pub(crate) struct Replayed<M: StateSpace> {
+    space: M,
+    pool: ThreadPool,
+    values: Values<M>,
+    replay: Replay<M::State>,
+    /// The last state that was loaded, as a sample of their size.
+    last: Option<M::State>,
+}
+
+impl<M: StateSpace> Replayed<M> {
+    pub(crate) fn new(space: M, pool: ThreadPool, detail: Detail) -> Self {
+        Replayed {
+            space,
+            pool,
+            values: Values::new(space, pool, detail),
+            replay: Replay::new(pool.threads()),
+            last: None,
+        }
+    }
+}
+
+impl<M: StateSpace> Reloading for Replayed<M> {
+    fn frontier(&mut self) -> &mut dyn Frontier {
+        &mut self.values
+    }
+
+    fn is_worth_keeping(&self, states: usize, memory: usize) -> bool {
+        self.last.as_ref().is_some_and(|state| {
+            self.replay.is_worth_keeping(states, memory, || {
+                let text = std::mem::needs_drop::<M::State>().then(|| format!("{state:?}").len());
+                size_of::<M::State>() + text.unwrap_or(0) * HEAP_PER_TEXT
+            })
+        })
+    }
+
+    fn enter(&mut self, first: u32, is_kept: bool) {
+        self.replay.enter(first, is_kept);
+    }
+
+    fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
+        let (space, (ways, base)) = (self.space, self.replay.ways());
+        let expand = |state: Option<&M::State>, successors: &mut Vec<_>| match state {
+            None => successors.extend(space.initial().into_iter().map(Some)),
+            Some(state) => {
+                space.steps(state, &mut Vec::new(), |_, next| {
+                    successors.push(Some(next));
+                });
+            }
+        };
+        let share = ids.len().div_ceil(ways.len()).max(1);
+        let shares = ids.clone().step_by(share).zip(ways);
+        let loaded = self.pool.each(shares.collect(), |(first, way)| {
+            let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
+            for id in (first..ids.end).take(share) {
+                let state = way.to(id, tree, base, expand)?;
+                sum = sum.wrapping_add(space.fingerprint(&state).low);
+                states.push(state);
+            }
+            Some((states, sum))
         });
+        let (mut all, mut sum) = (Vec::with_capacity(ids.len()), 0_u64);
+        for share in loaded {
+            let (mut states, of_these) = share?;
+            all.append(&mut states);
+            sum = sum.wrapping_add(of_these);
+        }
+        self.last = all.last().cloned().or(self.last.take());
+        self.replay.loaded(all.iter().cloned());
+        self.values.replace(all);
+        Some(sum)
+    }
+
+    fn spilled(&mut self) {
+        self.values.forget_recent();
+    }
+
+    fn recall(&mut self, instances: &[Option<Instance>]) {
+        self.values.labels.recall(instances);
     }
 }

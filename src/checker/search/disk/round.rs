@@ -50,8 +50,12 @@ impl Round {
         self.expansion.table.len() * BYTES + graph
     }
 
-    /// Finds the candidates that are known, and says how many others there are.
-    pub(super) fn look_up(&mut self, store: &mut Store<'_>, pool: ThreadPool) -> io::Result<usize> {
+    /// Finds the candidates that are known, and returns for each whether it is new.
+    pub(super) fn look_up(
+        &mut self,
+        store: &mut Store<'_>,
+        pool: ThreadPool,
+    ) -> io::Result<Vec<bool>> {
         let first = self.ids.len();
         self.ids
             .resize_with(self.expansion.table.len(), || AtomicU32::new(UNKNOWN));
@@ -78,8 +82,8 @@ impl Round {
         )?;
         let ids = self.ids[first..].iter();
         Ok(ids
-            .filter(|id| id.load(Ordering::Relaxed) == UNKNOWN)
-            .count())
+            .map(|id| id.load(Ordering::Relaxed) == UNKNOWN)
+            .collect())
     }
 
     /// After [`Round::look_up`]: adds all to what is explored, and begins the next round. Gives the sum of the new

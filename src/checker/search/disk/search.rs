@@ -19,6 +19,9 @@ use crate::search::signature::Signer;
 const FOR_EXPANDED: usize = 1 << 19;
 const FOR_KEPT: usize = 1 << 17;
 
+/// Retained states take at most this fraction of the room.
+const RETAINED: usize = 4;
+
 /// Bytes that a program may well have before it has searched anything.
 const PROGRAM: usize = 64 << 20;
 
@@ -145,6 +148,7 @@ impl Search<'_> {
             .verify(saved, own.map_err(End::Limit)?)
             .map_err(End::Failed)?;
         self.spill();
+        self.model.retain(0, &[], self.room / RETAINED);
         self.tell(Notice::Resumed {
             states: self.explored.states(),
             depth: self.explored.depth(),
@@ -202,10 +206,13 @@ impl Search<'_> {
             return Err(End::Failed(SearchError::Unstable));
         }
         let pool = self.setting.pool;
-        let new = self.round.look_up(&mut self.store, pool)?;
+        let are_new = self.round.look_up(&mut self.store, pool)?;
+        let new = are_new.iter().filter(|is_new| **is_new).count();
         if self.explored.states() + new > self.setting.limits.state_limit() {
             return Err(End::Limit(Stop::States));
         }
+        let first = self.explored.states() as u32;
+        self.model.retain(first, &are_new, self.room / RETAINED);
         let sum = self.round.commit(&mut self.store, &mut self.explored, pool);
         self.setting.clock.memory().look();
         self.store.written()?;
@@ -267,7 +274,8 @@ impl Search<'_> {
     }
 
     fn is_full(&self) -> bool {
-        self.round.bytes() >= self.room_for_round()
+        self.round.bytes() + self.model.retained_bytes().min(self.room_for_round() / 2)
+            >= self.room_for_round()
             || self.round.expansion.table.len() >= self.max_in_memory
     }
 

@@ -1,29 +1,32 @@
-//! What is known of a model so far: the steps of each state, and where its predicates hold.
+//! The memoized steps and predicates of a model.
 
 use super::tables::{Asked, Missing, Question, Tables};
+use crate::search::fairness::Labels;
+use crate::search::numbers::NONE;
 
-/// What happens in a step, whatever the state is in which it happens.
-pub(crate) struct Move {
-    /// Kind of action.
+/// The maximum number of parts of a state.
+pub(crate) const MAX_PARTS: usize = u64::BITS as usize;
+
+/// The effect of an action, for all states that list it.
+pub(crate) struct Move<'a> {
     pub(crate) kind: u16,
-    /// What fairness is owed to, or [`PLAIN`].
-    ///
-    /// [`PLAIN`]: crate::search::fairness::PLAIN
+    /// A number from [`Machine::labels`].
     pub(crate) label: u32,
-    /// What becomes of each part that changes.
-    pub(crate) changes: Vec<(u8, Becomes)>,
-    /// A list of moves that come after the first ones of all, in the order of these.
+    /// The moves of a state are sorted by rank, and otherwise keep the order of their lists.
+    pub(crate) rank: u16,
+    /// The new value of each part that changes.
+    pub(crate) changes: &'a [(u8, Becomes)],
+    /// A list of further moves, which follow all those of [`Machine::first`].
     pub(crate) later: Option<Question>,
 }
 
-/// What a part becomes.
+/// The new value of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Becomes {
-    /// Always this value.
     Value(u32),
-    /// The answer to a question.
+    /// The answer to a question about the source state.
     Answer(Question),
-    /// The answer to a question about the state with all changes that stand before this one.
+    /// The answer to a question about the state with all earlier changes.
     Then(Question),
 }
 
@@ -32,16 +35,26 @@ pub(crate) enum Becomes {
 pub(crate) enum Entry {
     /// The move with this index.
     Move(u32),
-    /// All moves of a list, whose index is the answer to a question.
+    /// All moves of the list that answers a question.
     List(Question),
 }
 
-/// How far the moves of a state are listed.
+/// A [`Move`] whose changes are in [`Machine::changes`].
+pub(super) struct StoredMove {
+    pub(super) kind: u16,
+    rank: u16,
+    pub(super) label: u32,
+    changes: (u32, u32),
+    /// A question, or [`NONE`].
+    later: u32,
+}
+
+/// How far the moves of a state are listed, so that a miss does not restart the listing.
 #[derive(Default)]
-pub(super) struct Begun {
-    /// Lists of first moves that are complete.
+pub(super) struct Listing {
+    /// Complete lists of [`Machine::first`].
     lists: usize,
-    /// Moves from complete lists, first ones and all.
+    /// Moves from these lists, and from all complete lists.
     first: usize,
     moves: usize,
     /// First moves whose later ones are listed.
@@ -52,40 +65,71 @@ pub(super) struct Begun {
 struct Group {
     bits: u64,
     /// The parts that they read, one bit each.
-    parts: u32,
+    parts: u64,
     /// Answered by an index of [`Machine::values`].
     question: Question,
 }
 
-/// Steps and predicates, as far as they were ever needed.
+/// The steps and predicates that a search has needed so far.
 #[derive(Default)]
 pub(crate) struct Machine {
     pub(crate) tables: Tables,
-    /// Lists whose moves, one after the other, are all first ones of a state.
+    pub(crate) labels: Labels,
+    /// The lists that make up the moves of a state.
     pub(crate) first: Vec<Question>,
-    /// Whether any later moves are possible.
+    /// Whether any [`Move::later`] applies to a state.
     pub(crate) has_later: Option<Question>,
     /// The kind of the stuttering step that every state has, if stuttering is allowed.
     pub(crate) stutter: Option<u16>,
-    moves: Vec<Move>,
-    lists: Vec<Vec<Entry>>,
+    /// The bits of the predicates that are evaluated on each whole state instead of being memoized.
+    pub(crate) opaque: u64,
+    /// Whether a state can be outside the model's boundary.
+    pub(crate) is_bounded: bool,
+    /// Whether states are identified by their representatives.
+    pub(crate) is_symmetric: bool,
+    is_ranked: bool,
+    moves: Vec<StoredMove>,
+    changes: Vec<(u8, Becomes)>,
+    /// The range of `entries` for each list.
+    lists: Vec<(u32, u32)>,
+    entries: Vec<Entry>,
     groups: Vec<Group>,
     values: Vec<u64>,
 }
 
+/// Appends items to an arena, and returns their range.
+fn append<T: Copy>(arena: &mut Vec<T>, items: &[T]) -> (u32, u32) {
+    arena.extend_from_slice(items);
+    let end = u32::try_from(arena.len()).expect("the tables have fewer than 2^32 entries");
+    (end - items.len() as u32, end)
+}
+
+#[inline]
+fn slice<T>(arena: &[T], (start, end): (u32, u32)) -> &[T] {
+    &arena[start as usize..end as usize]
+}
+
 impl Machine {
-    pub(crate) fn add_move(&mut self, step: Move) -> u32 {
-        self.moves.push(step);
+    /// Returns the index of the new move.
+    pub(crate) fn add_move(&mut self, step: &Move<'_>) -> u32 {
+        self.is_ranked |= step.rank != 0;
+        self.moves.push(StoredMove {
+            kind: step.kind,
+            rank: step.rank,
+            label: step.label,
+            changes: append(&mut self.changes, step.changes),
+            later: step.later.unwrap_or(NONE),
+        });
         (self.moves.len() - 1) as u32
     }
 
-    /// The answer that stands for a list.
-    pub(crate) fn add_list(&mut self, list: Vec<Entry>) -> u32 {
-        self.lists.push(list);
+    /// Returns the answer that stands for a list.
+    pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
+        self.lists.push(append(&mut self.entries, list));
         (self.lists.len() - 1) as u32
     }
 
-    /// The answer that stands for the values of some predicates.
+    /// Returns the answer that stands for the values of some predicates.
     pub(crate) fn add_values(&mut self, values: u64) -> u32 {
         let known = self.values.iter().position(|known| *known == values);
         known.unwrap_or_else(|| {
@@ -94,10 +138,10 @@ impl Machine {
         }) as u32
     }
 
-    /// Groups the predicates that are `open` by the parts that each reads, and gives the bits of each
-    /// group with its question. What was known of a group stays known if the same are still in it.
-    pub(crate) fn group(&mut self, parts: &[u32], open: u64) -> Vec<(u64, Question)> {
-        let mut groups: Vec<(u32, u64)> = Vec::new();
+    /// Groups the `open` predicates by the parts that each reads, and returns the bits and the question of each group.
+    /// A group whose members are unchanged keeps its answers.
+    pub(crate) fn group(&mut self, parts: &[u64], open: u64) -> Vec<(u64, Question)> {
+        let mut groups: Vec<(u64, u64)> = Vec::new();
         for (bit, parts) in parts
             .iter()
             .enumerate()
@@ -122,94 +166,111 @@ impl Machine {
         groups.map(|group| (group.bits, group.question)).collect()
     }
 
-    /// Adds every move of a state to `moves`. Who was told that something is missing asks on with the
-    /// same `begun`.
+    /// Lists the moves of a state in `moves`. After a miss, a call with the same `listing` continues.
+    #[inline]
     pub(super) fn moves(
         &self,
         asked: &mut Asked<'_>,
         moves: &mut Vec<u32>,
-        begun: &mut Begun,
-    ) -> Result<(), Missing> {
-        moves.truncate(begun.moves);
-        while let Some(list) = self.first.get(begun.lists) {
+        listing: &mut Listing,
+    ) -> Result<(), Box<Missing>> {
+        moves.truncate(listing.moves);
+        while let Some(list) = self.first.get(listing.lists) {
             self.gather(*list, asked, moves)?;
-            begun.lists += 1;
-            begun.moves = moves.len();
-            begun.first = moves.len();
+            listing.lists += 1;
+            listing.moves = moves.len();
+            listing.first = moves.len();
         }
-        let Some(question) = self.has_later else {
-            return Ok(());
-        };
-        if self.tables.answer(question, asked)? != 0 {
-            while begun.later < begun.first {
-                if let Some(later) = self.moves[moves[begun.later] as usize].later {
-                    self.gather(later, asked, moves)?;
+        if let Some(question) = self.has_later
+            && self.tables.answer(question, asked)? != 0
+        {
+            while listing.later < listing.first {
+                let later = self.get(moves[listing.later]).later;
+                if later != NONE {
+                    self.gather_nested(later, asked, moves)?;
                 }
-                begun.later += 1;
-                begun.moves = moves.len();
+                listing.later += 1;
+                listing.moves = moves.len();
             }
+        }
+        if self.is_ranked {
+            moves.sort_by_key(|step| self.get(*step).rank);
         }
         Ok(())
     }
+
+    #[inline(always)]
     fn gather(
         &self,
         list: Question,
         asked: &mut Asked<'_>,
         moves: &mut Vec<u32>,
-    ) -> Result<(), Missing> {
+    ) -> Result<(), Box<Missing>> {
         let list = self.tables.answer(list, asked)?;
-        for entry in &self.lists[list as usize] {
+        for entry in slice(&self.entries, self.lists[list as usize]) {
             match entry {
                 Entry::Move(step) => moves.push(*step),
-                Entry::List(list) => self.gather(*list, asked, moves)?,
+                Entry::List(list) => self.gather_nested(*list, asked, moves)?,
             }
         }
         Ok(())
     }
 
-    pub(super) fn get(&self, step: u32) -> &Move {
+    #[inline(never)]
+    fn gather_nested(
+        &self,
+        list: Question,
+        asked: &mut Asked<'_>,
+        moves: &mut Vec<u32>,
+    ) -> Result<(), Box<Missing>> {
+        self.gather(list, asked, moves)
+    }
+
+    #[inline]
+    pub(super) fn get(&self, step: u32) -> &StoredMove {
         &self.moves[step as usize]
     }
 
-    /// Appends the state to which a move leads.
-    pub(super) fn target(
+    /// Changes `target`, a copy of the source state, into the state that a move leads to.
+    #[inline]
+    pub(super) fn apply(
         &self,
-        step: &Move,
+        step: &StoredMove,
         asked: &mut Asked<'_>,
-        rows: &mut Vec<u32>,
-    ) -> Result<(), Missing> {
-        let begun = rows.len();
-        rows.extend_from_slice(asked.row);
-        for (part, becomes) in &step.changes {
-            rows[begun + usize::from(*part)] = match becomes {
+        target: &mut [u32],
+    ) -> Result<(), Box<Missing>> {
+        for (part, becomes) in slice(&self.changes, step.changes) {
+            target[usize::from(*part)] = match becomes {
                 Becomes::Value(value) => *value,
                 Becomes::Answer(question) => self.tables.answer(*question, asked)?,
                 Becomes::Then(question) => {
-                    let so_far = &mut Asked::about(&rows[begun..]);
-                    self.tables.answer(*question, so_far)?
+                    self.tables.answer(*question, &mut Asked::about(target))?
                 }
             };
         }
         Ok(())
     }
 
-    /// The values of the predicates that are grouped. `from` is a state of which they are known.
-    pub(super) fn judge(&self, row: &[u32], from: Option<(&[u32], u64)>) -> Result<u64, Missing> {
-        let (changed, known) = match from {
-            Some((from, known)) => {
-                let parts = row.iter().zip(from).zip(0..);
-                let changed = parts.map(|((to, from), part)| u32::from(to != from) << part);
-                (changed.sum(), known)
-            }
-            None => (u32::MAX, 0),
-        };
+    /// Returns the values of the grouped predicates. `from` is another state with its values, which are reused for
+    /// predicates that read no changed part.
+    #[inline]
+    pub(super) fn evaluate(
+        &self,
+        row: &[u32],
+        from: Option<(&[u32], u64)>,
+    ) -> Result<u64, Box<Missing>> {
+        let from = from.filter(|_| !self.groups.is_empty());
+        let from = from.map(|(from, known)| {
+            let parts = row.iter().zip(from).zip(0..);
+            let changed = parts.map(|((to, from), part)| u64::from(to != from) << part);
+            (changed.sum::<u64>(), known)
+        });
         let mut asked = Asked::about(row);
         let mut bits = 0;
         for group in &self.groups {
-            bits |= if group.parts & changed == 0 && from.is_some() {
-                known & group.bits
-            } else {
-                self.values[self.tables.answer(group.question, &mut asked)? as usize]
+            bits |= match from {
+                Some((changed, known)) if group.parts & changed == 0 => known & group.bits,
+                _ => self.values[self.tables.answer(group.question, &mut asked)? as usize],
             };
         }
         Ok(bits)

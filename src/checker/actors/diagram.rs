@@ -1,0 +1,77 @@
+//! Sequence diagrams of actor systems.
+
+use stateright::actor::{ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network};
+
+use super::parts::envelopes;
+use super::reaction::{react, runtime_of, subject};
+use super::{Action, SearchableActor, SearchableHistory};
+use crate::model::declared::Diagram;
+use crate::model::{Lane, Mark, MarkKind};
+use crate::readable;
+
+fn lane(id: Id) -> String {
+    usize::from(id).to_string()
+}
+
+/// Returns the diagram of a path, which has one more state than actions.
+pub(super) fn diagram<A: SearchableActor, C, H: SearchableHistory>(
+    model: &ActorModel<A, C, H>,
+    states: &[ActorModelState<A, H>],
+    actions: &[Action<A>],
+) -> Diagram {
+    let is_ordered = matches!(model.init_network, Network::Ordered(_));
+    let duplicates = matches!(model.init_network, Network::UnorderedDuplicating(..));
+    // The messages in flight, oldest first, each with the number of steps that preceded its departure.
+    let mut in_flight = Vec::from_iter(envelopes(&states[0].network).into_iter().map(|it| (it, 0)));
+    let mut marks = Vec::new();
+    for (step, (action, before)) in actions.iter().zip(states).enumerate() {
+        let (id, actor) = (subject(action), usize::from(subject(action)));
+        let mut own = vec![match (action, envelope_of::<A>(action)) {
+            (_, Some(envelope)) => {
+                let is_lost = matches!(action, ActorModelAction::Drop(_));
+                let mut later = actions[step + 1..].iter().filter_map(envelope_of::<A>);
+                let kind = match is_lost {
+                    true => MarkKind::Lost,
+                    false if duplicates && later.any(|it| it == envelope) => MarkKind::Repeated,
+                    false => MarkKind::Message,
+                };
+                let mut mark = Mark::new(kind, lane(id)).from(lane(envelope.src));
+                if let Some(oldest) = in_flight.iter().position(|(it, _)| *it == envelope) {
+                    mark = mark.sent(in_flight[oldest].1);
+                    match duplicates {
+                        true => in_flight.retain(|(it, _)| !is_lost || *it != envelope),
+                        false => _ = in_flight.remove(oldest),
+                    }
+                }
+                mark.saying(readable::compact(&readable::of(&envelope.msg)))
+            }
+            (ActorModelAction::Crash(_), _) => Mark::new(MarkKind::Crash, lane(id)),
+            (ActorModelAction::Recover(_), _) => Mark::new(MarkKind::Start, lane(id)),
+            _ => Mark::new(MarkKind::Local, lane(id)),
+        }];
+        if let Some(state) = before.actor_states.get(actor) {
+            let runtime = runtime_of(before, actor);
+            let reaction = react(&model.actors[actor], state, runtime, action, is_ordered);
+            let sent = reaction.into_iter().flat_map(|reaction| reaction.sent);
+            in_flight.extend(sent.map(|envelope| (envelope, step + 1)));
+            if states[step + 1].actor_storages[actor] != before.actor_storages[actor] {
+                own.push(Mark::new(MarkKind::Write, lane(id)));
+            }
+        }
+        marks.push(own);
+    }
+    let lanes = (0..model.actors.len()).map(|actor| Lane {
+        name: lane(actor.into()),
+        runs: true,
+    });
+    (lanes.collect(), marks)
+}
+
+/// Returns the envelope that an action delivers or drops.
+fn envelope_of<A: SearchableActor>(action: &Action<A>) -> Option<Envelope<A::Msg>> {
+    match action.clone() {
+        ActorModelAction::Deliver { src, dst, msg } => Some(Envelope { src, dst, msg }),
+        ActorModelAction::Drop(envelope) => Some(envelope),
+        _ => None,
+    }
+}

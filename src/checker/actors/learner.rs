@@ -1,0 +1,469 @@
+//! Fills the tables of the memoized search from an actor system's handlers and history functions.
+
+use std::rc::Rc;
+
+use foldhash::HashMap;
+use stateright::Model as _;
+use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id, LossyNetwork};
+
+use super::parts::{Node, Parts};
+use super::reaction::{react, spontaneous_actions};
+use super::scratch::Scratch;
+use super::{Action, HISTORY, STATES, SearchableActor, SearchableHistory};
+use crate::model::{Condition, Tabling, Wanted};
+use crate::search::memo::{
+    Becomes, Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, Question, Sample, View,
+};
+
+/// The bits of a [rank](Move::rank) that order senders. The kind of action is above them.
+const SENDER_BITS: u32 = 13;
+
+/// The meaning of a question.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Query {
+    /// The moves of the node in this part.
+    Moves(usize),
+    /// This move, if another actor may crash.
+    Crash(u32),
+    /// The environment with this many more crashed actors.
+    Crashed(i32),
+    /// The node in this part, with these envelopes added to its inbox.
+    Post(usize, Rc<[u32]>),
+    /// The history after a received envelope and some sent ones.
+    Record(Option<u32>, Rc<[u32]>),
+    /// The values of these predicates, which read the same components.
+    Predicates(u64),
+}
+
+/// The effect of an action, whatever else is in flight.
+struct Effect {
+    kind: u16,
+    label: u32,
+    rank: u16,
+    state: u32,
+    runtime: u32,
+    /// The envelopes that the actor sends to itself.
+    echoes: Vec<u32>,
+    /// The changes of other parts.
+    changes: Vec<(u8, Becomes)>,
+}
+
+struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
+    model: &'a ActorModel<A, C, H>,
+    wanted: Wanted<'a, ActorModel<A, C, H>>,
+    parts: Parts<A, H>,
+    scratch: Scratch<A, H>,
+    /// Every id that can be the source of a message, in order.
+    senders: Vec<Id>,
+    queries: Vec<Query>,
+    questions: HashMap<Query, Question>,
+    /// By the recipient's state and runtime, and the envelope.
+    deliveries: HashMap<(u32, u32, u32), Option<Rc<Effect>>>,
+    /// The effects of all other actions, by actor, state and runtime.
+    local: HashMap<(usize, u32, u32), Rc<[Effect]>>,
+}
+
+/// Returns the memoized form of a model, unless it has too many actors.
+pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
+    model: &'a ActorModel<A, C, H>,
+    wanted: Wanted<'a, ActorModel<A, C, H>>,
+    is_bounded: bool,
+) -> Option<Tabling<'a>> {
+    let mut parts = Parts::new(model.init_states().pop()?);
+    let sources = parts.initial.network.iter_deliverable().map(|it| it.src);
+    let mut senders = Vec::from_iter(sources.chain((0..parts.actors()).map(Id::from)));
+    senders.sort();
+    senders.dedup();
+    if parts.width > MAX_PARTS || senders.len() > 1 << SENDER_BITS {
+        return None;
+    }
+    let mut machine = Machine::default();
+    machine.is_bounded = is_bounded;
+    for (bit, condition) in wanted.conditions.iter().enumerate() {
+        machine.opaque |= u64::from(!matches!(condition, Condition::Partial(..))) << bit;
+    }
+    // The view of an actor's state alone has the number `width + actor`.
+    let states = (0..parts.actors() as u8).map(|actor| View::Class(actor, actor));
+    machine.tables.views = (0..parts.width as u8)
+        .map(View::Part)
+        .chain(states)
+        .collect();
+    machine.tables.classes = vec![Vec::new(); parts.nodes.len()];
+    parts.intern_initial(&mut machine);
+    let mut learner = ActorLearner {
+        scratch: Scratch::new(&parts),
+        model,
+        wanted,
+        parts,
+        senders,
+        queries: Vec::new(),
+        questions: HashMap::default(),
+        deliveries: HashMap::default(),
+        local: HashMap::default(),
+    };
+    let is_lossy = model.lossy_network == LossyNetwork::Yes;
+    for part in 0..learner.parts.actors() + usize::from(is_lossy) {
+        let question = learner.ask(Query::Moves(part), &mut machine);
+        machine.first.push(question);
+    }
+    Some(Tabling(Box::new(learner), machine))
+}
+
+impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
+    fn ask(&mut self, query: Query, machine: &mut Machine) -> Question {
+        *self.questions.entry(query).or_insert_with_key(|query| {
+            self.queries.push(query.clone());
+            machine.tables.question()
+        })
+    }
+
+    /// Returns a rank by which the actions of all nodes merge into the order of `ActorModel::actions`.
+    fn rank(&self, action: &Action<A>) -> u16 {
+        let (kind, sender) = match action {
+            ActorModelAction::Drop(Envelope { src, .. }) => (0, Some(src)),
+            ActorModelAction::Deliver { src, .. } => (1, Some(src)),
+            ActorModelAction::Timeout(..) => (2, None),
+            ActorModelAction::Crash(_) => (3, None),
+            ActorModelAction::Recover(_) => (4, None),
+            ActorModelAction::SelectRandom { .. } => (5, None),
+        };
+        let sender = sender.map_or(0, |id| self.senders.partition_point(|other| other < id));
+        kind << SENDER_BITS | sender as u16
+    }
+
+    /// Executes an action of an actor. Returns `None` if it is disabled.
+    fn effect(
+        &mut self,
+        actor: usize,
+        node: Node,
+        action: &Action<A>,
+        received: Option<u32>,
+        machine: &mut Machine,
+    ) -> Option<Effect> {
+        // This also names the kind of a disabled action, so that reports can say that it was never taken.
+        let (kind, instance) = (self.wanted.classify)(action);
+        let parts = &mut self.parts;
+        let reaction = react(
+            &self.model.actors[actor],
+            &parts.states[actor][node.state],
+            parts.runtimes[actor][node.runtime].clone(),
+            action,
+            parts.is_ordered(),
+        )?;
+        let sent = reaction.sent.into_iter();
+        let sent: Rc<[u32]> = sent.map(|it| parts.envelopes.intern(it)).collect();
+        let sent_to = |part| {
+            sent.iter()
+                .copied()
+                .filter(|it| parts.recipient(*it) == part)
+                .collect::<Vec<_>>()
+        };
+        let mut inboxes = Vec::from_iter((0..=parts.actors()).map(sent_to));
+        let mut effect = Effect {
+            kind,
+            label: machine.labels.label(instance),
+            state: parts.states[actor].intern(reaction.state),
+            runtime: parts.runtimes[actor].intern(reaction.runtime),
+            rank: self.rank(action),
+            echoes: std::mem::take(&mut inboxes[actor]),
+            changes: Vec::new(),
+        };
+        let mut change = |part: usize, becomes| effect.changes.push((part as u8, becomes));
+        for (part, inbox) in inboxes.into_iter().enumerate() {
+            if !inbox.is_empty() {
+                let query = Query::Post(part, inbox.into());
+                change(part, Becomes::Answer(self.ask(query, machine)));
+            }
+        }
+        if let Some(part) = self.parts.history_part
+            && (received.is_some() || !sent.is_empty())
+        {
+            let query = Query::Record(received, sent);
+            change(part, Becomes::Answer(self.ask(query, machine)));
+        }
+        if let Some(part) = self.parts.delivery_part.filter(|_| received.is_some()) {
+            change(part, Becomes::Value(self.parts.deliveries.intern(received)));
+        }
+        if let ActorModelAction::Crash(_) | ActorModelAction::Recover(_) = action {
+            let more = if let ActorModelAction::Crash(_) = action {
+                1
+            } else {
+                -1
+            };
+            // A recovery may have posted to the environment.
+            change(
+                self.parts.actors(),
+                Becomes::Then(self.ask(Query::Crashed(more), machine)),
+            );
+        }
+        Some(effect)
+    }
+
+    fn delivery(
+        &mut self,
+        actor: usize,
+        node: Node,
+        envelope: u32,
+        machine: &mut Machine,
+    ) -> Option<Rc<Effect>> {
+        let key = (node.state, node.runtime, envelope);
+        if let Some(known) = self.deliveries.get(&key) {
+            return known.clone();
+        }
+        let Envelope { src, dst, msg } = self.parts.envelopes[envelope].clone();
+        let action = ActorModelAction::Deliver { src, dst, msg };
+        let effect = self.effect(actor, node, &action, Some(envelope), machine);
+        self.deliveries
+            .entry(key)
+            .or_insert(effect.map(Rc::new))
+            .clone()
+    }
+
+    /// Returns the effects of an actor's timeouts and random choices, and of its crash or recovery.
+    fn local_effects(&mut self, actor: usize, node: Node, machine: &mut Machine) -> Rc<[Effect]> {
+        let key = (actor, node.state, node.runtime);
+        if let Some(known) = self.local.get(&key) {
+            return Rc::clone(known);
+        }
+        let (id, runtime) = (Id::from(actor), &self.parts.runtimes[actor][node.runtime]);
+        let mut actions = spontaneous_actions::<A>(id, runtime);
+        if runtime.is_crashed {
+            actions.push(ActorModelAction::Recover(id));
+        } else if self.model.max_crashes > 0 {
+            actions.push(ActorModelAction::Crash(id));
+        }
+        let effects = actions
+            .iter()
+            .filter_map(|it| self.effect(actor, node, it, None, machine));
+        let effects = effects.collect();
+        Rc::clone(self.local.entry(key).or_insert(effects))
+    }
+
+    /// Adds the move of an effect on a node, whose envelope at the index `taken` leaves the network.
+    fn add_move(
+        &mut self,
+        part: usize,
+        node: Node,
+        effect: &Effect,
+        taken: Option<usize>,
+        machine: &mut Machine,
+    ) -> u32 {
+        let mut next = Node {
+            state: effect.state,
+            runtime: effect.runtime,
+            ..node
+        };
+        if taken.is_some() || !effect.echoes.is_empty() {
+            let mut inbox = self.parts.inboxes[node.inbox].to_vec();
+            taken.map(|index| inbox.remove(index));
+            next.inbox = self.parts.inbox(inbox, &effect.echoes);
+        }
+        let own = (
+            part as u8,
+            Becomes::Value(self.parts.node(part, next, machine)),
+        );
+        machine.add_move(&Move {
+            kind: effect.kind,
+            label: effect.label,
+            rank: effect.rank,
+            changes: &[&[own], &*effect.changes].concat(),
+            later: None,
+        })
+    }
+
+    /// Lists the moves of a node.
+    fn moves(&mut self, part: usize, node: Node, machine: &mut Machine) -> Vec<Entry> {
+        let (inbox, mut moves) = (self.parts.inboxes[node.inbox].clone(), Vec::new());
+        let is_actor = part < self.parts.actors();
+        for (index, envelope) in inbox.iter().copied().enumerate() {
+            let link = |number| {
+                (
+                    self.parts.envelopes[number].src,
+                    self.parts.envelopes[number].dst,
+                )
+            };
+            let is_queued = |before| {
+                before == envelope || self.parts.is_ordered() && link(before) == link(envelope)
+            };
+            if inbox[..index].last().copied().is_some_and(is_queued) {
+                continue;
+            }
+            if self.model.lossy_network == LossyNetwork::Yes {
+                let action = ActorModelAction::Drop(self.parts.envelopes[envelope].clone());
+                let (kind, instance) = (self.wanted.classify)(&action);
+                let effect = Effect {
+                    kind,
+                    label: machine.labels.label(instance),
+                    rank: self.rank(&action),
+                    state: node.state,
+                    runtime: node.runtime,
+                    echoes: Vec::new(),
+                    changes: Vec::new(),
+                };
+                moves.push(Entry::Move(self.add_move(
+                    part,
+                    node,
+                    &effect,
+                    Some(index),
+                    machine,
+                )));
+            }
+            if is_actor && let Some(effect) = self.delivery(part, node, envelope, machine) {
+                let taken = self.parts.delivery_part.is_none().then_some(index);
+                moves.push(Entry::Move(
+                    self.add_move(part, node, &effect, taken, machine),
+                ));
+            }
+        }
+        if is_actor {
+            for effect in self.local_effects(part, node, machine).iter() {
+                let step = self.add_move(part, node, effect, None, machine);
+                moves.push(match self.parts.runtimes[part][effect.runtime].is_crashed {
+                    true => Entry::List(self.ask(Query::Crash(step), machine)),
+                    false => Entry::Move(step),
+                });
+            }
+        }
+        moves
+    }
+
+    fn record(&mut self, history: u32, received: Option<u32>, sent: &[u32]) -> u32 {
+        let (model, mut next) = (self.model, None);
+        let received = received.iter().map(|number| (model.record_msg_in, number));
+        for (record, number) in received.chain(sent.iter().map(|it| (model.record_msg_out, it))) {
+            let &Envelope { src, dst, ref msg } = &self.parts.envelopes[*number];
+            let last = next.as_ref().unwrap_or(&self.parts.histories[history]);
+            next = record(&model.cfg, last, Envelope { src, dst, msg }).or(next);
+        }
+        next.map_or(history, |next| self.parts.histories.intern(next))
+    }
+
+    /// Returns the views that a memoized predicate reads.
+    fn views(
+        &self,
+        condition: &Condition<ActorModel<A, C, H>>,
+    ) -> impl Iterator<Item = usize> + use<A, C, H> {
+        let reads = if let Condition::Partial(_, reads) = condition {
+            *reads
+        } else {
+            0
+        };
+        let history = self.parts.history_part.filter(|_| reads & HISTORY != 0);
+        let actors = if reads & STATES != 0 {
+            self.parts.actors()
+        } else {
+            0
+        };
+        history
+            .into_iter()
+            .chain(self.parts.width..self.parts.width + actors)
+    }
+
+    /// Evaluates memoized predicates.
+    fn evaluate(&mut self, row: &[u32], bits: u64) -> u64 {
+        let state = self.scratch.load_states_and_history(&self.parts, row);
+        let conditions = self.wanted.conditions.iter().zip(0..);
+        let conditions = conditions.filter(|(_, bit)| bits >> bit & 1 == 1);
+        conditions
+            .map(|(it, bit)| u64::from(it.holds(self.model, state)) << bit)
+            .sum()
+    }
+}
+
+impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A, C, H> {
+    fn width(&self) -> usize {
+        self.parts.width
+    }
+
+    fn initial(&mut self, _: &mut Machine) -> Vec<u32> {
+        vec![0; self.parts.width]
+    }
+
+    fn learn(&mut self, Missing { question, row }: &Missing, machine: &mut Machine) {
+        let environment = self.parts.actors();
+        let node = |learner: &Self, part: usize| learner.parts.nodes[part][row[part]];
+        let (answer, part) = match self.queries[*question as usize].clone() {
+            Query::Moves(part) => {
+                let moves = self.moves(part, node(self, part), machine);
+                (machine.add_list(&moves), part)
+            }
+            Query::Crash(step) => {
+                let may_crash = (node(self, environment).state as usize) < self.model.max_crashes;
+                (
+                    machine.add_list(may_crash.then_some(Entry::Move(step)).as_slice()),
+                    environment,
+                )
+            }
+            Query::Crashed(more) => {
+                let mut next = node(self, environment);
+                next.state = next.state.wrapping_add_signed(more);
+                (self.parts.node(environment, next, machine), environment)
+            }
+            Query::Post(part, sent) => {
+                let mut next = node(self, part);
+                next.inbox = self
+                    .parts
+                    .inbox(self.parts.inboxes[next.inbox].to_vec(), &sent);
+                (self.parts.node(part, next, machine), part)
+            }
+            Query::Record(received, sent) => {
+                let part = self.parts.history_part.expect("only a history is recorded");
+                (self.record(row[part], received, &sent), part)
+            }
+            Query::Predicates(bits) => {
+                let views = self.views(&self.wanted.conditions[bits.trailing_zeros() as usize]);
+                let views = Vec::from_iter(views.map(|view| view as u8));
+                let values = machine.add_values(self.evaluate(row, bits));
+                return machine.tables.learn(*question, row, &views, values);
+            }
+        };
+        machine.tables.learn(*question, row, &[part as u8], answer);
+    }
+
+    fn narrow(&mut self, open: u64, machine: &mut Machine) {
+        let parts = |it| {
+            self.views(it)
+                .map(|view| 1 << (view % self.parts.width))
+                .sum()
+        };
+        let parts = Vec::from_iter(self.wanted.conditions.iter().map(parts));
+        for (bits, question) in machine.group(&parts, open) {
+            let is_new = question as usize == self.queries.len();
+            self.queries
+                .extend(is_new.then_some(Query::Predicates(bits)));
+        }
+    }
+
+    fn difference(
+        &mut self,
+        sample: &Sample<'_>,
+        open: u64,
+        machine: &mut Machine,
+    ) -> Option<String> {
+        if self.evaluate(sample.row, open) != sample.bits & open {
+            return Some("a predicate has another value".to_owned());
+        }
+        let steps = self
+            .model
+            .next_steps(self.scratch.load(&self.parts, sample.row));
+        let mut targets = sample.targets.chunks_exact(self.parts.width).enumerate();
+        for (action, next) in steps {
+            let Some((step, row)) = targets.next() else {
+                return Some(format!("{action:?} is missing"));
+            };
+            let (kind, instance) = (self.wanted.classify)(&action);
+            let is_alike =
+                (kind, machine.labels.label(instance)) == (sample.kinds[step], sample.labels[step]);
+            if !is_alike || *self.scratch.load(&self.parts, row) != next {
+                return Some(format!("{action:?} leads to another state"));
+            }
+        }
+        targets
+            .next()
+            .map(|(step, _)| format!("step {step} is not enabled"))
+    }
+
+    fn decoder(&self) -> &dyn Decoder {
+        &self.parts
+    }
+}

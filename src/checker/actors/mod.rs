@@ -1,0 +1,166 @@
+//! The memoized search of stateright's [`ActorModel`].
+
+mod diagram;
+mod learner;
+mod parts;
+mod reaction;
+mod scratch;
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use stateright::Expectation;
+use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState};
+
+use crate::engine::check::Check;
+use crate::model::{Condition, PropertyInfo};
+
+/// The components that a [`Condition::Partial`] can read.
+const STATES: u8 = 1;
+const HISTORY: u8 = 2;
+
+type Action<A> = ActorModelAction<<A as Actor>::Msg, <A as Actor>::Timer, <A as Actor>::Random>;
+
+/// An [`Actor`] whose types can be shared between threads. Implemented for every actor that meets these bounds.
+pub trait SearchableActor:
+    Actor<
+        Msg: Ord + Send + Sync,
+        Timer: Ord + Send + Sync,
+        State: Send + Sync,
+        Storage: Send + Sync,
+        Random: Send + Sync,
+    > + 'static
+{
+}
+
+impl<A> SearchableActor for A where
+    A: Actor<
+            Msg: Ord + Send + Sync,
+            Timer: Ord + Send + Sync,
+            State: Send + Sync,
+            Storage: Send + Sync,
+            Random: Send + Sync,
+        > + 'static
+{
+}
+
+/// The history of an [`ActorModel`]. Implemented for every type that meets these bounds.
+pub trait SearchableHistory: Clone + Debug + Hash + PartialEq + Send + Sync + 'static {}
+
+impl<H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static> SearchableHistory for H {}
+
+impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C, H>> {
+    /// Creates a check of an [`ActorModel`] that runs each handler once for each distinct input.
+    ///
+    /// Counts, verdicts and counterexamples are those of [`Check::new`], and sequence diagrams also show where each
+    /// message was sent. The model's own properties are evaluated on every state. Those added with
+    /// [`Check::history_property`], [`Check::actors_property`] and [`Check::actors_and_history_property`] are memoized.
+    ///
+    /// ```
+    /// use std::borrow::Cow;
+    ///
+    /// use concord_checker::Check;
+    /// use concord_checker::stateright::Expectation;
+    /// use concord_checker::stateright::actor::{Actor, ActorModel, Id, Out};
+    ///
+    /// /// Sends its number to the next actor, and forwards any greater one.
+    /// struct Candidate(u8);
+    ///
+    /// impl Actor for Candidate {
+    ///     type Msg = u8;
+    ///     type State = u8;
+    ///     type Timer = ();
+    ///     type Storage = ();
+    ///     type Random = ();
+    ///
+    ///     fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
+    ///         out.send(Id::from((usize::from(id) + 1) % 3), self.0);
+    ///         self.0
+    ///     }
+    ///
+    ///     fn on_msg(&self, id: Id, leader: &mut Cow<u8>, _: Id, number: u8, out: &mut Out<Self>) {
+    ///         if number > **leader {
+    ///             *leader.to_mut() = number;
+    ///             out.send(Id::from((usize::from(id) + 1) % 3), number);
+    ///         }
+    ///     }
+    /// }
+    ///
+    /// Check::actors(ActorModel::new((), ()).actors([2, 9, 4].map(Candidate)))
+    ///     .actors_property(Expectation::Eventually, "elected", |_, leaders| leaders.iter().all(|it| **it == 9))
+    ///     .run()
+    ///     .assert_holds();
+    /// ```
+    #[must_use]
+    pub fn actors(mut model: ActorModel<A, C, H>) -> Self {
+        // Only a new model has stateright's default boundary, which admits every state and need not be called.
+        let blank = ActorModel::<A, C, H>::new(model.cfg, model.init_history);
+        let unbounded = blank.within_boundary;
+        (model.cfg, model.init_history) = (blank.cfg, blank.init_history);
+        let mut check = Check::new(model);
+        check.definition.diagram = Some(diagram::diagram);
+        check.definition.memoizer = Some(Box::new(move |model, wanted| {
+            // Equal addresses imply equal code. Unequal ones only cost time.
+            let is_bounded = !std::ptr::fn_addr_eq(model.within_boundary, unbounded);
+            learner::memoize(model, wanted, is_bounded)
+        }));
+        check
+    }
+
+    /// Adds a property of the history. After [`Check::actors`], `p` is evaluated once for each distinct history.
+    #[must_use]
+    pub fn history_property(
+        self,
+        expectation: Expectation,
+        name: &'static str,
+        p: impl Fn(&ActorModel<A, C, H>, &H) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.partial_property(expectation, name, HISTORY, move |model, state| {
+            p(model, &state.history)
+        })
+    }
+
+    /// Adds a property of the actors' states. After [`Check::actors`], `p` is evaluated once for each distinct
+    /// combination of them.
+    #[must_use]
+    pub fn actors_property(
+        self,
+        expectation: Expectation,
+        name: &'static str,
+        p: impl Fn(&ActorModel<A, C, H>, &[Arc<A::State>]) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.partial_property(expectation, name, STATES, move |model, state| {
+            p(model, &state.actor_states)
+        })
+    }
+
+    /// Adds a property of the actors' states and the history. After [`Check::actors`], `p` is evaluated once for each
+    /// distinct combination of them.
+    #[must_use]
+    pub fn actors_and_history_property(
+        self,
+        expectation: Expectation,
+        name: &'static str,
+        p: impl Fn(&ActorModel<A, C, H>, &[Arc<A::State>], &H) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.partial_property(expectation, name, STATES | HISTORY, move |model, state| {
+            p(model, &state.actor_states, &state.history)
+        })
+    }
+
+    fn partial_property(
+        mut self,
+        expectation: Expectation,
+        name: &'static str,
+        reads: u8,
+        p: impl Fn(&ActorModel<A, C, H>, &ActorModelState<A, H>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let definition = &mut self.definition;
+        (definition.properties).push(PropertyInfo::of_stateright(name, &expectation));
+        (definition.predicates).push(Condition::Partial(Arc::new(p), reads));
+        self
+    }
+}

@@ -1,0 +1,184 @@
+//! The interned parts of the states of an actor system.
+//!
+//! A row has one [`Node`] for each actor and one for the environment. The history follows unless it is zero-sized, and
+//! then the last delivery if the network duplicates.
+
+use std::any::Any;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use stateright::actor::{ActorModelState, Envelope, Network};
+
+use super::reaction::{RuntimeOf, runtime_of};
+use super::scratch::Scratch;
+use super::{SearchableActor, SearchableHistory};
+use crate::search::memo::{Contents, Decoder, Interner, Machine};
+
+/// An actor with the messages in flight to it.
+///
+/// The environment's `state` is the number of crashed actors, and its inbox has the messages to unknown ids.
+#[derive(Clone, Copy, PartialEq, Hash)]
+pub(super) struct Node {
+    pub(super) state: u32,
+    pub(super) runtime: u32,
+    pub(super) inbox: u32,
+}
+
+pub(super) struct Parts<A: SearchableActor, H> {
+    pub(super) initial: ActorModelState<A, H>,
+    pub(super) nodes: Vec<Interner<Node>>,
+    /// By actor, since `==` may ignore fields that are constant at one actor.
+    pub(super) states: Vec<Interner<Arc<A::State>>>,
+    pub(super) runtimes: Vec<Interner<RuntimeOf<A>>>,
+    pub(super) envelopes: Interner<Envelope<A::Msg>>,
+    /// Envelopes sorted by link, and within a link by message or, on an ordered network, by age.
+    pub(super) inboxes: Interner<Box<[u32]>>,
+    pub(super) histories: Interner<H>,
+    /// The values of the last delivery.
+    pub(super) deliveries: Interner<Option<u32>>,
+    pub(super) history_part: Option<usize>,
+    pub(super) delivery_part: Option<usize>,
+    pub(super) width: usize,
+}
+
+impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
+    pub(super) fn new(initial: ActorModelState<A, H>) -> Self {
+        let actors = initial.actor_states.len();
+        let mut width = actors + 1;
+        let mut add_part = |is_needed: bool| {
+            width += usize::from(is_needed);
+            is_needed.then_some(width - 1)
+        };
+        Parts {
+            history_part: add_part(size_of::<H>() > 0),
+            delivery_part: add_part(matches!(initial.network, Network::UnorderedDuplicating(..))),
+            width,
+            initial,
+            nodes: (0..=actors).map(|_| Interner::default()).collect(),
+            states: (0..actors).map(|_| Interner::default()).collect(),
+            runtimes: (0..actors).map(|_| Interner::default()).collect(),
+            envelopes: Interner::default(),
+            inboxes: Interner::default(),
+            histories: Interner::default(),
+            deliveries: Interner::default(),
+        }
+    }
+
+    /// Returns the number of actors, which is also the part of the environment.
+    pub(super) fn actors(&self) -> usize {
+        self.states.len()
+    }
+
+    pub(super) fn is_ordered(&self) -> bool {
+        matches!(self.initial.network, Network::Ordered(_))
+    }
+
+    /// Returns the part whose inbox takes an envelope.
+    pub(super) fn recipient(&self, envelope: u32) -> usize {
+        usize::from(self.envelopes[envelope].dst).min(self.actors())
+    }
+
+    /// Interns a node. Its [`Node::state`] is its class in the tables.
+    pub(super) fn node(&mut self, part: usize, node: Node, machine: &mut Machine) -> u32 {
+        let (number, is_new) = self.nodes[part].insert(node);
+        machine.tables.classes[part].extend(is_new.then_some(node.state));
+        number
+    }
+
+    /// Adds envelopes to an inbox, and interns it.
+    pub(super) fn inbox(&mut self, mut inbox: Vec<u32>, sent: &[u32]) -> u32 {
+        for number in sent {
+            if self.delivery_part.is_some() && inbox.contains(number) {
+                continue;
+            }
+            let new = &self.envelopes[*number];
+            let place = inbox.partition_point(|other| {
+                let old = &self.envelopes[*other];
+                match self.is_ordered() {
+                    true => (old.src, old.dst) <= (new.src, new.dst),
+                    false => (old, other) <= (new, number),
+                }
+            });
+            inbox.insert(place, *number);
+        }
+        self.inboxes.intern(inbox.into())
+    }
+
+    /// Interns the initial state. It must come first, so that its row has only zeros.
+    pub(super) fn intern_initial(&mut self, machine: &mut Machine) {
+        let state = self.initial.clone();
+        let mut add = |envelope| self.envelopes.intern(envelope);
+        let envelopes = Vec::from_iter(envelopes(&state.network).into_iter().map(&mut add));
+        let last = match &state.network {
+            Network::UnorderedDuplicating(_, last) => last.clone().map(add),
+            _ => None,
+        };
+        for part in 0..=self.actors() {
+            let mut own = envelopes.clone();
+            own.retain(|envelope| self.recipient(*envelope) == part);
+            let mut node = Node {
+                state: 0,
+                runtime: 0,
+                inbox: self.inbox(Vec::new(), &own),
+            };
+            if let Some(actor) = state.actor_states.get(part) {
+                node.state = self.states[part].intern(Arc::clone(actor));
+                node.runtime = self.runtimes[part].intern(runtime_of(&state, part));
+            }
+            self.node(part, node, machine);
+        }
+        self.histories.intern(state.history);
+        self.deliveries.intern(last);
+    }
+}
+
+/// Returns every message in flight, those of an ordered link oldest first.
+///
+/// `Network::iter_all` miscounts repeated messages, and does not end on an ordered network.
+pub(super) fn envelopes<M: Clone + Eq + Hash>(network: &Network<M>) -> Vec<Envelope<M>> {
+    let mut all = Vec::new();
+    match network {
+        Network::UnorderedDuplicating(set, _) => all.extend(set.iter().cloned()),
+        Network::UnorderedNonDuplicating(bag) => {
+            for (envelope, count) in bag.iter() {
+                all.extend(std::iter::repeat_n(envelope.clone(), *count));
+            }
+        }
+        Network::Ordered(links) => {
+            for (&(src, dst), queue) in links {
+                all.extend(queue.iter().cloned().map(|msg| Envelope { src, dst, msg }));
+            }
+        }
+    }
+    all
+}
+
+impl<A: SearchableActor, H: SearchableHistory> Decoder for Parts<A, H> {
+    fn scratch(&self) -> Box<dyn Any + Send> {
+        Box::new(Scratch::new(self))
+    }
+
+    fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
+        let scratch: &mut Scratch<A, H> = scratch.downcast_mut().expect("it comes from `scratch`");
+        scratch.load(self, row)
+    }
+
+    fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents)) {
+        let envelope = |number: &u32| &self.envelopes[*number];
+        if let Some(node) = self.nodes.get(part).and_then(|nodes| nodes.get(value)) {
+            let inbox = Vec::from_iter(self.inboxes[node.inbox].iter().map(envelope));
+            match self.states.get(part).zip(self.runtimes.get(part)) {
+                Some((states, runtimes)) => {
+                    visit(&(&states[node.state], inbox, &runtimes[node.runtime]));
+                }
+                None => visit(&(node.state, inbox)),
+            }
+        } else if Some(part) == self.history_part {
+            self.histories.get(value).iter().for_each(|it| visit(it));
+        } else if Some(part) == self.delivery_part
+            && let Some(last) = self.deliveries.get(value)
+        {
+            visit(&last.as_ref().map(envelope));
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! An `ActorModelState` that is patched from one row to the next.
+
+use std::hash::Hash;
+use std::sync::Arc;
+
+use stateright::actor::{ActorModelState, Envelope, Network, Timers};
+
+use super::parts::{Node, Parts};
+use super::{SearchableActor, SearchableHistory};
+use crate::search::memo::Interner;
+
+/// The maximum number of spare copies of one part.
+const COPIES: usize = 4096;
+
+/// One thread's state, with the numbers of the values in it.
+pub(super) struct Scratch<A: SearchableActor, H> {
+    state: ActorModelState<A, H>,
+    /// The row of the initial state has only zeros.
+    row: Vec<u32>,
+    nodes: Vec<Node>,
+    states: Vec<Copies<Arc<A::State>>>,
+    timers: Vec<Copies<Timers<A::Timer>>>,
+    histories: Copies<H>,
+}
+
+/// A direct-mapped cache of values that were swapped out of a state. Swapping neither allocates nor touches a reference
+/// count that other threads share.
+struct Copies<T> {
+    current: u32,
+    spare: Vec<Option<(u32, T)>>,
+}
+
+impl<T: Clone> Copies<T> {
+    fn new() -> Self {
+        Copies {
+            current: 0,
+            spare: Vec::new(),
+        }
+    }
+
+    /// Makes `place` a copy of `value`, which has this number.
+    #[inline]
+    fn assign(&mut self, place: &mut T, number: u32, value: &T) {
+        if number == self.current {
+            return;
+        }
+        let slots = [number, self.current].map(|number| number as usize % COPIES);
+        let len = self.spare.len().max(slots[0].max(slots[1]) + 1);
+        self.spare.resize_with(len, || None);
+        let copy = self.spare[slots[0]].take_if(|(known, _)| *known == number);
+        let copy = copy.map_or_else(|| value.clone(), |(_, copy)| copy);
+        self.spare[slots[1]] = Some((self.current, std::mem::replace(place, copy)));
+        self.current = number;
+    }
+}
+
+impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
+    /// The initial state must be interned.
+    pub(super) fn new(parts: &Parts<A, H>) -> Self {
+        Scratch {
+            state: parts.initial.clone(),
+            row: vec![0; parts.width],
+            nodes: parts.nodes.iter().map(|nodes| nodes[0]).collect(),
+            states: parts.states.iter().map(|_| Copies::new()).collect(),
+            timers: parts.states.iter().map(|_| Copies::new()).collect(),
+            histories: Copies::new(),
+        }
+    }
+
+    /// Returns the state of a row.
+    pub(super) fn load(&mut self, parts: &Parts<A, H>, row: &[u32]) -> &ActorModelState<A, H> {
+        for (part, nodes) in parts.nodes.iter().enumerate() {
+            if std::mem::replace(&mut self.row[part], row[part]) == row[part] {
+                continue;
+            }
+            let new = nodes[row[part]];
+            let old = std::mem::replace(&mut self.nodes[part], new);
+            if old.inbox != new.inbox {
+                let [old, new] = [old, new].map(|node| &*parts.inboxes[node.inbox]);
+                patch(&mut self.state.network, old, new, &parts.envelopes);
+            }
+            if part < parts.actors() && old.runtime != new.runtime {
+                let (state, runtime) = (&mut self.state, &parts.runtimes[part][new.runtime]);
+                self.timers[part].assign(&mut state.timers_set[part], new.runtime, &runtime.timers);
+                state.crashed[part] = runtime.is_crashed;
+                state.random_choices[part].clone_from(&runtime.choices);
+                state.actor_storages[part].clone_from(&runtime.storage);
+            }
+        }
+        if let (Network::UnorderedDuplicating(_, last), Some(part)) =
+            (&mut self.state.network, parts.delivery_part)
+            && std::mem::replace(&mut self.row[part], row[part]) != row[part]
+        {
+            *last = parts.deliveries[row[part]].map(|last| parts.envelopes[last].clone());
+        }
+        self.load_states_and_history(parts, row)
+    }
+
+    /// Returns a state in which only the actors' states and the history are those of the row.
+    pub(super) fn load_states_and_history(
+        &mut self,
+        parts: &Parts<A, H>,
+        row: &[u32],
+    ) -> &ActorModelState<A, H> {
+        let actors = self.states.iter_mut().zip(&mut self.state.actor_states);
+        for (part, (copies, place)) in actors.enumerate() {
+            let number = parts.nodes[part][row[part]].state;
+            copies.assign(place, number, &parts.states[part][number]);
+        }
+        if let Some(part) = parts.history_part {
+            let history = &parts.histories[row[part]];
+            (self.histories).assign(&mut self.state.history, row[part], history);
+        }
+        &self.state
+    }
+}
+
+/// Replaces the envelopes of one inbox in a network.
+fn patch<M: Clone + Eq + Hash>(
+    network: &mut Network<M>,
+    old: &[u32],
+    new: &[u32],
+    envelopes: &Interner<Envelope<M>>,
+) {
+    let count = |inbox: &[u32], number| inbox.iter().filter(|other| **other == number).count();
+    match network {
+        Network::UnorderedDuplicating(set, _) => {
+            for number in old.iter().filter(|number| !new.contains(number)) {
+                set.remove(&envelopes[*number]);
+            }
+            for number in new.iter().filter(|number| !old.contains(number)) {
+                set.insert(envelopes[*number].clone());
+            }
+        }
+        Network::UnorderedNonDuplicating(bag) => {
+            for number in old.iter().filter(|number| !new.contains(number)) {
+                bag.remove(&envelopes[*number]);
+            }
+            for run in new.chunk_by(PartialEq::eq) {
+                if count(old, run[0]) != run.len() {
+                    bag.insert(envelopes[run[0]].clone(), run.len());
+                }
+            }
+        }
+        Network::Ordered(links) => {
+            let link = |number: &u32| (envelopes[*number].src, envelopes[*number].dst);
+            let queues = |inbox| <[u32]>::chunk_by(inbox, move |a, b| link(a) == link(b));
+            for queue in
+                queues(old).filter(|queue| !new.iter().any(|it| link(it) == link(&queue[0])))
+            {
+                links.remove(&link(&queue[0]));
+            }
+            for queue in queues(new).filter(|queue| queues(old).all(|other| other != *queue)) {
+                let messages = links.entry(link(&queue[0])).or_default();
+                messages.clear();
+                messages.extend(queue.iter().map(|number| envelopes[*number].msg.clone()));
+            }
+        }
+    }
+}

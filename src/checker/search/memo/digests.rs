@@ -1,0 +1,61 @@
+//! Hashes of the contents of parts.
+//!
+//! The numbers in a row depend on the order of discovery. Fingerprints that a checkpoint or another process relies on
+//! are therefore computed from these hashes.
+
+use foldhash::HashMap;
+
+use super::Decoder;
+use crate::search::fingerprint::{Fingerprint, Hashing};
+use crate::search::identifier::refuse_collision;
+
+pub(super) struct Digests {
+    hashing: Hashing,
+    parts: Vec<Part>,
+}
+
+#[derive(Clone, Default)]
+struct Part {
+    digests: Vec<Fingerprint>,
+    values: HashMap<Fingerprint, u32>,
+}
+
+impl Digests {
+    pub(super) fn new(hashing: Hashing, width: usize) -> Self {
+        let parts = vec![Part::default(); width];
+        Digests { hashing, parts }
+    }
+
+    /// Hashes the values that were interned since the last call. Refuses the model if two of them collide.
+    pub(super) fn update(&mut self, decoder: &dyn Decoder) {
+        for (index, part) in self.parts.iter_mut().enumerate() {
+            for value in part.digests.len() as u32.. {
+                let mut digest = None;
+                decoder.visit(index, value, &mut |it| {
+                    digest = Some(it.digest(self.hashing));
+                });
+                let Some(digest) = digest else { break };
+                if let Some(other) = part.values.insert(digest, value) {
+                    let mut both = Vec::new();
+                    for value in [other, value] {
+                        decoder.visit(index, value, &mut |it| both.push(format!("  {it:?}")));
+                    }
+                    refuse_collision(&both.join("\n"));
+                }
+                part.digests.push(digest);
+            }
+        }
+    }
+
+    /// Replaces `words` by the hashes of a row's parts.
+    #[inline]
+    pub(super) fn of(&self, row: &[u32], words: &mut Vec<u64>) {
+        let parts = self.parts.iter().zip(row);
+        let digests = parts.map(|(part, value)| &part.digests[*value as usize]);
+        words.clear();
+        words.extend(digests.clone().map(|digest| digest.low));
+        if self.hashing.is_wide {
+            words.extend(digests.map(|digest| digest.high));
+        }
+    }
+}

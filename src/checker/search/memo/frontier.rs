@@ -1,0 +1,285 @@
+//! The layers of a search as rows.
+
+use std::collections::VecDeque;
+
+use super::digests::Digests;
+use super::worker::{Context, Cursor, Expanded, Piece, Worker};
+use super::{Inspector, Learner, Machine, Missing};
+use crate::search::audit;
+use crate::search::fairness::Instance;
+use crate::search::fingerprint::Fingerprint;
+use crate::search::frontier::{Detail, Frontier, PIECE, Steps};
+use crate::search::identifier::Identifier;
+use crate::search::limits::Clock;
+use crate::search::pool::ThreadPool;
+use crate::search::visited::Visited;
+
+/// The number of pieces that each of several threads expands before their successors are numbered.
+const PIECES: usize = 4;
+
+/// A frontier whose steps are looked up.
+pub(crate) struct Memoized<'a> {
+    pub(super) model: MemoizedModel<'a>,
+    pool: ThreadPool,
+    detail: Detail,
+    workers: Vec<Worker>,
+    pub(super) layer: VecDeque<Piece>,
+    pub(super) next: VecDeque<Piece>,
+    /// The number of states that `next` may still take. Later ones are dropped.
+    pub(super) room: usize,
+    /// The pieces of the last expansion, followed by spare buffers.
+    block: Vec<Expanded>,
+    /// The bits of the predicates that are memoized.
+    open: u64,
+    /// The calls into the model that an unmemoized search would have made; `None` unless the search is audited.
+    calls: Option<usize>,
+}
+
+/// The tables, with the means to extend them.
+pub(super) struct MemoizedModel<'a> {
+    pub(super) machine: Machine,
+    learner: Box<dyn Learner + 'a>,
+    inspector: Box<dyn Inspector + 'a>,
+    identifier: &'a Identifier,
+    digests: Option<Digests>,
+    pub(super) width: usize,
+}
+
+impl MemoizedModel<'_> {
+    /// Repeats a lookup until it has no miss.
+    pub(super) fn learn<R>(
+        &mut self,
+        mut look_up: impl FnMut(&Machine) -> Result<R, Box<Missing>>,
+    ) -> R {
+        loop {
+            match look_up(&self.machine) {
+                Ok(answer) => return answer,
+                Err(missing) => self.learner.learn(&missing, &mut self.machine),
+            }
+        }
+    }
+
+    /// Adds the steps of the states that had a miss.
+    fn complete(&mut self, expanded: &mut Expanded) {
+        let (width, mut cursor) = (self.width, Cursor::default());
+        for state in std::mem::take(&mut expanded.missing) {
+            let start = expanded.steps();
+            cursor.reset();
+            self.learn(|machine| expanded.push(state, machine, width, &mut cursor));
+            expanded.spans[state] = start..expanded.steps();
+        }
+    }
+
+    fn context(&mut self) -> Context<'_> {
+        let decoder = self.learner.decoder();
+        if let Some(digests) = &mut self.digests {
+            digests.update(decoder);
+        }
+        Context {
+            machine: &self.machine,
+            decoder,
+            inspector: &*self.inspector,
+            identifier: self.identifier,
+            digests: self.digests.as_ref(),
+            width: self.width,
+        }
+    }
+}
+
+impl<'a> Memoized<'a> {
+    pub(crate) fn new(
+        learner: Box<dyn Learner + 'a>,
+        machine: Machine,
+        inspector: Box<dyn Inspector + 'a>,
+        identifier: &'a Identifier,
+        pool: ThreadPool,
+        detail: Detail,
+        is_audited: bool,
+    ) -> Self {
+        let width = learner.width();
+        // The fingerprint of a representative is computed from its contents anyway.
+        let hashing = identifier.shared_hashing();
+        let hashing = hashing.filter(|_| !machine.is_symmetric);
+        let model = MemoizedModel {
+            digests: hashing.map(|hashing| Digests::new(hashing, width)),
+            machine,
+            learner,
+            inspector,
+            identifier,
+            width,
+        };
+        Memoized {
+            model,
+            pool,
+            detail,
+            workers: (0..pool.threads()).map(|_| Worker::default()).collect(),
+            layer: VecDeque::new(),
+            next: VecDeque::new(),
+            room: usize::MAX,
+            block: Vec::new(),
+            open: 0,
+            calls: is_audited.then_some(0),
+        }
+    }
+
+    /// Restricts the predicates to those that a search must still evaluate.
+    pub(super) fn narrow(&mut self, open: u64) {
+        let model = &mut self.model;
+        let open = open & !model.machine.opaque;
+        if std::mem::replace(&mut self.open, open) != open {
+            model.learner.narrow(open, &mut model.machine);
+        }
+    }
+
+    /// Returns the successors of a state within the boundary or, without a state, the initial states.
+    pub(super) fn successors(&mut self, row: Option<&[u32]>) -> Vec<u32> {
+        let (model, mut expanded) = (&mut self.model, Expanded::default());
+        if let Some(row) = row {
+            let (rows, bits) = (row.to_vec(), vec![0]);
+            expanded.expand(Piece { rows, bits }, &model.machine, model.width);
+            model.complete(&mut expanded);
+        } else {
+            expanded.targets = model.learner.initial(&mut model.machine);
+        }
+        if !model.machine.is_bounded {
+            return expanded.targets;
+        }
+        let (context, worker) = (model.context(), &mut self.workers[0]);
+        let rows = expanded.targets.chunks_exact(context.width);
+        let within = rows.filter(|row| worker.admit(row, context).is_some());
+        within.flatten().copied().collect()
+    }
+
+    pub(super) fn fingerprints(&mut self, rows: &[u32]) -> Vec<Fingerprint> {
+        let (context, worker) = (self.model.context(), &mut self.workers[0]);
+        let rows = rows.chunks_exact(context.width);
+        rows.map(|row| worker.fingerprint(row, context)).collect()
+    }
+
+    /// Executes states of a piece again: the first ones of an audited search, and always at least one. Panics if the
+    /// memoized transitions differ from the model's.
+    fn audit(&mut self, piece: usize) {
+        let (expanded, model) = (&self.block[piece], &mut self.model);
+        let mut verify = |state| {
+            let sample = expanded.sample(state, &model.machine, model.width);
+            if let Some(why) = (model.learner).difference(&sample, self.open, &mut model.machine) {
+                panic!("the model is nondeterministic, or a memoized result is stale: {why}");
+            }
+        };
+        // The choice varies from piece to piece.
+        verify(expanded.steps() % expanded.spans.len());
+        for (state, steps) in expanded.spans.iter().enumerate() {
+            let repeats @ 1.. = self.calls.map_or(0, audit::initial_repeats) else {
+                break;
+            };
+            (0..repeats).for_each(|_| verify(state));
+            self.calls = self.calls.map(|calls| calls + 1 + steps.len());
+        }
+    }
+}
+
+/// Appends states to a queue whose pieces are full, except for the last.
+pub(super) fn push(pieces: &mut VecDeque<Piece>, mut rows: &[u32], mut bits: &[u64], width: usize) {
+    while !bits.is_empty() {
+        let last = pieces.pop_back_if(|last| last.bits.len() < PIECE);
+        let mut last = last.unwrap_or_else(|| Piece {
+            rows: Vec::with_capacity(PIECE * width),
+            bits: Vec::with_capacity(PIECE),
+        });
+        let count = bits.len().min(PIECE - last.bits.len());
+        last.bits.extend_from_slice(&bits[..count]);
+        last.rows.extend_from_slice(&rows[..count * width]);
+        (rows, bits) = (&rows[count * width..], &bits[count..]);
+        pieces.push_back(last);
+    }
+}
+
+/// Has each thread work on a run of the items, the same run in every phase of a block.
+fn in_runs<T: Send, R: Send>(
+    pool: ThreadPool,
+    workers: &mut [Worker],
+    items: impl ExactSizeIterator<Item = T>,
+    work: impl Fn(&mut Worker, T) -> R + Send + Sync,
+) -> Vec<R> {
+    let (mut items, mut runs) = (items, Vec::new());
+    for (left, worker) in (1..=workers.len()).rev().zip(workers) {
+        let count = items.len().div_ceil(left);
+        runs.extend((count > 0).then(|| (worker, Vec::from_iter(items.by_ref().take(count)))));
+    }
+    let results = pool.each(runs, |(worker, run)| {
+        Vec::from_iter(run.into_iter().map(|item| work(worker, item)))
+    });
+    results.into_iter().flatten().collect()
+}
+
+impl Frontier for Memoized<'_> {
+    fn begin(&mut self) -> Steps {
+        let mut expanded = Expanded::default();
+        expanded.targets = self.successors(None);
+        let steps = Steps::beginning(self.fingerprints(&expanded.targets));
+        expanded.unknown = steps.places.iter().map(|step| (*step, 0)).collect();
+        self.block = vec![expanded];
+        steps
+    }
+
+    fn next_layer(&mut self) {
+        self.layer = std::mem::take(&mut self.next);
+    }
+
+    fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps> {
+        if let Some(stop) = clock.stop() {
+            return vec![Steps {
+                stop: Some(stop),
+                ..Steps::default()
+            }];
+        }
+        let count = match self.pool.threads() {
+            1 => 1,
+            threads => self.layer.len().min(threads * PIECES),
+        };
+        let spare = self.block.len().max(count);
+        self.block.resize_with(spare, Expanded::default);
+        let (machine, width) = (&self.model.machine, self.model.width);
+        let pieces = self.block.iter_mut().zip(self.layer.drain(..count));
+        in_runs(self.pool, &mut self.workers, pieces, |_, (into, piece)| {
+            into.expand(piece, machine, width);
+        });
+        for piece in 0..count {
+            self.model.complete(&mut self.block[piece]);
+            self.audit(piece);
+        }
+        let (context, detail) = (self.model.context(), self.detail);
+        let pieces = self.block[..count].iter_mut();
+        in_runs(self.pool, &mut self.workers, pieces, |worker, expanded| {
+            worker.look_up(expanded, visited, detail, context)
+        })
+    }
+
+    fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
+        let (width, opaque) = (self.model.width, open & self.model.machine.opaque);
+        self.narrow(open);
+        let (context, pieces) = (self.model.context(), self.block.iter_mut().zip(fresh));
+        let kept = in_runs(
+            self.pool,
+            &mut self.workers,
+            pieces,
+            |worker, (from, fresh)| worker.keep(from, fresh, opaque, context),
+        );
+        let mut bits = Vec::with_capacity(kept.len());
+        for (at, mut piece) in kept.into_iter().enumerate() {
+            for state in self.block[at].missing.drain(..) {
+                let row = &piece.rows[state * width..][..width];
+                piece.bits[state] |= self.model.learn(|machine| machine.evaluate(row, None));
+            }
+            let count = piece.bits.len().min(self.room);
+            self.room -= count;
+            push(&mut self.next, &piece.rows, &piece.bits[..count], width);
+            bits.push(piece.bits);
+        }
+        bits
+    }
+
+    fn instances(&mut self) -> Vec<Option<Instance>> {
+        self.model.machine.labels.instances()
+    }
+}

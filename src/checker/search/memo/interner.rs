@@ -1,0 +1,48 @@
+//! Numbers values by `==`.
+
+use std::hash::Hash;
+use std::ops::Index;
+
+use foldhash::fast::FixedState;
+use indexmap::IndexSet;
+
+/// Distinct values, numbered from zero in order of appearance.
+pub(crate) struct Interner<T>(IndexSet<Key<T>, FixedState>);
+
+/// Stateright asks only for `PartialEq`, and treats it as an equivalence.
+#[derive(PartialEq, Hash)]
+struct Key<T>(T);
+
+impl<T: PartialEq> Eq for Key<T> {}
+
+impl<T> Default for Interner<T> {
+    fn default() -> Self {
+        Interner(IndexSet::default())
+    }
+}
+
+impl<T: PartialEq + Hash> Interner<T> {
+    /// Returns the number of a value, and whether the value is new.
+    pub(crate) fn insert(&mut self, value: T) -> (u32, bool) {
+        let (number, is_new) = self.0.insert_full(Key(value));
+        (number as u32, is_new)
+    }
+
+    pub(crate) fn intern(&mut self, value: T) -> u32 {
+        self.insert(value).0
+    }
+}
+
+impl<T> Interner<T> {
+    pub(crate) fn get(&self, number: u32) -> Option<&T> {
+        self.0.get_index(number as usize).map(|key| &key.0)
+    }
+}
+
+impl<T> Index<u32> for Interner<T> {
+    type Output = T;
+
+    fn index(&self, number: u32) -> &T {
+        &self.0[number as usize].0
+    }
+}

@@ -1,0 +1,143 @@
+//! A memoized frontier for the search on disk and across processes.
+//!
+//! Rows are small, so new ones are retained while there is room. Only the others are computed again.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use super::frontier::{Memoized, push};
+use super::worker::Piece;
+use crate::search::disk::{Reloading, Replay, Tree};
+use crate::search::fairness::Instance;
+use crate::search::frontier::{Frontier, PIECE};
+
+pub(crate) struct ReloadedRows<'a> {
+    frontier: Memoized<'a>,
+    replay: Replay<Box<[u32]>>,
+    /// The rows of the states with `ids`.
+    retained: VecDeque<Piece>,
+    ids: Range<u32>,
+}
+
+impl<'a> ReloadedRows<'a> {
+    pub(crate) fn new(frontier: Memoized<'a>) -> Self {
+        ReloadedRows {
+            frontier,
+            replay: Replay::new(1),
+            retained: VecDeque::new(),
+            ids: 0..0,
+        }
+    }
+
+    fn bytes_per_state(&self) -> usize {
+        self.frontier.model.width * size_of::<u32>() + size_of::<u64>()
+    }
+
+    /// Moves the first retained states, up to the id `end`, to the current layer.
+    fn take_retained(&mut self, end: u32) {
+        let width = self.frontier.model.width;
+        while self.ids.start < end
+            && let Some(mut piece) = self.retained.pop_front()
+        {
+            let count = piece.bits.len().min((end - self.ids.start) as usize);
+            if count < piece.bits.len() {
+                let rows = piece.rows.split_off(count * width);
+                let bits = piece.bits.split_off(count);
+                self.retained.push_front(Piece { rows, bits });
+            }
+            self.ids.start += count as u32;
+            self.frontier.layer.push_back(piece);
+        }
+    }
+
+    /// Computes a state along the spanning tree, and appends it to the current layer.
+    fn recompute(&mut self, id: u32, tree: &Tree<'_>) -> Option<()> {
+        let (width, frontier) = (self.frontier.model.width, &mut self.frontier);
+        let (ways, base) = self.replay.ways();
+        let row = ways[0].to(id, tree, base, |row, successors| {
+            let rows = frontier.successors(row.map(|row| &**row));
+            successors.extend(rows.chunks_exact(width).map(|row| Some(row.into())));
+        })?;
+        let bits = (frontier.model).learn(|machine| machine.evaluate(&row, None));
+        push(&mut frontier.layer, &row, &[bits], width);
+        Some(())
+    }
+}
+
+impl Reloading for ReloadedRows<'_> {
+    fn frontier(&mut self) -> &mut dyn Frontier {
+        &mut self.frontier
+    }
+
+    fn is_worth_keeping(&self, states: usize, memory: usize) -> bool {
+        (self.replay).is_worth_keeping(states, memory, || self.bytes_per_state() + 16)
+    }
+
+    fn enter(&mut self, first: u32, is_kept: bool) {
+        self.replay.enter(first, is_kept);
+    }
+
+    fn narrow(&mut self, open: u64) {
+        self.frontier.narrow(open);
+    }
+
+    fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
+        if self.frontier.room == usize::MAX {
+            // Nobody calls `retain`.
+            self.frontier.next.clear();
+        }
+        self.frontier.layer.clear();
+        let mut id = ids.start;
+        while id < ids.end {
+            if id == self.ids.start && !self.ids.is_empty() {
+                self.take_retained(ids.end);
+                id = self.ids.start;
+            } else {
+                self.recompute(id, tree)?;
+                id += 1;
+            }
+        }
+        let (layer, width) = (
+            std::mem::take(&mut self.frontier.layer),
+            self.frontier.model.width,
+        );
+        let rows = layer.iter().flat_map(|it| it.rows.chunks_exact(width));
+        self.replay.loaded(rows.map(Box::from));
+        let all = layer
+            .iter()
+            .flat_map(|it| self.frontier.fingerprints(&it.rows));
+        let sum = all.fold(0_u64, |sum, it| sum.wrapping_add(it.low));
+        self.frontier.layer = layer;
+        Some(sum)
+    }
+
+    fn retain(&mut self, first: u32, are_new: &[bool], bytes: usize) {
+        if self.ids.is_empty() {
+            self.ids = first..first;
+        }
+        let (width, mut are_new) = (self.frontier.model.width, are_new);
+        let is_adjacent = self.ids.end == first;
+        for piece in self.frontier.next.drain(..).filter(|_| is_adjacent) {
+            let mut start = 0;
+            for run in are_new[..piece.bits.len()].chunk_by(PartialEq::eq) {
+                if run[0] {
+                    let (rows, bits) = (&piece.rows[start * width..], &piece.bits[start..]);
+                    push(&mut self.retained, rows, &bits[..run.len()], width);
+                    self.ids.end += run.len() as u32;
+                }
+                start += run.len();
+            }
+            are_new = &are_new[start..];
+        }
+        self.frontier.room = (bytes / self.bytes_per_state()).saturating_sub(self.ids.len());
+    }
+
+    fn retained_bytes(&self) -> usize {
+        let candidates = self.frontier.next.len() * PIECE;
+        (self.ids.len() + candidates) * self.bytes_per_state()
+    }
+
+    fn recall(&mut self, instances: &[Option<Instance>]) {
+        self.frontier.model.machine.labels.recall(instances);
+    }
+}
