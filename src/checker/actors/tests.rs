@@ -1,1 +1,454 @@
+//! Random actor systems against a search by `==`, and against the unmemoized search.
 
+#![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
+
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashMap};
+use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use stateright::actor::{
+    Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, LossyNetwork, Network, Out,
+    model_timeout,
+};
+use stateright::{Expectation, Model};
+
+use crate::checker::{Disk, MarkKind, Process, Verdict};
+use crate::engine::tests::{soak, together};
+use crate::model::{Description, State};
+use crate::search::fingerprint::hash;
+use crate::{Check, Checked};
+
+fn draw(key: impl Hash, end: u64) -> u64 {
+    hash(&key) % end
+}
+
+/// An actor whose handlers are pseudo-random functions of a seed.
+struct Random {
+    seed: u64,
+    actors: u64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Local {
+    phase: u8,
+    /// The number of messages that the actor may still send.
+    fuel: u8,
+    /// Whether `Hash` covers `phase`.
+    is_hashed: bool,
+}
+
+impl Hash for Local {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.fuel, self.is_hashed.then_some(self.phase)).hash(hasher);
+    }
+}
+
+impl Random {
+    fn react(&self, id: Id, state: &mut Cow<'_, Local>, input: (u8, u8), out: &mut Out<Self>) {
+        let key = (self.seed, id, state.phase, input);
+        let draw = |role: u8, end| draw((key, role), end) as u8;
+        if draw(0, 2) == 0 {
+            state.to_mut().phase = draw(1, 3);
+        }
+        for send in 0..draw(2, 3).min(state.fuel) {
+            state.to_mut().fuel -= 1;
+            // One id beyond the actors is nobody's.
+            out.send(
+                usize::from(draw(10 + send, self.actors + 1)).into(),
+                draw(20 + send, 2),
+            );
+        }
+        match draw(3, 12) {
+            0 | 1 => out.set_timer(draw(4, 2), model_timeout()),
+            2 => out.cancel_timer(draw(4, 2)),
+            3 => out.choose_random(["x", "y"][usize::from(draw(4, 2))], vec![1, 0, draw(5, 3)]),
+            4 => out.remove_random("x"),
+            5 | 6 => out.save(draw(4, 2)),
+            _ => {}
+        }
+    }
+}
+
+impl Actor for Random {
+    type Msg = u8;
+    type State = Local;
+    type Timer = u8;
+    type Random = u8;
+    type Storage = u8;
+
+    fn on_start(&self, id: Id, storage: &Option<u8>, out: &mut Out<Self>) -> Local {
+        let mut state = Cow::Owned(Local {
+            phase: storage.unwrap_or(2),
+            fuel: 2,
+            is_hashed: is_regular(self.seed),
+        });
+        self.react(id, &mut state, (0, 0), out);
+        state.into_owned()
+    }
+
+    fn on_msg(&self, id: Id, state: &mut Cow<'_, Local>, src: Id, msg: u8, out: &mut Out<Self>) {
+        self.react(id, state, (10 + usize::from(src) as u8, msg), out);
+    }
+
+    fn on_timeout(&self, id: Id, state: &mut Cow<'_, Local>, timer: &u8, out: &mut Out<Self>) {
+        self.react(id, state, (1, *timer), out);
+    }
+
+    fn on_random(&self, id: Id, state: &mut Cow<'_, Local>, random: &u8, out: &mut Out<Self>) {
+        self.react(id, state, (2, *random), out);
+    }
+}
+
+fn is_regular(seed: u64) -> bool {
+    !seed.is_multiple_of(5)
+}
+
+type System = ActorModel<Random, u64, u8>;
+type SystemState = ActorModelState<Random, u8>;
+
+/// Twelve consecutive seeds have every combination of network, loss and crashes.
+fn system(seed: u64) -> System {
+    let (actors, crashes) = (
+        2 + draw((seed, 0), 2),
+        seed / 6 % 2 * (1 + draw((seed, 1), 2)),
+    );
+    let foreign = |src: usize| Envelope {
+        src: src.into(),
+        dst: 0.into(),
+        msg: 1,
+    };
+    let envelopes = [foreign(9), foreign(7), foreign(7)];
+    let envelopes = envelopes.into_iter().take(draw((seed, 2), 4) as usize);
+    let mut system = ActorModel::new(seed, 0)
+        .actors((0..actors).map(|_| Random { seed, actors }))
+        .init_network(match seed % 3 {
+            0 => Network::new_ordered(envelopes),
+            1 => Network::new_unordered_nonduplicating(envelopes),
+            _ => Network::new_unordered_duplicating(envelopes),
+        })
+        .lossy_network([LossyNetwork::No, LossyNetwork::Yes][(seed / 3 % 2) as usize])
+        .max_crashes(crashes as usize)
+        .record_msg_in(|seed, history, it| record((seed, history, it, 0)))
+        .record_msg_out(|seed, history, it| record((seed, history, it, 1)))
+        .property(Expectation::Always, "whole", |model, state| {
+            !is_rare(model, state)
+        });
+    // A recovery refills the fuel.
+    if crashes > 0 || draw((seed, 3), 3) == 0 {
+        system.within_boundary = |_, state| state.network.len() <= 4;
+    }
+    system
+}
+
+fn record(key: impl Hash) -> Option<u8> {
+    Some(draw(key, 8) as u8).filter(|history| *history < 2)
+}
+
+fn is_rare(model: &System, state: &SystemState) -> bool {
+    draw((model.cfg, state), 600) == 0
+}
+
+fn phases(states: &[std::sync::Arc<Local>]) -> Vec<u8> {
+    states.iter().map(|state| state.phase).collect()
+}
+
+const SAFETY: [&str; 5] = ["whole", "history", "actors", "both", "no_deadlock"];
+
+/// Returns whether a state decides each of [`SAFETY`].
+fn decides(model: &System, state: &SystemState) -> [bool; 5] {
+    let phases = phases(&state.actor_states);
+    [
+        is_rare(model, state),
+        state.history == 1,
+        draw((model.cfg, &phases), 9) == 0,
+        draw((model.cfg, &phases, state.history), 15) == 0,
+        model.next_states(state).is_empty(),
+    ]
+}
+
+fn with_properties(check: Check<System>, is_live: bool) -> Check<System> {
+    let check = check
+        .history_property(Expectation::Sometimes, "history", |_, history| {
+            *history == 1
+        })
+        .actors_property(Expectation::Always, "actors", |model, states| {
+            draw((model.cfg, phases(states)), 9) != 0
+        })
+        .actors_and_history_property(Expectation::Always, "both", |model, states, history| {
+            draw((model.cfg, phases(states), *history), 15) != 0
+        })
+        .no_deadlock()
+        .memory(usize::MAX >> 24);
+    match is_live {
+        false => check,
+        true => check
+            .actors_property(Expectation::Eventually, "live", |_, states| {
+                phases(states).contains(&0)
+            })
+            .weakly_fair(|action| matches!(action, ActorModelAction::Deliver { .. }))
+            .strongly_fair(|action| matches!(action, ActorModelAction::Timeout(..))),
+    }
+}
+
+/// The numbers of states and transitions, the depth, and the length of a shortest path that decides each of [`SAFETY`].
+type Counts = (usize, u64, usize, [Option<usize>; 5]);
+
+/// Searches by `==`. Returns `None` for a space of more than `max_states`.
+fn reference(model: &System, max_states: usize) -> Option<Counts> {
+    let mut seen: HashMap<u64, Vec<SystemState>> = HashMap::new();
+    let (mut layer, mut counts) = (model.init_states(), Counts::default());
+    for depth in 0.. {
+        layer.retain(|state| model.within_boundary(state));
+        counts.1 += if depth > 0 { layer.len() as u64 } else { 0 };
+        layer.retain(|state| {
+            let alike = seen.entry(hash(state)).or_default();
+            let is_new = !alike.contains(state);
+            alike.extend(is_new.then(|| state.clone()));
+            is_new
+        });
+        counts.0 += layer.len();
+        if layer.is_empty() || counts.0 > max_states {
+            break;
+        }
+        counts.2 = depth;
+        for state in &layer {
+            for (found, decides) in counts.3.iter_mut().zip(decides(model, state)) {
+                *found = found.or(decides.then_some(depth));
+            }
+        }
+        layer = layer.iter().flat_map(|it| model.next_states(it)).collect();
+    }
+    (2..=max_states).contains(&counts.0).then_some(counts)
+}
+
+fn counts(checked: &Checked<System>) -> Counts {
+    assert!(checked.is_complete(), "{checked}");
+    let steps = SAFETY.map(|name| checked.steps(name));
+    (
+        checked.states(),
+        checked.transitions(),
+        checked.depth(),
+        steps,
+    )
+}
+
+/// Returns the verdict and the actions of the path for each property.
+fn paths(checked: &Checked<System>, is_live: bool) -> Vec<(Verdict, String)> {
+    let names = SAFETY.into_iter().chain(is_live.then_some("live"));
+    let path = |name| {
+        let path = checked.path(name)?;
+        Some((
+            Vec::from_iter(path.steps.iter().map(|step| &step.0)),
+            path.cycle_start,
+        ))
+    };
+    names
+        .map(|name| (checked.verdict(name), format!("{:?}", path(name))))
+        .collect()
+}
+
+#[test]
+fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
+    let (mut settings, mut verdicts, mut actions) =
+        (BTreeSet::new(), BTreeSet::new(), String::new());
+    for seed in 0..soak(96, 6000) {
+        let Some(expected) = reference(&system(seed), soak(1200, 20_000)) else {
+            continue;
+        };
+        println!("seed {seed}");
+        let is_live = draw((seed, 4), 2) == 0;
+        let check = || with_properties(Check::actors(system(seed)), is_live);
+        let plain = with_properties(Check::new(system(seed)), is_live).run();
+        let mut all = vec![check().threads(1 + seed as usize % 2).run()];
+        let spilling = Disk::temporary().spill_at(50);
+        match draw((seed, 5), 3) {
+            0 if is_regular(seed) => {
+                let folder = tempfile::tempdir().unwrap();
+                let disk = Disk::checkpoint(folder.path()).spill_at(50);
+                check()
+                    .max_states(expected.0 / 2)
+                    .run_on_disk(&disk)
+                    .unwrap();
+                all.push(check().run_on_disk(&disk).unwrap());
+            }
+            1 if is_regular(seed) => all.extend(together(&Process::workers(2), |_, process| {
+                check().run_distributed(process).unwrap()
+            })),
+            _ => all.push(check().run_on_disk(&spilling).unwrap()),
+        }
+        assert_eq!(counts(&plain), expected);
+        for checked in all {
+            assert_eq!(counts(&checked), expected);
+            assert_eq!(paths(&checked, is_live), paths(&plain, is_live));
+        }
+        settings.insert(seed % 12);
+        for (property, (verdict, path)) in paths(&plain, is_live).into_iter().enumerate() {
+            verdicts.insert((
+                property,
+                matches!(verdict, Verdict::Violated | Verdict::Reached),
+            ));
+            actions += &path;
+        }
+    }
+    assert_eq!(
+        (settings.len(), verdicts.len()),
+        (12, 12),
+        "{settings:?} {verdicts:?}"
+    );
+    for kind in [
+        "Deliver",
+        "Drop",
+        "Timeout",
+        "Crash",
+        "Recover",
+        "SelectRandom",
+    ] {
+        assert!(actions.contains(kind), "no path has a {kind}");
+    }
+}
+
+#[test]
+fn symmetry_gives_the_counts_of_the_unmemoized_search() {
+    let forget_delivery = |state: &SystemState| {
+        let mut state = state.clone();
+        if let Network::UnorderedDuplicating(_, last) = &mut state.network {
+            *last = None;
+        }
+        state
+    };
+    let mut reduced = 0;
+    for seed in (2..soak(36, 1200)).step_by(3) {
+        let Some((states, ..)) = reference(&system(seed), 1200) else {
+            continue;
+        };
+        println!("seed {seed}");
+        let [plain, memoized] = [Check::new, Check::actors].map(|check| {
+            let check = with_properties(check(system(seed)), false).only("both");
+            let checked = check.symmetry_fn(forget_delivery).run();
+            (
+                checked.states(),
+                checked.transitions(),
+                checked.steps("both"),
+            )
+        });
+        assert_eq!(memoized, plain);
+        reduced += usize::from((1..states).contains(&plain.0));
+    }
+    assert!(reduced > 0);
+}
+
+/// The first actor sends two equal pings, each on a timeout. The second counts them.
+struct Pinger(&'static AtomicUsize);
+
+impl Actor for Pinger {
+    type Msg = ();
+    type State = u8;
+    type Timer = ();
+    type Random = ();
+    type Storage = ();
+
+    fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> u8 {
+        if usize::from(id).is_multiple_of(2) {
+            out.set_timer((), model_timeout());
+        }
+        0
+    }
+
+    fn on_timeout(&self, id: Id, count: &mut Cow<'_, u8>, (): &(), out: &mut Out<Self>) {
+        *count.to_mut() += 1;
+        out.send((usize::from(id) + 1).into(), ());
+        if **count < 2 {
+            out.set_timer((), model_timeout());
+        }
+    }
+
+    fn on_msg(&self, _: Id, count: &mut Cow<'_, u8>, _: Id, (): (), _: &mut Out<Self>) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        *count.to_mut() += 1;
+    }
+}
+
+fn pingers(pairs: usize, calls: &'static AtomicUsize) -> ActorModel<Pinger> {
+    let model = ActorModel::new((), ()).actors((0..2 * pairs).map(|_| Pinger(calls)));
+    model.init_network(Network::new_unordered_nonduplicating([]))
+}
+
+#[test]
+fn handlers_and_declared_predicates_are_memoized_on_disk_too() {
+    static HANDLED: AtomicUsize = AtomicUsize::new(0);
+    static EVALUATED: AtomicUsize = AtomicUsize::new(0);
+    let check = || {
+        let evaluate = |_: &_, (): &()| EVALUATED.fetch_add(1, Ordering::Relaxed) < usize::MAX;
+        Check::actors(pingers(6, &HANDLED)).history_property(Expectation::Always, "rare", evaluate)
+    };
+    let folder = tempfile::tempdir().unwrap();
+    for disk in [None, Some(Disk::checkpoint(folder.path()))] {
+        HANDLED.store(0, Ordering::Relaxed);
+        EVALUATED.store(0, Ordering::Relaxed);
+        let checked = disk.map_or_else(|| check().run(), |it| check().run_on_disk(&it).unwrap());
+        assert_eq!(checked.states(), 6_usize.pow(6));
+        // The audit executes a sample of states.
+        for calls in [&HANDLED, &EVALUATED] {
+            assert!(
+                calls.load(Ordering::Relaxed) < checked.states() / 20,
+                "{calls:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn diagram_shows_when_equal_messages_were_sent() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let (model, options) = Check::actors(pingers(1, &CALLS)).erase();
+    let model = Description::new(model, options);
+    let (mut states, mut actions): (Vec<State>, _) = (model.initial(), Vec::new());
+    // Both timeouts, and then both deliveries.
+    while let Some((action, next)) = model.enabled(states.last().unwrap()).last() {
+        actions.push(action);
+        states.push(next);
+    }
+    let (lanes, marks) = model.diagram(&states, &actions);
+    assert_eq!(Vec::from_iter(lanes.iter().map(|it| &*it.name)), ["0", "1"]);
+    let marks = Vec::from_iter(
+        marks
+            .iter()
+            .flatten()
+            .map(|it| (it.kind, &*it.lane, it.sent)),
+    );
+    let (timeout, ping) = ((MarkKind::Local, "0", None), |sent| {
+        (MarkKind::Message, "1", Some(sent))
+    });
+    assert_eq!(marks, [timeout, timeout, ping(1), ping(2)]);
+}
+
+#[test]
+fn only_the_unmemoized_check_gives_a_hint() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let texts =
+        [Check::new, Check::actors].map(|check| check(pingers(1, &CALLS)).run().to_string());
+    assert_eq!(
+        texts.map(|text| text.contains("hint: `Check::actors")),
+        [true, false]
+    );
+}
+
+#[test]
+fn more_actors_than_parts_are_searched_unmemoized() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let checked = Check::actors(pingers(40, &CALLS)).max_depth(1).run();
+    assert_eq!(checked.states(), 41);
+}
+
+#[test]
+fn nondeterministic_history_is_reported() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let mut model = system(1);
+    model.record_msg_in = |_, _, _| Some(CALLS.fetch_add(1, Ordering::Relaxed) as u8);
+    let text = Check::actors(model).run().to_string();
+    assert!(
+        text.contains("every step can be computed: VIOLATED"),
+        "{text}"
+    );
+}

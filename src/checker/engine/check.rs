@@ -41,7 +41,8 @@ impl<M: Model + 'static> Check<M> {
     /// Creates a check of the model's own properties, on one thread and without limits.
     ///
     /// A [`Cluster`](crate::cluster::Cluster) also keeps its liveness properties, fairness, memoization, bounds, action
-    /// kinds, lanes and symmetry. For any other [`Checkable`] model, use [`Check::declared`].
+    /// kinds, lanes and symmetry. For any other [`Checkable`] model, use [`Check::declared`]. For an `ActorModel`,
+    /// [`Check::actors`] is several times as fast.
     #[must_use]
     pub fn new(model: M) -> Self {
         Self::with(Definition::of(&model), model)

@@ -13,13 +13,13 @@ use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{Disk, Identity};
-use crate::search::frontier::{Detail, StateSpace as _};
+use crate::search::frontier::Detail;
 use crate::search::identifier::{SMALL_SPACE, restarting};
 use crate::search::invalid::{panic_message, refusal};
 use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
 use crate::search::liveness::{Answer, Lasso};
+use crate::search::lookahead::Speculation;
 use crate::search::pool::ThreadPool;
-use crate::search::signature::Sampler;
 use crate::search::{bfs, disk, liveness};
 
 /// Why a liveness violation is withdrawn.
@@ -28,6 +28,9 @@ const STARVES_CUT_ACTION: &str =
 
 /// Why a path that was found has no counterexample.
 pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
+
+const USE_ACTORS: &str =
+    "`Check::actors(model)` searches an `ActorModel` several times as fast as `Check::new(model)`";
 
 /// The parameters of a check, apart from the model and the backend.
 pub(crate) struct Search<'a> {
@@ -97,9 +100,16 @@ impl<'a> Search<'a> {
                 ..*self
             },
             clock: Clock::start(&limits),
+            speculation: Speculation::default(),
             backend,
         };
+        let hint = model
+            .schema()
+            .could_memoize
+            .then(|| Notice::Hint(USE_ACTORS.to_owned()));
+        hint.iter().for_each(|hint| self.observer.notice(hint));
         let mut findings = phases.run(model)?;
+        findings.notices.splice(..0, hint);
         let omitted = model.schema().omitted.iter();
         for property in omitted.filter(|_| !model.options.safety_only) {
             let why =
@@ -150,6 +160,7 @@ impl<'a> Search<'a> {
 struct Phases<'a> {
     search: Search<'a>,
     clock: Clock<'a>,
+    speculation: Speculation,
     backend: &'a Backend,
 }
 
@@ -252,7 +263,10 @@ impl Phases<'_> {
         };
         let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
         let (origin, threads) = (self.search.job.origin(), self.search.limits.threads);
-        let (states, seconds) = (explored.states(), self.clock.elapsed().as_secs_f64());
+        let (states, seconds) = (
+            explored.states() + explored.ahead,
+            self.clock.elapsed().as_secs_f64(),
+        );
         let run = Run {
             depth: explored.depth(),
             complete: explored.complete && stop.is_none(),
@@ -273,6 +287,9 @@ impl Phases<'_> {
         let has_diverged = properties
             .iter()
             .any(|p| p.why.as_deref() == Some(DIVERGED));
+        if has_diverged && self.speculation.withdraw() {
+            return self.search(model, backend);
+        }
         let mut findings = Findings {
             run,
             stop,
@@ -301,6 +318,7 @@ impl Phases<'_> {
         } = self.search;
         let (enough, fails_fast) = self.search.awaited(model);
         let (clock, goes_on) = (&self.clock, job.variant.is_none() && enough.is_empty());
+        let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
             let setting = Setting {
                 compiled: &model.compiled,
@@ -319,7 +337,7 @@ impl Phases<'_> {
                 observer,
                 pool,
             };
-            explore(model, job, backend, &setting)
+            explore(model, job, backend, &setting, speculation)
         })
     }
 
@@ -363,7 +381,13 @@ impl Phases<'_> {
         }
         let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
         let finding = match &path {
-            Some(_) if if_found == Verdict::Reached => finding(if_found),
+            Some(path) if if_found == Verdict::Reached => {
+                let bit = model.compiled.claims[index].mask().trailing_zeros();
+                if self.speculation.has_begun() && !model.holds(bit, path.last()) {
+                    return Ok(finding(Verdict::Unknown).because(DIVERGED));
+                }
+                finding(if_found)
+            }
             Some(path) if path.objection(model, index, cycle_start).is_none() => finding(if_found),
             Some(_) if property.kind.is_liveness() && explored.cut > 0 => {
                 finding(Verdict::Unknown).because(STARVES_CUT_ACTION)
@@ -389,6 +413,7 @@ fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer
     let property = &model.properties[index];
     if let (Kind::Always, Some(id)) = (property.kind, explored.found[index])
         && let Some(path) = execute(model, index, &explored.ancestry.path_to(id))
+        && path.objection(model, index, None).is_none()
     {
         let text = |action| readable::visible(&model.describe(action));
         observer.violated(
@@ -404,7 +429,14 @@ fn explore(
     job: Job<'_>,
     backend: &Backend,
     setting: &Setting<'_>,
+    speculation: &Speculation,
 ) -> Result<(Vec<Answer>, Explored), SearchError> {
+    if let Backend::Memory = backend
+        && speculation.suits(setting)
+        && let Some(mut frontier) = model.lookahead(setting.pool, speculation)
+    {
+        return Ok((Vec::new(), bfs::explore(&mut *frontier, setting, None)));
+    }
     let is_liveness = |at: &usize| model.properties[*at].kind.is_liveness();
     let questions = (0..model.properties.len()).filter(is_liveness);
     let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
@@ -413,17 +445,27 @@ fn explore(
         false => Detail::NewStates,
     };
     let mut states = model.frontier(setting.pool, detail);
-    let signer = &mut Sampler::new(model, &model.compiled, model.options.is_exact);
     let explored = match backend {
         Backend::Memory => bfs::explore(states.frontier(), setting, None),
-        Backend::Disk(disk) => {
-            disk::explore(&mut *states, signer, setting, disk, &identity(model, job))?
-        }
+        Backend::Disk(disk) => disk::explore(
+            &mut *states,
+            &mut *model.signer(),
+            setting,
+            disk,
+            &identity(model, job),
+        )?,
         #[cfg(feature = "distributed")]
         Backend::Distributed(process) => {
             use crate::search::distributed::search;
             let identity = identity(model, job);
-            return search(&mut *states, signer, setting, &questions, process, identity);
+            return search(
+                &mut *states,
+                &mut *model.signer(),
+                setting,
+                &questions,
+                process,
+                identity,
+            );
         }
     };
     drop(states);
@@ -438,14 +480,13 @@ fn explore(
 
 /// Returns the identity that a checkpoint or another process must share with this search.
 fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
-    let mut first = Vec::new();
+    let (mut first, reduced) = (Vec::new(), |state| {
+        model.representative(&state).unwrap_or(state)
+    });
     for state in model.initial() {
-        first.extend([state.cached_hash(), model.fingerprint(&state).low]);
-        first.extend(
-            model
-                .enabled(&state)
-                .map(|(_, next)| model.fingerprint(&next).low),
-        );
+        let successors = model.enabled(&state).map(|(_, next)| reduced(next));
+        first.extend(successors.map(|next| next.cached_hash()));
+        first.extend([state.cached_hash(), reduced(state).cached_hash()]);
     }
     let properties = model.properties.iter();
     let properties = properties.map(|p| (p.doc.name, p.kind, p.is_stable, model.fair_kinds(p)));

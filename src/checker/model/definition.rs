@@ -153,6 +153,8 @@ impl<M: Model + 'static> Definition<M> {
         schema.is_strict = self.is_strict;
         schema.has_selectors =
             !(self.weak.is_empty() && self.strong.is_empty() && self.groups.is_empty());
+        let is_actor_model = std::any::type_name::<M>().starts_with("stateright::actor::");
+        schema.could_memoize = is_actor_model && self.memoizer.is_none();
         schema.name.clone_from(&self.name);
         let stated = self.documentation.map(|stated| stated(model));
         let docs = stated.map(|stated| stated.iter().filter_map(Stated::doc).collect());

@@ -10,12 +10,15 @@ use super::{Checkable, DynModel, FairKinds, Kind, PropertyInfo, Typed};
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::Strength;
 use crate::search::fingerprint::Hashing;
-use crate::search::frontier::Detail;
+use crate::search::frontier::{Detail, Frontier};
 use crate::search::identifier::Identifier;
 use crate::search::liveness::Liveness;
+use crate::search::lookahead::Speculation;
+use crate::search::memo::{Memoized, ReloadedRows};
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
 use crate::search::properties::{CompiledProperties, Expectation};
+use crate::search::signature::{Sampler, Signer};
 
 /// The name of the invariant that the model neither panics nor is nondeterministic.
 pub(crate) const COMPUTABLE: &str = "every step can be computed";
@@ -83,6 +86,8 @@ pub(crate) struct Description<'a> {
     pub(crate) kinds: Kinds,
     pub(crate) notes: SharedNotes,
     pub(crate) states: Identifier,
+    /// Identifies the rows of a memoized search. They must not use up the exact comparisons of `states`, or vice versa.
+    pub(super) rows: Identifier,
     /// Numbers the keys of fairness constraints.
     pub(super) keys: Identifier,
     pub(super) action_numbers: ActionNumbers,
@@ -133,6 +138,7 @@ impl<'a> Description<'a> {
             kinds,
             notes: SharedNotes::default(),
             states: Identifier::new(options.hashing, options.is_exact, options.is_shared),
+            rows: Identifier::new(options.hashing, options.is_exact, options.is_shared),
             keys: Identifier::new(Hashing::default(), true, options.is_shared),
             action_numbers: ActionNumbers::new(),
             calls: AtomicUsize::new(0),
@@ -192,12 +198,41 @@ impl<'a> Description<'a> {
         }
     }
 
-    /// Returns a frontier for any backend.
+    /// Returns a frontier for any backend, memoized if possible.
     pub(crate) fn frontier(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
-        match self.has_pseudo_states() {
-            true => Box::new(Replayed::new(self, pool, detail)),
-            false => self.model.frontier(self, pool, detail),
+        match self.memoized(pool, detail) {
+            Some(rows) => Box::new(ReloadedRows::new(rows)),
+            None if self.has_pseudo_states() => Box::new(Replayed::new(self, pool, detail)),
+            None => self.model.frontier(self, pool, detail),
         }
+    }
+
+    /// Returns a depth-first frontier for a search in memory, if that is the fastest one.
+    pub(crate) fn lookahead<'s>(
+        &'s self,
+        pool: ThreadPool,
+        speculation: &'s Speculation,
+    ) -> Option<Box<dyn Frontier + 's>> {
+        if self.has_pseudo_states()
+            || self.options.hashing.is_wide
+            || self.memoized(pool, Detail::NewStates).is_some()
+        {
+            return None;
+        }
+        self.model.lookahead(self, pool, speculation)
+    }
+
+    /// Returns a signer that identifies states as [`Description::frontier`] does.
+    pub(crate) fn signer(&self) -> Box<dyn Signer + '_> {
+        let (compiled, is_exact) = (&self.compiled, self.options.is_exact);
+        match self.memoized(ThreadPool::ALONE, Detail::NewStates) {
+            Some(rows) => Box::new(Sampler::new(rows, compiled, is_exact)),
+            None => Box::new(Sampler::new(self, compiled, is_exact)),
+        }
+    }
+
+    fn memoized(&self, pool: ThreadPool, detail: Detail) -> Option<Memoized<'_>> {
+        (!self.has_pseudo_states()).then(|| self.model.memoized(self, pool, detail))?
     }
 
     fn has_pseudo_states(&self) -> bool {

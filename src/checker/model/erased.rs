@@ -14,7 +14,9 @@ use super::{Description, Settings};
 use crate::search::disk::Reloading;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::{Fingerprint, hash};
-use crate::search::frontier::Detail;
+use crate::search::frontier::{Detail, Frontier};
+use crate::search::lookahead::Speculation;
+use crate::search::memo::Memoized;
 use crate::search::pool::ThreadPool;
 
 /// A [`Model`] that the checker can search. Implemented for every model whose types meet these bounds.
@@ -70,13 +72,29 @@ pub(crate) trait DynModel: Send + Sync {
     /// Returns the sequence diagram of a path, if the model has its own.
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram>;
 
-    /// Returns a frontier that works on the model's own types, memoized if possible.
+    /// Returns a frontier that works on the model's own types.
     fn frontier<'a>(
         &'a self,
         of: &'a Description<'a>,
         pool: ThreadPool,
         detail: Detail,
     ) -> Box<dyn Reloading + 'a>;
+
+    /// Returns a frontier of rows, if the model has a memoized form.
+    fn memoized<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Option<Memoized<'a>>;
+
+    /// Returns a depth-first frontier for safety, unless the model is symmetric or has small states.
+    fn lookahead<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        speculation: &'a Speculation,
+    ) -> Option<Box<dyn Frontier + 'a>>;
 
     /// Runs stateright's breadth-first search on the model's own types.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]

@@ -11,6 +11,8 @@ pub(super) const MAX_PREDICATES: u32 = u64::BITS;
 /// The parts of a definition that do not mention the model's types.
 #[derive(Default)]
 pub(crate) struct Schema {
+    /// Whether this is an `ActorModel` that did not come through `Check::actors`.
+    pub(crate) could_memoize: bool,
     pub(crate) name: String,
     /// Why the model cannot be checked.
     pub(crate) mistake: Option<String>,

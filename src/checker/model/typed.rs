@@ -1,7 +1,7 @@
 //! The code that is compiled for each model: the search loop's view of it, and the erasure of its types.
 
 use std::any::Any;
-use std::mem::discriminant;
+use std::mem::{discriminant, needs_drop};
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
@@ -19,10 +19,12 @@ use super::{
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
 use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::{Detail, Listed, StateSpace};
+use crate::search::frontier::{Detail, Frontier, Listed, StateSpace};
 use crate::search::invalid::{in_model, refuse};
-use crate::search::memo::{Inspector, Memoized, ReloadedRows};
+use crate::search::lookahead::{Lookahead, Speculation};
+use crate::search::memo::{Inspector, Memoized};
 use crate::search::pool::ThreadPool;
+use crate::search::values::SMALL;
 
 /// A model with its definition.
 pub(crate) struct Typed<'a, M: Model> {
@@ -306,14 +308,36 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         pool: ThreadPool,
         detail: Detail,
     ) -> Box<dyn Reloading + 'a> {
+        Box::new(Replayed::new(self.space(of), pool, detail))
+    }
+
+    fn memoized<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        detail: Detail,
+    ) -> Option<Memoized<'a>> {
         let space = self.space(of);
-        let Some(Tabling(learner, machine)) = space.memoized() else {
-            return Box::new(Replayed::new(space, pool, detail));
-        };
+        let Tabling(learner, machine) = space.memoized()?;
         let (inspector, is_audited) = (Box::new(space), of.options.mode == Mode::Audited);
-        Box::new(ReloadedRows::new(Memoized::new(
-            learner, machine, inspector, &of.states, pool, detail, is_audited,
-        )))
+        Some(Memoized::new(
+            learner, machine, inspector, &of.rows, pool, detail, is_audited,
+        ))
+    }
+
+    fn lookahead<'a>(
+        &'a self,
+        of: &'a Description<'a>,
+        pool: ThreadPool,
+        speculation: &'a Speculation,
+    ) -> Option<Box<dyn Frontier + 'a>> {
+        let space = self.space(of);
+        // A layer of small values is compact already.
+        if const { !needs_drop::<M::State>() && size_of::<M::State>() <= SMALL } {
+            return None;
+        }
+        (!space.is_symmetric())
+            .then(|| Box::new(Lookahead::new(space, &of.compiled, pool, speculation)) as _)
     }
 
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
@@ -354,9 +378,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         }?;
         let machine = &mut tabling.1;
         machine.stutter = of.options.may_stop.then(|| of.kinds.pseudo());
-        machine.is_symmetric = initial(self.model)
-            .iter()
-            .any(|it| self.representative(it).is_some());
+        machine.is_symmetric = self.is_symmetric();
         // These predicates execute the steps out of a state.
         let deadlock = typed
             .schema
@@ -371,6 +393,12 @@ impl<'a, M: Searchable> Space<'a, M> {
             machine.opaque |= 1 << bit;
         }
         Some(tabling)
+    }
+
+    fn is_symmetric(self) -> bool {
+        initial(self.model)
+            .iter()
+            .any(|it| self.representative(it).is_some())
     }
 
     #[inline]

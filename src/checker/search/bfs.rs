@@ -39,6 +39,8 @@ pub(crate) struct Explored {
     /// Of each `always` the first state without, of each `sometimes` the first state with it, and of each
     /// `leads_to` the first state that triggers it.
     pub(crate) found: Vec<Option<u32>>,
+    /// See [`Frontier::ahead`].
+    pub(crate) ahead: usize,
     pub(crate) transitions: u64,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
@@ -61,6 +63,7 @@ impl Explored {
             instances: Vec::new(),
             bits: Kept::of(compiled.live()),
             found: vec![None; compiled.claims.len()],
+            ahead: 0,
             transitions: 0,
             cut: 0,
             actions: vec![0; compiled.kinds],
@@ -217,7 +220,7 @@ impl Search<'_> {
         let mut fresh = Vec::with_capacity(block.len());
         let mut inserted = self.insert(block).into_iter();
         for steps in block {
-            let mut new = Vec::with_capacity(steps.unknown.len());
+            let mut new = Vec::with_capacity(steps.places.len());
             if stop.is_none() {
                 let first = self.explored.states();
                 let inserted = inserted.next();
@@ -240,6 +243,7 @@ impl Search<'_> {
                 state += 1;
             }
         }
+        self.explored.ahead = frontier.ahead();
         if let Some(stop) = stop.or_else(|| self.setting.clock.memory().stop()) {
             return Err(stop);
         }
@@ -283,7 +287,7 @@ impl Search<'_> {
         let mut full = None;
         // The state that the steps leave, and its first one.
         let (mut parent, mut begun) = (0, 0);
-        for (at, (fingerprint, place)) in steps.unknown.iter().zip(&steps.places).enumerate() {
+        for (at, place) in steps.places.iter().enumerate() {
             while *place >= begun + steps.counts[parent] {
                 begun += steps.counts[parent];
                 parent += 1;
@@ -291,7 +295,10 @@ impl Search<'_> {
             }
             let is_new = if let Some(inserted) = inserted {
                 inserted[at]
+            } else if steps.are_new {
+                true
             } else {
+                let fingerprint = &steps.unknown[at];
                 let is_full = explored.visited.len() >= self.max_states;
                 if is_full && explored.visited.find(*fingerprint) == UNKNOWN {
                     full = Some(*place as usize);
@@ -331,7 +338,7 @@ impl Search<'_> {
             steps.kinds.truncate(full);
             *steps = std::mem::take(steps).tally();
         }
-        explored.transitions += steps.kinds.len() as u64;
+        explored.transitions += steps.tally.iter().sum::<u64>();
         explored.cut += steps.cut;
         for (all, of_these) in explored.actions.iter_mut().zip(&steps.tally) {
             *all += of_these;

@@ -40,9 +40,7 @@ impl Edges {
     pub(crate) fn push_row(&mut self, targets: &[u32], labels: &[u32]) {
         let mut last = self.rows();
         for (target, label) in targets.iter().zip(labels) {
-            let difference = target.wrapping_sub(last) as i32;
-            let zigzag = ((difference << 1) ^ (difference >> 31)) as u32;
-            push_varint(&mut self.bytes, zigzag.into());
+            push_varint(&mut self.bytes, zigzag(*target, last).into());
             push_varint(&mut self.bytes, (*label).into());
             last = *target;
         }
@@ -89,6 +87,33 @@ pub(super) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     bytes.push(number as u8);
 }
 
+/// Removes a number in LEB128 from the front.
+#[inline]
+pub(super) fn pop_varint(bytes: &mut &[u8]) -> Option<u64> {
+    let (mut number, mut shift) = (0, 0);
+    loop {
+        let byte = bytes.split_off_first()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        shift += 7;
+        if byte & 0x80 == 0 {
+            return Some(number);
+        }
+    }
+}
+
+/// Encodes the difference of an id from `base`, so that near ids give small numbers.
+#[inline]
+pub(super) fn zigzag(id: u32, base: u32) -> u32 {
+    let difference = id.wrapping_sub(base) as i32;
+    ((difference << 1) ^ (difference >> 31)) as u32
+}
+
+#[inline]
+pub(super) fn unzigzag(encoded: u64, base: u32) -> u32 {
+    let encoded = encoded as u32;
+    base.wrapping_add((encoded >> 1) ^ (encoded & 1).wrapping_neg())
+}
+
 /// What is left of the steps out of a state.
 #[derive(Clone, Copy)]
 pub(crate) struct Row<'a> {
@@ -96,29 +121,12 @@ pub(crate) struct Row<'a> {
     last: u32,
 }
 
-impl Row<'_> {
-    fn number(&mut self) -> Option<u32> {
-        let (mut number, mut shift) = (0, 0);
-        loop {
-            let (byte, rest) = self.bytes.split_first()?;
-            self.bytes = rest;
-            number |= u32::from(byte & 0x7f) << shift;
-            shift += 7;
-            if byte & 0x80 == 0 {
-                return Some(number);
-            }
-        }
-    }
-}
-
 impl Iterator for Row<'_> {
     type Item = Edge;
 
     fn next(&mut self) -> Option<Edge> {
-        let folded = self.number()?;
-        let difference = (folded >> 1) ^ (folded & 1).wrapping_neg();
-        self.last = self.last.wrapping_add(difference);
-        let label = self.number()?;
+        self.last = unzigzag(pop_varint(&mut self.bytes)?, self.last);
+        let label = pop_varint(&mut self.bytes)? as u32;
         Some(Edge {
             target: self.last,
             label,

@@ -77,6 +77,10 @@ impl Labels {
         instance.map_or(PLAIN, |instance| self.0.insert_full(instance).0 as u32 + 1)
     }
 
+    pub(crate) fn instance(&self, label: u32) -> Option<&Instance> {
+        self.0.get_index(label.checked_sub(1)? as usize)
+    }
+
     /// Returns the instance of each label.
     pub(crate) fn instances(&self) -> Vec<Option<Instance>> {
         let labelled = self.0.iter().cloned().map(Some);

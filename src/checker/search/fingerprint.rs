@@ -29,11 +29,26 @@ impl Hashing {
         let mut hasher = BlockHasher {
             block: [0; BLOCK],
             len: 0,
-            // XXH3 only adds the seed to its key, so small seeds would give closely related functions.
-            seed: self.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15),
+            seed: self.spread_seed(),
         };
         value.hash(&mut hasher);
-        let hash = hasher.digest();
+        self.truncate(hasher.digest())
+    }
+
+    /// Returns the fingerprint of a value that is already encoded.
+    #[inline(always)]
+    pub(crate) fn of_bytes(self, bytes: &[u8]) -> Fingerprint {
+        self.truncate(xxh3_128_with_seed(bytes, self.spread_seed()))
+    }
+
+    /// XXH3 only adds the seed to its key, so small seeds would give closely related functions.
+    #[inline(always)]
+    fn spread_seed(self) -> u64 {
+        self.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    }
+
+    #[inline(always)]
+    fn truncate(self, hash: u128) -> Fingerprint {
         let high = ((hash >> 64) as u64).max(1);
         Fingerprint {
             low: hash as u64,

@@ -72,6 +72,11 @@ pub(crate) trait Frontier {
     /// nothing is asked any more.
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
 
+    /// Returns how many states the frontier has found but not yet reported.
+    fn ahead(&self) -> usize {
+        0
+    }
+
     /// What each label stands for.
     fn instances(&mut self) -> Vec<Option<Instance>>;
 }
@@ -89,10 +94,13 @@ pub(crate) struct Steps {
     pub(crate) labels: Vec<u32>,
     /// The id of the state that each step leads to, or [`UNKNOWN`]; empty unless somebody asks for it.
     pub(crate) targets: Vec<u32>,
-    /// Fingerprints of the unknown targets.
+    /// Fingerprints of the targets that may be new.
     pub(crate) unknown: Vec<Fingerprint>,
     /// Which steps lead to these.
     pub(crate) places: Vec<u32>,
+    /// Whether `places` are exactly the steps to new states. The frontier has its own visited set then, and `kinds` and
+    /// `unknown` are empty.
+    pub(crate) are_new: bool,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
     /// Whether these are the ways to the initial states.

@@ -5,10 +5,11 @@
 
 use std::any::{Any, TypeId};
 use std::borrow::Borrow;
+use std::collections::hash_map::Entry;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{OnceLock, PoisonError, RwLock};
 
 use foldhash::HashMap;
@@ -37,6 +38,8 @@ pub struct Identifier {
     /// A fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
     kept: RwLock<HashMap<Fingerprint, Box<dyn Kept>>>,
+    /// The number of values that were ever kept.
+    count: AtomicUsize,
     collision: OnceLock<String>,
 }
 
@@ -60,8 +63,8 @@ impl<S: PartialEq + Debug + ToOwned<Owned: Kept> + ?Sized> Probe for &S {
     }
 }
 
-/// Unwinds a search whose sample had a collision: states outside the sample may have been merged.
-struct Restart;
+/// Unwinds a search that must begin again. After a collision, states outside the sample may have been merged.
+pub(super) struct Restart;
 
 impl Identifier {
     pub(crate) fn new(hashing: Hashing, is_exact: bool, is_shared: bool) -> Self {
@@ -79,7 +82,15 @@ impl Identifier {
     where
         S: Hash + PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
     {
-        let mut fingerprint = self.hashing.fingerprint(state);
+        self.identify_hashed(self.hashing.fingerprint(state), state)
+    }
+
+    /// As [`Identifier::identify`], given a hash that was computed with [`Identifier::hashing`].
+    #[inline(always)]
+    pub(super) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
+    where
+        S: PartialEq + Debug + ToOwned<Owned: Any + Debug + Send + Sync> + ?Sized,
+    {
         if has(Defect::MergedStates) {
             fingerprint.low <<= 56;
         } else if fingerprint.low & self.mask.load(Ordering::Relaxed) == 0 {
@@ -102,9 +113,13 @@ impl Identifier {
         self.collision.get().map(String::as_str)
     }
 
-    /// Returns the hash function if other runs or processes rely on the fingerprints.
-    pub(super) fn shared_hashing(&self) -> Option<Hashing> {
-        self.is_shared.then_some(self.hashing)
+    pub(super) fn hashing(&self) -> Hashing {
+        self.hashing
+    }
+
+    /// Returns whether other runs or processes rely on the fingerprints.
+    pub(super) fn is_shared(&self) -> bool {
+        self.is_shared
     }
 
     pub(crate) fn is_exact(&self) -> bool {
@@ -133,14 +148,18 @@ impl Identifier {
     /// Returns false if another thread took the fingerprint first.
     fn insert(&self, fingerprint: Fingerprint, value: Box<dyn Kept>) -> bool {
         let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
-        let before = table.len();
-        table.entry(fingerprint).or_insert(value);
-        if table.len() > SMALL_SPACE && !self.is_exact() {
-            let halvings = (table.len() - SMALL_SPACE) / SAMPLES;
-            self.mask
-                .store((FIRST_INTERVAL << halvings) - 1, Ordering::Relaxed);
+        let Entry::Vacant(entry) = table.entry(fingerprint) else {
+            return false;
+        };
+        entry.insert(value);
+        let count = self.count.fetch_add(1, Ordering::Relaxed) + 1;
+        if count > SMALL_SPACE && !self.is_exact() {
+            let mask = (FIRST_INTERVAL << ((count - SMALL_SPACE) / SAMPLES)) - 1;
+            if self.mask.swap(mask, Ordering::Relaxed) != mask {
+                table.retain(|fingerprint, _| fingerprint.low & mask == 0);
+            }
         }
-        table.len() > before
+        true
     }
 
     fn collide(&self, one: &dyn Debug, other: &dyn Debug) {
@@ -164,7 +183,7 @@ pub(super) fn refuse_collision(both: &str) -> ! {
     ))
 }
 
-/// Runs `search`, and runs it again if an [`Identifier`] became exact after it had skipped states.
+/// Runs `search`, and runs it again after a [`Restart`].
 pub(crate) fn restarting<T>(search: impl Fn() -> T) -> T {
     loop {
         match catch_unwind(AssertUnwindSafe(&search)) {

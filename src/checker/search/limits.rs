@@ -90,6 +90,8 @@ pub enum Notice {
     Invalid(String),
     /// The reason for a verdict that no counterexample explains.
     Reason { property: String, why: String },
+    /// Advice on how to make the check faster.
+    Hint(String),
 }
 
 impl fmt::Display for Notice {
@@ -106,6 +108,7 @@ impl fmt::Display for Notice {
                 f,
                 "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"
             ),
+            Notice::Hint(advice) => write!(f, "hint: {advice}"),
             Notice::Invalid(why) => write!(f, "error: {why}"),
             Notice::Reason { property, why } => write!(f, "{property}: {why}"),
         }
@@ -170,6 +173,12 @@ impl<'a> Clock<'a> {
             Some(deadline) if Instant::now() >= deadline => Some(Stop::Time),
             _ => None,
         }
+    }
+
+    /// Returns whether half of the time or of the memory is used.
+    pub(crate) fn is_half_spent(&self) -> bool {
+        let is_late = |deadline: Instant| self.elapsed() * 2 >= deadline - self.started;
+        self.deadline.is_some_and(is_late) || self.memory().is_half_spent()
     }
 
     /// Fails after the timeout or an interrupt.

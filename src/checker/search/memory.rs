@@ -51,6 +51,10 @@ impl Memory {
         self.most.is_some()
     }
 
+    pub(crate) fn is_half_spent(&self) -> bool {
+        self.most.is_some_and(|most| self.bytes >= most / 2)
+    }
+
     /// What the process has now.
     pub(crate) fn look(&mut self) -> usize {
         let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);

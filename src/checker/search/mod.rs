@@ -26,6 +26,7 @@ pub(crate) mod identifier;
 pub(crate) mod invalid;
 pub(crate) mod limits;
 pub(crate) mod liveness;
+pub(crate) mod lookahead;
 pub(crate) mod memo;
 pub(crate) mod memory;
 pub(crate) mod notes;

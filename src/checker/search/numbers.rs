@@ -1,96 +1,134 @@
-//! A table from 64 bits to a number, in one row of memory.
+//! A hash table from 64-bit keys to numbers, in which most lookups read one cache line.
 
 /// No number.
 pub(crate) const NONE: u32 = u32::MAX;
 
-const FREE: [u32; 3] = [0, 0, NONE];
+const SLOTS: usize = 5;
 
-/// Numbers by keys whose high bits are as good as random. With linear probing, ordered by the keys:
-/// who looks for one finds it in the first place or next to it.
+/// Numbers by keys that are as good as random. Buckets are probed linearly.
 #[derive(Default)]
 pub(crate) struct Numbers {
-    /// Key in two halves, and number. Half a word less than an aligned key would take.
-    slots: Vec<[u32; 3]>,
+    buckets: Vec<Bucket>,
     len: usize,
 }
 
+#[derive(Clone, Copy)]
+#[repr(align(64))]
+struct Bucket {
+    keys: [u64; SLOTS],
+    numbers: [u32; SLOTS],
+    len: u16,
+    /// A Bloom filter of the keys that went on to the next bucket.
+    overflow: u16,
+}
+
+impl Bucket {
+    const EMPTY: Bucket = Bucket {
+        keys: [0; SLOTS],
+        numbers: [NONE; SLOTS],
+        len: 0,
+        overflow: 0,
+    };
+
+    /// Compares all slots, because a branch on each would be unpredictable.
+    #[inline(always)]
+    fn get(&self, key: u64) -> u32 {
+        let matches = (0..SLOTS).map(|slot| u32::from(self.keys[slot] == key) << slot);
+        let slot = matches.sum::<u32>().trailing_zeros() as usize;
+        self.numbers.get(slot).copied().unwrap_or(NONE)
+    }
+}
+
+/// The lowest bits of a key choose among several tables, and the highest ones a bucket.
+#[inline(always)]
+fn overflow_bit(key: u64) -> u16 {
+    1 << (key >> 8 & 15)
+}
+
 impl Numbers {
-    fn place(key: u64, size: usize) -> usize {
-        ((u128::from(key) * size as u128) >> 64) as usize
+    #[inline(always)]
+    fn home(&self, key: u64) -> usize {
+        ((u128::from(key) * self.buckets.len() as u128) >> 64) as usize
     }
 
-    /// What stands where a key is looked for first.
-    pub(crate) fn first(&self, key: u64) -> First {
-        let place = Self::place(key, self.slots.len());
-        First(self.slots.get(place).copied().unwrap_or(FREE))
-    }
-
-    /// Where a key is, or where it belongs.
-    fn slot(&self, key: u64) -> usize {
-        let (low, high) = (key as u32, (key >> 32) as u32);
-        let mut place = Self::place(key, self.slots.len());
-        loop {
-            let slot = self.slots[place];
-            if slot[2] == NONE || (slot[0] == low && slot[1] == high) {
-                return place;
-            }
-            place += 1;
-            if place == self.slots.len() {
-                place = 0;
-            }
+    #[inline(always)]
+    fn after(&self, bucket: usize) -> usize {
+        if bucket + 1 < self.buckets.len() {
+            bucket + 1
+        } else {
+            0
         }
     }
 
-    /// The number of a key, or [`NONE`].
+    /// Loads the bucket of a key. See [`prefetch`].
+    #[inline(always)]
+    pub(crate) fn touch(&self, key: u64) -> u32 {
+        self.buckets
+            .get(self.home(key))
+            .map_or(0, |it| it.len.into())
+    }
+
+    /// Returns the number of a key, or [`NONE`].
+    #[inline]
     pub(crate) fn get(&self, key: u64) -> u32 {
-        if self.slots.is_empty() {
-            return NONE;
+        let mut at = self.home(key);
+        while let Some(bucket) = self.buckets.get(at) {
+            let number = bucket.get(key);
+            if number != NONE || bucket.overflow & overflow_bit(key) == 0 {
+                return number;
+            }
+            at = self.after(at);
         }
-        self.slots[self.slot(key)][2]
+        NONE
     }
 
-    /// The number of a key; if it has none, this one from now on. Of a hundred slots at most `full` are
-    /// taken.
+    /// Returns the number of a key, which is `number` if it had none. `full` is the maximum load in percent.
+    #[inline]
     pub(crate) fn get_or_insert(&mut self, key: u64, number: u32, full: usize) -> u32 {
-        if self.len * 100 >= self.slots.len() * full {
+        let known = self.get(key);
+        if known != NONE {
+            return known;
+        }
+        self.insert(key, number, full);
+        number
+    }
+
+    /// Adds a key that has no number.
+    #[inline]
+    pub(crate) fn insert(&mut self, key: u64, number: u32, full: usize) {
+        self.len += 1;
+        if self.len * 100 > self.buckets.len() * SLOTS * full {
             self.grow();
         }
-        let slot = self.slot(key);
-        let slot = &mut self.slots[slot];
-        if slot[2] == NONE {
-            *slot = [key as u32, (key >> 32) as u32, number];
-            self.len += 1;
-        }
-        slot[2]
+        self.place(key, number);
     }
 
+    #[inline(always)]
+    fn place(&mut self, key: u64, number: u32) {
+        let mut at = self.home(key);
+        while usize::from(self.buckets[at].len) == SLOTS {
+            self.buckets[at].overflow |= overflow_bit(key);
+            at = self.after(at);
+        }
+        let bucket = &mut self.buckets[at];
+        let slot = usize::from(bucket.len);
+        (bucket.keys[slot], bucket.numbers[slot]) = (key, number);
+        bucket.len += 1;
+    }
+
+    #[cold]
     fn grow(&mut self) {
-        let size = (self.slots.len() * 3 / 2).max(16);
-        let slots = std::mem::replace(&mut self.slots, vec![FREE; size]);
-        for slot in slots.into_iter().filter(|slot| slot[2] != NONE) {
-            let key = u64::from(slot[0]) | u64::from(slot[1]) << 32;
-            let place = self.slot(key);
-            self.slots[place] = slot;
+        let size = (self.buckets.len() * 3 / 2).max(4);
+        for bucket in std::mem::replace(&mut self.buckets, vec![Bucket::EMPTY; size]) {
+            for slot in 0..usize::from(bucket.len) {
+                self.place(bucket.keys[slot], bucket.numbers[slot]);
+            }
         }
     }
 }
 
-/// A slot that was loaded and not yet looked at.
-#[derive(Clone, Copy)]
-pub(crate) struct First([u32; 3]);
-
-impl First {
-    pub(crate) const NOTHING: First = First(FREE);
-
-    /// Whatever number stands there.
-    pub(crate) fn number(self) -> u32 {
-        self.0[2]
-    }
-
-    /// The number of `key` if it is settled by this slot alone: that, or [`NONE`].
-    pub(crate) fn get(self, key: u64) -> Option<u32> {
-        let [low, high, number] = self.0;
-        let is_it = low == key as u32 && high == (key >> 32) as u32;
-        (is_it || number == NONE).then_some(number)
-    }
+/// Performs independent loads, so that their cache misses overlap and the code that needs the values finds them cached.
+#[inline(always)]
+pub(crate) fn prefetch(loads: impl Iterator<Item = u32>) {
+    std::hint::black_box(loads.fold(0, |all, value| all ^ value));
 }

@@ -86,13 +86,15 @@ impl Reports {
         }
         self.last = elapsed;
         let progress = Progress {
-            states: explored.states(),
+            states: explored.states() + explored.ahead,
             transitions: explored.transitions,
             depth: explored.depth(),
             queue,
             elapsed,
         };
-        let Some((growth, states)) = extrapolate(&explored.layers) else {
+        // Layers say little about a space that is mostly explored depth first.
+        let Some((growth, states)) = extrapolate(&explored.layers).filter(|_| explored.ahead == 0)
+        else {
             return observer.progress(&progress);
         };
         let found = progress.states;

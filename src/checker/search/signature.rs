@@ -10,7 +10,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use serde::{Deserialize, Serialize};
 
 use super::bfs::Explored;
-use super::fingerprint::hash;
+use super::fairness::Instance;
+use super::fingerprint::{Fingerprint, hash};
 use super::frontier::StateSpace;
 use super::identifier::SMALL_SPACE;
 use super::invalid::{panic_message, refusal};
@@ -51,8 +52,49 @@ pub(crate) trait Signer {
     fn sign(&mut self, explored: &Explored, clock: Option<&Clock<'_>>) -> Result<Signature, Stop>;
 }
 
+/// The kind and the instance of an action, the fingerprint of its target, and the target.
+pub(crate) type Transition<S> = ((u16, Option<Instance>), Fingerprint, S);
+
+/// A model whose states can be computed one by one.
+pub(crate) trait Sampled {
+    type State;
+
+    fn initial_states(&mut self) -> Vec<Self::State>;
+
+    /// Also returns the number of transitions that the boundary cut off.
+    fn transitions(&mut self, state: &Self::State) -> (Vec<Transition<Self::State>>, u64);
+
+    fn fingerprint_of(&mut self, state: &Self::State) -> Fingerprint;
+
+    fn predicates(&mut self, state: &Self::State, open: u64) -> u64;
+}
+
+impl<M: StateSpace> Sampled for M {
+    type State = M::State;
+
+    fn initial_states(&mut self) -> Vec<M::State> {
+        self.initial()
+    }
+
+    fn transitions(&mut self, state: &M::State) -> (Vec<Transition<M::State>>, u64) {
+        let mut all = Vec::new();
+        let cut = self.steps(state, &mut Vec::new(), |action, next| {
+            all.push((self.classify(state, action), self.fingerprint(&next), next));
+        });
+        (all, cut)
+    }
+
+    fn fingerprint_of(&mut self, state: &M::State) -> Fingerprint {
+        self.fingerprint(state)
+    }
+
+    fn predicates(&mut self, state: &M::State, open: u64) -> u64 {
+        self.evaluate(state, open)
+    }
+}
+
 /// Computes the sampled states again along the spanning tree.
-pub(crate) struct Sampler<'a, M: StateSpace> {
+pub(crate) struct Sampler<'a, M: Sampled> {
     space: M,
     compiled: &'a CompiledProperties,
     /// All ids below this one are in the sample.
@@ -64,9 +106,9 @@ pub(crate) struct Sampler<'a, M: StateSpace> {
 }
 
 /// The successors of a state, without those that were reached before and so are not its children.
-type Successors<M> = Vec<Option<<M as StateSpace>::State>>;
+type Successors<M> = Vec<Option<<M as Sampled>::State>>;
 
-impl<'a, M: StateSpace> Sampler<'a, M> {
+impl<'a, M: Sampled> Sampler<'a, M> {
     pub(crate) fn new(space: M, compiled: &'a CompiledProperties, is_exact: bool) -> Self {
         Sampler {
             space,
@@ -98,15 +140,20 @@ impl<'a, M: StateSpace> Sampler<'a, M> {
     }
 
     /// Returns the successors of a state, and a hash of its behavior.
-    fn expand(&self, state: &M::State, open: u64, seen: &mut Visited) -> (Successors<M>, u64) {
-        let (space, mut successors, mut steps) = (self.space, Vec::new(), Vec::new());
+    fn expand(
+        space: &mut M,
+        state: &M::State,
+        open: u64,
+        seen: &mut Visited,
+    ) -> (Successors<M>, u64) {
+        let mut successors = Vec::new();
         let behavior = catch_unwind(AssertUnwindSafe(|| {
-            let cut = space.steps(state, &mut Vec::new(), |action, next| {
-                let fingerprint = space.fingerprint(&next);
-                steps.push((space.classify(state, action), fingerprint));
+            let ((transitions, cut), mut steps) = (space.transitions(state), Vec::new());
+            for (action, fingerprint, next) in transitions {
+                steps.push((action, fingerprint));
                 successors.push(seen.insert(fingerprint).1.then_some(next));
-            });
-            hash(&(steps, cut, space.evaluate(state, open) & open))
+            }
+            hash(&(steps, cut, space.predicates(state, open) & open))
         }));
         match behavior {
             Err(panic) if refusal(&panic_message(&*panic)).is_some() => resume_unwind(panic),
@@ -116,11 +163,11 @@ impl<'a, M: StateSpace> Sampler<'a, M> {
     }
 }
 
-impl<M: StateSpace> Signer for Sampler<'_, M> {
+impl<M: Sampled> Signer for Sampler<'_, M> {
     fn sign(&mut self, explored: &Explored, clock: Option<&Clock<'_>>) -> Result<Signature, Stop> {
         let (tree, sample) = (&explored.ancestry, self.sample(explored));
         tree.index(&mut self.index);
-        let initial = || self.space.initial().into_iter().map(Some).collect();
+        let initial = || self.space.initial_states().into_iter().map(Some).collect();
         self.successors.entry(None).or_insert_with(initial);
         let mut needed = BTreeSet::new();
         for id in &sample {
@@ -148,11 +195,11 @@ impl<M: StateSpace> Signer for Sampler<'_, M> {
                 .iter()
                 .map(|found| found.filter(|at| *at < id));
             let open = self.compiled.open(&Vec::from_iter(earlier));
-            let (successors, behavior) = self.expand(state, open, &mut seen);
+            let (successors, behavior) = Self::expand(&mut self.space, state, open, &mut seen);
             if sample.contains(&id) {
                 signature.states = signature
                     .states
-                    .wrapping_add(self.space.fingerprint(state).low);
+                    .wrapping_add(self.space.fingerprint_of(state).low);
                 signature.behavior = signature.behavior.wrapping_add(hash(&(id, behavior)));
             }
             self.successors.insert(Some(id), successors);

@@ -24,7 +24,7 @@ const PIECE: usize = 64;
 /// Successors that are looked up together, if they are small: it takes longer to put a large one aside
 /// than to wait for the memory where it is looked up.
 const BATCH: usize = 256;
-const SMALL: usize = 64;
+pub(crate) const SMALL: usize = 64;
 /// Successors that are remembered: as many as stay at hand. Most steps lead where others just led.
 const RECENT: usize = 1 << 15;
 /// States between two looks at the clock.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::fingerprint::Fingerprint;
-use super::numbers::{First, NONE, Numbers};
+use super::numbers::{NONE, Numbers, prefetch};
 use super::pool::ThreadPool;
 
 /// Ids are `u32` with one value to spare.
@@ -18,7 +18,7 @@ pub(crate) const UNKNOWN: u32 = NONE;
 /// The set is divided by the low bits of the fingerprints, so that it grows part by part: what it
 /// takes is never much more than what it holds.
 pub(crate) struct Visited {
-    parts: Vec<Numbers>,
+    parts: Box<[Numbers; PARTS]>,
     len: usize,
     /// For 128-bit fingerprints: the high half by id, and the ids of states whose low half was already taken.
     high: Vec<u64>,
@@ -28,15 +28,15 @@ pub(crate) struct Visited {
 const PARTS: usize = 64;
 
 /// Of a hundred slots so many are taken at most.
-const FULL: usize = 85;
+pub(super) const FULL: usize = 85;
 
 /// States that are looked for together: their loads do not wait for each other.
-const AT_ONCE: usize = 16;
+const AT_ONCE: usize = 128;
 
 impl Default for Visited {
     fn default() -> Self {
         Visited {
-            parts: (0..PARTS).map(|_| Numbers::default()).collect(),
+            parts: Box::new(std::array::from_fn(|_| Numbers::default())),
             len: 0,
             high: Vec::new(),
             overflow: HashMap::new(),
@@ -52,27 +52,18 @@ impl Visited {
     /// Writes the id of each state, or [`UNKNOWN`].
     pub(crate) fn find_all(&self, fingerprints: &[Fingerprint], ids: &mut Vec<u32>) {
         for few in fingerprints.chunks(AT_ONCE) {
-            let mut first = [First::NOTHING; AT_ONCE];
-            for (first, fingerprint) in first.iter_mut().zip(few) {
-                *first = self.part(*fingerprint).first(fingerprint.low);
-            }
-            ids.extend(few.iter().zip(first).map(|(fingerprint, first)| {
-                let settled = first.get(fingerprint.low).filter(|_| fingerprint.high == 0);
-                settled.unwrap_or_else(|| self.find(*fingerprint))
-            }));
+            self.fetch(few);
+            ids.extend(few.iter().map(|fingerprint| self.find(*fingerprint)));
         }
     }
 
-    /// Has the memory at hand where these states are or belong: it is loaded all at once, while who
-    /// inserts one after the other would wait for each.
+    /// Loads the buckets of these states into the cache.
     pub(crate) fn fetch(&self, fingerprints: &[Fingerprint]) {
-        let first =
-            |fingerprint: &Fingerprint| self.part(*fingerprint).first(fingerprint.low).number();
-        let numbers = fingerprints.iter().map(first);
-        std::hint::black_box(numbers.fold(0, |all, number| all ^ number));
+        prefetch(fingerprints.iter().map(|it| self.part(*it).touch(it.low)));
     }
 
     /// The id of a state, and whether it is new: then it has the next one.
+    #[inline]
     pub(crate) fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
         debug_assert!(self.len <= MAX_STATES);
         let next = self.len as u32;
@@ -114,12 +105,8 @@ impl Visited {
                     count += usize::from(part(key.low) < parts.len());
                 }
                 let own = &own[..count];
-                // As in `fetch`.
-                let numbers = own.iter().map(|at| {
-                    let key = list[*at].low;
-                    parts[part(key)].first(key).number()
-                });
-                std::hint::black_box(numbers.fold(0, |all, number| all ^ number));
+                let keys = own.iter().map(|at| list[*at].low);
+                prefetch(keys.map(|key| parts[part(key)].touch(key)));
                 for at in own {
                     let key = list[*at].low;
                     if parts[part(key)].get_or_insert(key, next, FULL) == next {
@@ -137,6 +124,7 @@ impl Visited {
     }
 
     /// The id of a state, or [`UNKNOWN`].
+    #[inline]
     pub(crate) fn find(&self, fingerprint: Fingerprint) -> u32 {
         let id = self.part(fingerprint).get(fingerprint.low);
         match fingerprint.high != 0 && self.differs(id, fingerprint) {

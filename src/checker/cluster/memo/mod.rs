@@ -301,15 +301,13 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
         self.events.push(event);
         let (kind, label) = self.kind_and_label(action, machine);
-        let added = machine.add_move(&Move {
+        machine.add_move(&Move {
             kind,
             label,
             rank: 0,
             changes: &changes,
             later,
-        });
-        assert_eq!(added, number, "moves and events have the same numbers");
-        added
+        })
     }
 
     fn kind_and_label(&self, action: &Action<P>, machine: &mut Machine) -> (u16, u32) {

@@ -12,7 +12,7 @@ use super::{gossip, run, stable, threads};
 use crate::checker::{Checkable, Limits, Outcome, Process, SearchError, Stop, check_distributed};
 
 /// Does `work` for each process at once.
-pub(super) fn together<R: Send>(
+pub(crate) fn together<R: Send>(
     processes: &[Process],
     work: impl Fn(usize, &Process) -> R + Sync,
 ) -> Vec<R> {

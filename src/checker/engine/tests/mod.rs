@@ -14,6 +14,7 @@ mod gossip;
 mod graph;
 mod limits;
 mod line;
+mod lookahead;
 mod oracle;
 mod random;
 mod records;
@@ -22,6 +23,8 @@ mod soundness;
 mod two_phase;
 
 use serde_json::Value;
+
+pub(crate) use distributed::together;
 
 use crate::checker::{
     Checkable, Counterexample, Job, Limits, Outcome, PropertyVerdict, Rerun, RerunVerdict, Verdict,

@@ -47,15 +47,17 @@ impl Digests {
         }
     }
 
-    /// Replaces `words` by the hashes of a row's parts.
-    #[inline]
-    pub(super) fn of(&self, row: &[u32], words: &mut Vec<u64>) {
-        let parts = self.parts.iter().zip(row);
-        let digests = parts.map(|(part, value)| &part.digests[*value as usize]);
-        words.clear();
-        words.extend(digests.clone().map(|digest| digest.low));
-        if self.hashing.is_wide {
-            words.extend(digests.map(|digest| digest.high));
+    /// Appends the hashes of the parts of some rows.
+    pub(super) fn encode(&self, rows: &[u32], bytes: &mut Vec<u8>) {
+        bytes.reserve(rows.len() * self.hashing.bits() as usize / 8);
+        for row in rows.chunks_exact(self.parts.len()) {
+            for (part, value) in self.parts.iter().zip(row) {
+                let digest = part.digests[*value as usize];
+                bytes.extend_from_slice(&digest.low.to_le_bytes());
+                if self.hashing.is_wide {
+                    bytes.extend_from_slice(&digest.high.to_le_bytes());
+                }
+            }
         }
     }
 }

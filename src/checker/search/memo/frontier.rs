@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use super::digests::Digests;
-use super::worker::{Context, Cursor, Expanded, Piece, Worker};
+use super::expanded::{Expanded, Piece};
+use super::worker::{Context, Worker};
 use super::{Inspector, Learner, Machine, Missing};
 use crate::search::audit;
 use crate::search::fairness::Instance;
@@ -22,7 +23,7 @@ pub(crate) struct Memoized<'a> {
     pub(super) model: MemoizedModel<'a>,
     pool: ThreadPool,
     detail: Detail,
-    workers: Vec<Worker>,
+    pub(super) workers: Vec<Worker>,
     pub(super) layer: VecDeque<Piece>,
     pub(super) next: VecDeque<Piece>,
     /// The number of states that `next` may still take. Later ones are dropped.
@@ -59,18 +60,13 @@ impl MemoizedModel<'_> {
         }
     }
 
-    /// Adds the steps of the states that had a miss.
+    /// Learns whatever the expansion of a piece missed.
     fn complete(&mut self, expanded: &mut Expanded) {
-        let (width, mut cursor) = (self.width, Cursor::default());
-        for state in std::mem::take(&mut expanded.missing) {
-            let start = expanded.steps();
-            cursor.reset();
-            self.learn(|machine| expanded.push(state, machine, width, &mut cursor));
-            expanded.spans[state] = start..expanded.steps();
-        }
+        let width = self.width;
+        self.learn(|machine| expanded.complete(machine, width));
     }
 
-    fn context(&mut self) -> Context<'_> {
+    pub(super) fn context(&mut self) -> Context<'_> {
         let decoder = self.learner.decoder();
         if let Some(digests) = &mut self.digests {
             digests.update(decoder);
@@ -81,6 +77,7 @@ impl MemoizedModel<'_> {
             inspector: &*self.inspector,
             identifier: self.identifier,
             digests: self.digests.as_ref(),
+            checks_boundary: self.machine.is_bounded,
             width: self.width,
         }
     }
@@ -98,10 +95,9 @@ impl<'a> Memoized<'a> {
     ) -> Self {
         let width = learner.width();
         // The fingerprint of a representative is computed from its contents anyway.
-        let hashing = identifier.shared_hashing();
-        let hashing = hashing.filter(|_| !machine.is_symmetric);
+        let needs_digests = identifier.is_shared() && !machine.is_symmetric;
         let model = MemoizedModel {
-            digests: hashing.map(|hashing| Digests::new(hashing, width)),
+            digests: needs_digests.then(|| Digests::new(identifier.hashing(), width)),
             machine,
             learner,
             inspector,
@@ -131,29 +127,51 @@ impl<'a> Memoized<'a> {
         }
     }
 
-    /// Returns the successors of a state within the boundary or, without a state, the initial states.
-    pub(super) fn successors(&mut self, row: Option<&[u32]>) -> Vec<u32> {
+    /// Returns the steps out of a state or, without a state, only the initial states as targets.
+    pub(super) fn expand_one(&mut self, row: Option<&[u32]>) -> Expanded {
         let (model, mut expanded) = (&mut self.model, Expanded::default());
         if let Some(row) = row {
             let (rows, bits) = (row.to_vec(), vec![0]);
-            expanded.expand(Piece { rows, bits }, &model.machine, model.width);
+            let batch = &mut self.workers[0].batch;
+            expanded.expand(Piece { rows, bits }, &model.machine, model.width, batch);
             model.complete(&mut expanded);
         } else {
             expanded.targets = model.learner.initial(&mut model.machine);
         }
+        expanded
+    }
+
+    /// Returns the targets of [`Memoized::expand_one`] that are within the boundary.
+    pub(super) fn successors(&mut self, row: Option<&[u32]>) -> Vec<u32> {
+        let (expanded, model) = (self.expand_one(row), &self.model);
         if !model.machine.is_bounded {
             return expanded.targets;
         }
-        let (context, worker) = (model.context(), &mut self.workers[0]);
-        let rows = expanded.targets.chunks_exact(context.width);
-        let within = rows.filter(|row| worker.admit(row, context).is_some());
-        within.flatten().copied().collect()
+        let rows = expanded.targets.chunks_exact(model.width);
+        let within = rows.zip(self.fingerprints(&expanded.targets));
+        let within = within.filter(|(_, fingerprint)| fingerprint.is_some());
+        within.flat_map(|(row, _)| row).copied().collect()
     }
 
-    pub(super) fn fingerprints(&mut self, rows: &[u32]) -> Vec<Fingerprint> {
-        let (context, worker) = (self.model.context(), &mut self.workers[0]);
-        let rows = rows.chunks_exact(context.width);
-        rows.map(|row| worker.fingerprint(row, context)).collect()
+    /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
+    pub(super) fn fingerprints(&mut self, rows: &[u32]) -> &[Option<Fingerprint>] {
+        self.workers[0].identify(rows, self.model.context())
+    }
+
+    /// Returns the sum of the fingerprints of the current layer.
+    pub(super) fn checksum(&mut self) -> u64 {
+        let mut context = self.model.context();
+        context.checks_boundary = false;
+        let sums = in_runs(
+            self.pool,
+            &mut self.workers,
+            self.layer.iter(),
+            |worker, piece| {
+                let all = worker.identify(&piece.rows, context).iter().flatten();
+                all.fold(0_u64, |sum, it| sum.wrapping_add(it.low))
+            },
+        );
+        sums.into_iter().fold(0, u64::wrapping_add)
     }
 
     /// Executes states of a piece again: the first ones of an audited search, and always at least one. Panics if the
@@ -167,7 +185,7 @@ impl<'a> Memoized<'a> {
             }
         };
         // The choice varies from piece to piece.
-        verify(expanded.steps() % expanded.spans.len());
+        verify(expanded.kinds.len() % expanded.spans.len());
         for (state, steps) in expanded.spans.iter().enumerate() {
             let repeats @ 1.. = self.calls.map_or(0, audit::initial_repeats) else {
                 break;
@@ -216,7 +234,13 @@ impl Frontier for Memoized<'_> {
     fn begin(&mut self) -> Steps {
         let mut expanded = Expanded::default();
         expanded.targets = self.successors(None);
-        let steps = Steps::beginning(self.fingerprints(&expanded.targets));
+        let steps = Steps::beginning(
+            self.fingerprints(&expanded.targets)
+                .iter()
+                .flatten()
+                .copied()
+                .collect(),
+        );
         expanded.unknown = steps.places.iter().map(|step| (*step, 0)).collect();
         self.block = vec![expanded];
         steps
@@ -241,9 +265,14 @@ impl Frontier for Memoized<'_> {
         self.block.resize_with(spare, Expanded::default);
         let (machine, width) = (&self.model.machine, self.model.width);
         let pieces = self.block.iter_mut().zip(self.layer.drain(..count));
-        in_runs(self.pool, &mut self.workers, pieces, |_, (into, piece)| {
-            into.expand(piece, machine, width);
-        });
+        in_runs(
+            self.pool,
+            &mut self.workers,
+            pieces,
+            |worker, (into, piece)| {
+                into.expand(piece, machine, width, &mut worker.batch);
+            },
+        );
         for piece in 0..count {
             self.model.complete(&mut self.block[piece]);
             self.audit(piece);
@@ -251,14 +280,14 @@ impl Frontier for Memoized<'_> {
         let (context, detail) = (self.model.context(), self.detail);
         let pieces = self.block[..count].iter_mut();
         in_runs(self.pool, &mut self.workers, pieces, |worker, expanded| {
-            worker.look_up(expanded, visited, detail, context)
+            worker.steps(expanded, visited, detail, context)
         })
     }
 
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
         let (width, opaque) = (self.model.width, open & self.model.machine.opaque);
         self.narrow(open);
-        let (context, pieces) = (self.model.context(), self.block.iter_mut().zip(fresh));
+        let (context, pieces) = (self.model.context(), self.block.iter().zip(fresh));
         let kept = in_runs(
             self.pool,
             &mut self.workers,
@@ -266,10 +295,10 @@ impl Frontier for Memoized<'_> {
             |worker, (from, fresh)| worker.keep(from, fresh, opaque, context),
         );
         let mut bits = Vec::with_capacity(kept.len());
-        for (at, mut piece) in kept.into_iter().enumerate() {
-            for state in self.block[at].missing.drain(..) {
+        for (mut piece, missed) in kept {
+            for state in missed {
                 let row = &piece.rows[state * width..][..width];
-                piece.bits[state] |= self.model.learn(|machine| machine.evaluate(row, None));
+                piece.bits[state] |= self.model.learn(|machine| machine.evaluate(row));
             }
             let count = piece.bits.len().min(self.room);
             self.room -= count;

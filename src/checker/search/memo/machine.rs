@@ -1,8 +1,8 @@
 //! The memoized steps and predicates of a model.
 
-use super::tables::{Asked, Missing, Question, Tables};
+use super::tables::{Asked, Missing, OPEN, Question, Tables};
 use crate::search::fairness::Labels;
-use crate::search::numbers::NONE;
+use crate::search::numbers::{NONE, prefetch};
 
 /// The maximum number of parts of a state.
 pub(crate) const MAX_PARTS: usize = u64::BITS as usize;
@@ -26,28 +26,42 @@ pub(crate) enum Becomes {
     Value(u32),
     /// The answer to a question about the source state.
     Answer(Question),
-    /// The answer to a question about the state with all earlier changes.
+    /// The answer to a question about the state with all earlier changes. Slower than [`Becomes::Answer`].
     Then(Question),
 }
 
 /// An element of a list of moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Entry {
-    /// The move with this index.
+    /// The move with this number.
     Move(u32),
     /// All moves of the list that answers a question.
     List(Question),
 }
 
-/// A [`Move`] whose changes are in [`Machine::changes`].
-pub(super) struct StoredMove {
+/// A [`Move`] in [`Machine::code`].
+pub(super) struct StoredMove<'a> {
     pub(super) kind: u16,
-    rank: u16,
     pub(super) label: u32,
-    changes: (u32, u32),
-    /// A question, or [`NONE`].
-    later: u32,
+    changes: &'a [[u32; 2]],
 }
+
+impl StoredMove<'_> {
+    #[inline(always)]
+    pub(super) fn changes(&self) -> impl ExactSizeIterator<Item = (usize, Becomes)> {
+        self.changes.iter().map(|&[head, number]| {
+            let becomes = match head >> 8 {
+                0 => Becomes::Value(number),
+                1 => Becomes::Answer(number),
+                _ => Becomes::Then(number),
+            };
+            (usize::from(head as u8), becomes)
+        })
+    }
+}
+
+/// Marks an [`Entry::List`] in [`Machine::code`].
+const LIST: u32 = 1 << 31;
 
 /// How far the moves of a state are listed, so that a miss does not restart the listing.
 #[derive(Default)]
@@ -62,12 +76,12 @@ pub(super) struct Listing {
 }
 
 /// Predicates that read the same parts.
-struct Group {
-    bits: u64,
+pub(super) struct Group {
+    pub(super) bits: u64,
     /// The parts that they read, one bit each.
-    parts: u64,
+    pub(super) parts: u64,
     /// Answered by an index of [`Machine::values`].
-    question: Question,
+    pub(super) question: Question,
 }
 
 /// The steps and predicates that a search has needed so far.
@@ -88,45 +102,47 @@ pub(crate) struct Machine {
     /// Whether states are identified by their representatives.
     pub(crate) is_symmetric: bool,
     is_ranked: bool,
-    moves: Vec<StoredMove>,
-    changes: Vec<(u8, Becomes)>,
-    /// The range of `entries` for each list.
-    lists: Vec<(u32, u32)>,
-    entries: Vec<Entry>,
+    /// Moves and lists in one arena, so that a list is near the moves that were learned for it. A list is its length and
+    /// its entries. A move is its rank and kind, label, later list and number of changes, and two words for each change.
+    code: Vec<u32>,
     groups: Vec<Group>,
     values: Vec<u64>,
 }
 
-/// Appends items to an arena, and returns their range.
-fn append<T: Copy>(arena: &mut Vec<T>, items: &[T]) -> (u32, u32) {
-    arena.extend_from_slice(items);
-    let end = u32::try_from(arena.len()).expect("the tables have fewer than 2^32 entries");
-    (end - items.len() as u32, end)
-}
-
-#[inline]
-fn slice<T>(arena: &[T], (start, end): (u32, u32)) -> &[T] {
-    &arena[start as usize..end as usize]
-}
-
 impl Machine {
-    /// Returns the index of the new move.
+    /// Returns the number of the new move.
     pub(crate) fn add_move(&mut self, step: &Move<'_>) -> u32 {
         self.is_ranked |= step.rank != 0;
-        self.moves.push(StoredMove {
-            kind: step.kind,
-            rank: step.rank,
-            label: step.label,
-            changes: append(&mut self.changes, step.changes),
-            later: step.later.unwrap_or(NONE),
-        });
-        (self.moves.len() - 1) as u32
+        let head = u32::from(step.rank) << 16 | u32::from(step.kind);
+        let (later, count) = (step.later.unwrap_or(NONE), step.changes.len() as u32);
+        let changes = step
+            .changes
+            .iter()
+            .flat_map(|&(part, becomes)| match becomes {
+                Becomes::Value(value) => [part.into(), value],
+                Becomes::Answer(question) => [1 << 8 | u32::from(part), question],
+                Becomes::Then(question) => [2 << 8 | u32::from(part), question],
+            });
+        self.append([head, step.label, later, count].into_iter().chain(changes))
     }
 
     /// Returns the answer that stands for a list.
     pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
-        self.lists.push(append(&mut self.entries, list));
-        (self.lists.len() - 1) as u32
+        let entries = list.iter().map(|entry| match entry {
+            Entry::Move(step) => *step,
+            Entry::List(question) => LIST | question,
+        });
+        self.append([list.len() as u32].into_iter().chain(entries))
+    }
+
+    fn append(&mut self, words: impl Iterator<Item = u32>) -> u32 {
+        let start = self.code.len();
+        assert!(
+            start < LIST as usize,
+            "the memoized steps take less than 8 GiB"
+        );
+        self.code.extend(words);
+        start as u32
     }
 
     /// Returns the answer that stands for the values of some predicates.
@@ -166,17 +182,29 @@ impl Machine {
         groups.map(|group| (group.bits, group.question)).collect()
     }
 
-    /// Lists the moves of a state in `moves`. After a miss, a call with the same `listing` continues.
+    /// Loads some lists, or [`OPEN`], into the cache, with their first moves.
+    pub(super) fn fetch(&self, lists: &[u32]) {
+        let word = |at: u32| self.code.get(at as usize).copied().unwrap_or(NONE);
+        prefetch(lists.iter().map(|list| word(word(list.wrapping_add(1)))));
+    }
+
+    /// Lists the moves of a state in `moves`. `known` returns each answer to [`Machine::first`], or [`OPEN`]. After a miss, a call
+    /// with the same `listing` continues.
     #[inline]
     pub(super) fn moves(
         &self,
-        asked: &mut Asked<'_>,
+        row: &[u32],
+        known: impl Fn(usize) -> u32,
         moves: &mut Vec<u32>,
         listing: &mut Listing,
     ) -> Result<(), Box<Missing>> {
+        let asked = &mut Asked::about(row);
         moves.truncate(listing.moves);
-        while let Some(list) = self.first.get(listing.lists) {
-            self.gather(*list, asked, moves)?;
+        while let Some(question) = self.first.get(listing.lists) {
+            match known(listing.lists) {
+                OPEN => self.look_up_and_gather(*question, asked, moves)?,
+                list => self.gather(list, asked, moves)?,
+            }
             listing.lists += 1;
             listing.moves = moves.len();
             listing.first = moves.len();
@@ -185,94 +213,88 @@ impl Machine {
             && self.tables.answer(question, asked)? != 0
         {
             while listing.later < listing.first {
-                let later = self.get(moves[listing.later]).later;
+                let later = self.code[moves[listing.later] as usize + 2];
                 if later != NONE {
-                    self.gather_nested(later, asked, moves)?;
+                    self.look_up_and_gather(later, asked, moves)?;
                 }
                 listing.later += 1;
                 listing.moves = moves.len();
             }
         }
-        if self.is_ranked {
-            moves.sort_by_key(|step| self.get(*step).rank);
+        if self.is_ranked && moves.len() > 1 {
+            self.sort(moves);
         }
         Ok(())
+    }
+
+    /// Sorts moves by rank. A few are placed by counting, which has no unpredictable branch.
+    #[inline]
+    fn sort(&self, moves: &mut [u32]) {
+        const FEW: usize = 16;
+        let rank = |step: &u32| self.code[*step as usize] >> 16;
+        if moves.len() > FEW {
+            return moves.sort_by_key(rank);
+        }
+        let (mut keys, mut steps) = ([i32::MAX; FEW], [0; FEW]);
+        for (at, step) in moves.iter().enumerate() {
+            (keys[at], steps[at]) = ((rank(step) as usize * FEW + at) as i32, *step);
+        }
+        for at in 0..moves.len() {
+            let place: u32 = keys.iter().map(|key| u32::from(*key < keys[at])).sum();
+            moves[place as usize] = steps[at];
+        }
     }
 
     #[inline(always)]
     fn gather(
         &self,
-        list: Question,
+        list: u32,
         asked: &mut Asked<'_>,
         moves: &mut Vec<u32>,
     ) -> Result<(), Box<Missing>> {
-        let list = self.tables.answer(list, asked)?;
-        for entry in slice(&self.entries, self.lists[list as usize]) {
-            match entry {
-                Entry::Move(step) => moves.push(*step),
-                Entry::List(list) => self.gather_nested(*list, asked, moves)?,
+        let list = list as usize;
+        for entry in &self.code[list + 1..][..self.code[list] as usize] {
+            match entry & LIST {
+                0 => moves.push(*entry),
+                _ => self.look_up_and_gather(entry & !LIST, asked, moves)?,
             }
         }
         Ok(())
     }
 
     #[inline(never)]
-    fn gather_nested(
+    fn look_up_and_gather(
         &self,
         list: Question,
         asked: &mut Asked<'_>,
         moves: &mut Vec<u32>,
     ) -> Result<(), Box<Missing>> {
-        self.gather(list, asked, moves)
+        self.gather(self.tables.answer(list, asked)?, asked, moves)
     }
 
-    #[inline]
-    pub(super) fn get(&self, step: u32) -> &StoredMove {
-        &self.moves[step as usize]
-    }
-
-    /// Changes `target`, a copy of the source state, into the state that a move leads to.
-    #[inline]
-    pub(super) fn apply(
-        &self,
-        step: &StoredMove,
-        asked: &mut Asked<'_>,
-        target: &mut [u32],
-    ) -> Result<(), Box<Missing>> {
-        for (part, becomes) in slice(&self.changes, step.changes) {
-            target[usize::from(*part)] = match becomes {
-                Becomes::Value(value) => *value,
-                Becomes::Answer(question) => self.tables.answer(*question, asked)?,
-                Becomes::Then(question) => {
-                    self.tables.answer(*question, &mut Asked::about(target))?
-                }
-            };
+    #[inline(always)]
+    pub(super) fn get(&self, step: u32) -> StoredMove<'_> {
+        let (head, changes) = self.code[step as usize..].split_at(4);
+        StoredMove {
+            kind: head[0] as u16,
+            label: head[1],
+            changes: &changes.as_chunks().0[..head[3] as usize],
         }
-        Ok(())
     }
 
-    /// Returns the values of the grouped predicates. `from` is another state with its values, which are reused for
-    /// predicates that read no changed part.
-    #[inline]
-    pub(super) fn evaluate(
-        &self,
-        row: &[u32],
-        from: Option<(&[u32], u64)>,
-    ) -> Result<u64, Box<Missing>> {
-        let from = from.filter(|_| !self.groups.is_empty());
-        let from = from.map(|(from, known)| {
-            let parts = row.iter().zip(from).zip(0..);
-            let changed = parts.map(|((to, from), part)| u64::from(to != from) << part);
-            (changed.sum::<u64>(), known)
-        });
-        let mut asked = Asked::about(row);
-        let mut bits = 0;
-        for group in &self.groups {
-            bits |= match from {
-                Some((changed, known)) if group.parts & changed == 0 => known & group.bits,
-                _ => self.values[self.tables.answer(group.question, &mut asked)? as usize],
-            };
-        }
-        Ok(bits)
+    pub(super) fn groups(&self) -> &[Group] {
+        &self.groups
+    }
+
+    /// Returns the values of predicates that an answer stands for.
+    pub(super) fn values(&self, answer: u32) -> u64 {
+        self.values[answer as usize]
+    }
+
+    /// Returns the values of all grouped predicates.
+    pub(super) fn evaluate(&self, row: &[u32]) -> Result<u64, Box<Missing>> {
+        let asked = &mut Asked::about(row);
+        let values = |group: &Group| Ok(self.values(self.tables.answer(group.question, asked)?));
+        self.groups.iter().map(values).sum()
     }
 }

@@ -4,10 +4,12 @@
 //! only, and calls the model when a lookup misses.
 
 mod digests;
+mod expanded;
 mod frontier;
 mod interner;
 mod machine;
 mod reloading;
+mod sampling;
 mod tables;
 mod worker;
 

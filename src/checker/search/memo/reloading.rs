@@ -5,8 +5,8 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use super::expanded::Piece;
 use super::frontier::{Memoized, push};
-use super::worker::Piece;
 use crate::search::disk::{Reloading, Replay, Tree};
 use crate::search::fairness::Instance;
 use crate::search::frontier::{Frontier, PIECE};
@@ -58,7 +58,7 @@ impl<'a> ReloadedRows<'a> {
             let rows = frontier.successors(row.map(|row| &**row));
             successors.extend(rows.chunks_exact(width).map(|row| Some(row.into())));
         })?;
-        let bits = (frontier.model).learn(|machine| machine.evaluate(&row, None));
+        let bits = (frontier.model).learn(|machine| machine.evaluate(&row));
         push(&mut frontier.layer, &row, &[bits], width);
         Some(())
     }
@@ -97,18 +97,10 @@ impl Reloading for ReloadedRows<'_> {
                 id += 1;
             }
         }
-        let (layer, width) = (
-            std::mem::take(&mut self.frontier.layer),
-            self.frontier.model.width,
-        );
+        let (layer, width) = (&self.frontier.layer, self.frontier.model.width);
         let rows = layer.iter().flat_map(|it| it.rows.chunks_exact(width));
         self.replay.loaded(rows.map(Box::from));
-        let all = layer
-            .iter()
-            .flat_map(|it| self.frontier.fingerprints(&it.rows));
-        let sum = all.fold(0_u64, |sum, it| sum.wrapping_add(it.low));
-        self.frontier.layer = layer;
-        Some(sum)
+        Some(self.frontier.checksum())
     }
 
     fn retain(&mut self, first: u32, are_new: &[bool], bytes: usize) {
@@ -135,6 +127,12 @@ impl Reloading for ReloadedRows<'_> {
     fn retained_bytes(&self) -> usize {
         let candidates = self.frontier.next.len() * PIECE;
         (self.ids.len() + candidates) * self.bytes_per_state()
+    }
+
+    fn spilled(&mut self) {
+        for worker in &mut self.frontier.workers {
+            worker.recent.clear();
+        }
     }
 
     fn recall(&mut self, instances: &[Option<Instance>]) {

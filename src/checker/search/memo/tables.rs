@@ -5,7 +5,7 @@
 //! answer was computed.
 
 use crate::search::defects::{Defect, has};
-use crate::search::numbers::{NONE, Numbers};
+use crate::search::numbers::{NONE, Numbers, prefetch};
 
 /// The index of a decision tree.
 pub(crate) type Question = u32;
@@ -42,7 +42,7 @@ pub(crate) struct Tables {
 
 const BRANCH: u32 = 1 << 31;
 /// A node whose answer is not known.
-const OPEN: u32 = NONE;
+pub(super) const OPEN: u32 = NONE;
 
 /// The first branches are the roots of the questions that every state is asked, so they are worth an array each.
 const ARRAYS: usize = 64;
@@ -63,8 +63,25 @@ pub(crate) struct Missing {
     pub(crate) row: Vec<u32>,
 }
 
+/// Many lookups, which are made together so that their cache misses overlap.
+#[derive(Default)]
+pub(super) struct Batch {
+    /// Each answer, or [`OPEN`].
+    pub(super) answers: Vec<u32>,
+    active: Vec<Active>,
+}
+
+/// A lookup that is at a branch.
+#[derive(Clone, Copy)]
+struct Active {
+    lookup: u32,
+    row: u32,
+    /// The key of the next child.
+    key: u64,
+}
+
 /// The maximum load of [`Tables::children`], in percent.
-const FULL: usize = 60;
+const FULL: usize = 75;
 
 /// Returns the key of a child. The function is injective: the factor is odd, and both shifts can be undone.
 #[inline]
@@ -113,6 +130,119 @@ impl Tables {
             }
         }
         Ok(node)
+    }
+
+    /// Answers questions, each about the row with the given index.
+    pub(super) fn answer_all(
+        &self,
+        lookups: impl Iterator<Item = (Question, u32)>,
+        batch: &mut Batch,
+        rows: &[u32],
+        width: usize,
+    ) {
+        batch.answers.clear();
+        batch.active.clear();
+        for (lookup, (question, row)) in (0..).zip(lookups) {
+            batch.answers.push(self.roots[question as usize]);
+            batch.active.push(Active {
+                lookup,
+                row,
+                key: 0,
+            });
+        }
+        self.finish(batch, rows, width);
+    }
+
+    /// Follows the active lookups to their leaves, one level of their trees at a time.
+    fn finish(&self, batch: &mut Batch, rows: &[u32], width: usize) {
+        let (answers, mut active) = (&mut *batch.answers, &mut *batch.active);
+        while !active.is_empty() {
+            let mut len = 0;
+            for at in 0..active.len() {
+                let Active { lookup, row, .. } = active[at];
+                let state = &rows[row as usize * width..][..width];
+                if let Some(key) = self.descend(&mut answers[lookup as usize], state) {
+                    active[len] = Active { lookup, row, key };
+                    len += 1;
+                }
+            }
+            prefetch(active[..len].iter().map(|it| self.children.touch(it.key)));
+            let mut left = 0;
+            for at in 0..len {
+                let node = self.children.get(active[at].key);
+                answers[active[at].lookup as usize] = node;
+                active[left] = active[at];
+                left += usize::from((BRANCH..OPEN).contains(&node));
+            }
+            active = &mut active[..left];
+        }
+    }
+
+    /// Follows a node through the branches that have arrays. Returns the key of the next child, if there is one.
+    #[inline(always)]
+    fn descend(&self, node: &mut u32, row: &[u32]) -> Option<u64> {
+        while (BRANCH..OPEN).contains(node) {
+            let branch = *node & !BRANCH;
+            let value = match self.views[usize::from(self.tests[branch as usize])] {
+                View::Part(part) => row[usize::from(part)],
+                View::Class(part, class) => {
+                    self.classes[usize::from(class)][row[usize::from(part)] as usize]
+                }
+                _ => self.derived(branch, row),
+            };
+            *node = match value {
+                OPEN => OPEN,
+                _ if branch as usize >= ARRAYS => return Some(key(branch, value)),
+                _ => self.child(branch, value),
+            };
+        }
+        None
+    }
+
+    /// Returns the value that a branch tests, or [`OPEN`] after a miss.
+    #[inline(never)]
+    fn derived(&self, branch: u32, row: &[u32]) -> u32 {
+        let view = self.tests[branch as usize];
+        self.view(view, &mut Asked::about(row)).unwrap_or(OPEN)
+    }
+
+    /// Answers the same questions about all rows. The answers to one question are adjacent.
+    pub(super) fn answer_each(
+        &self,
+        questions: &[Question],
+        batch: &mut Batch,
+        rows: &[u32],
+        width: usize,
+    ) {
+        batch.answers.clear();
+        batch.active.clear();
+        for question in questions {
+            let (root, first) = (self.roots[*question as usize], batch.answers.len());
+            let (part, array) = self.array(*question).unwrap_or_default();
+            let node = |row: &[u32]| array.get(row[part] as usize).copied().unwrap_or(root);
+            batch.answers.extend(rows.chunks_exact(width).map(node));
+            for (row, node) in (0..).zip(&batch.answers[first..]) {
+                if (BRANCH..OPEN).contains(node) {
+                    let lookup = first as u32 + row;
+                    batch.active.push(Active {
+                        lookup,
+                        row,
+                        key: 0,
+                    });
+                }
+            }
+        }
+        self.finish(batch, rows, width);
+    }
+
+    /// Returns the part that a question reads first and the nodes by its value, if they are in an array.
+    fn array(&self, question: Question) -> Option<(usize, &[u32])> {
+        let branch = self.roots[question as usize].checked_sub(BRANCH)? as usize;
+        let array = self.arrays.get(branch)?;
+        match self.views[usize::from(self.tests[branch])] {
+            View::Part(part) => Some((part.into(), array)),
+            _ => None,
+        }
     }
 
     #[inline(always)]

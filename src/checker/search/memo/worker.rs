@@ -1,27 +1,19 @@
-//! One thread's share of a memoized expansion. It only reads the tables; the leading thread fills in its misses.
+//! One thread's work on the targets of memoized steps: fingerprints, the boundary and predicates.
 
 use std::any::Any;
-use std::ops::Range;
 
 use super::digests::Digests;
-use super::machine::Listing;
-use super::{Asked, Decoder, Inspector, Machine, Missing, Sample};
-use crate::search::defects::{Defect, has};
-use crate::search::fairness::PLAIN;
-use crate::search::fingerprint::{Fingerprint, hash};
+use super::expanded::{Expanded, Piece};
+use super::tables::{Batch, OPEN};
+use super::{Decoder, Inspector, Machine};
+use crate::search::fingerprint::Fingerprint;
 use crate::search::frontier::{Detail, Steps};
 use crate::search::identifier::Identifier;
+use crate::search::numbers::prefetch;
 use crate::search::visited::{UNKNOWN, Visited};
 
-/// The number of rows for which a thread remembers the boundary check and the representative's fingerprint.
+/// The number of slots in each cache of a thread.
 const REMEMBERED: usize = 1 << 15;
-
-/// Consecutive states of a layer, with the values of their predicates.
-#[derive(Default)]
-pub(super) struct Piece {
-    pub(super) rows: Vec<u32>,
-    pub(super) bits: Vec<u64>,
-}
 
 /// Everything that the threads share.
 #[derive(Clone, Copy)]
@@ -31,252 +23,204 @@ pub(super) struct Context<'a> {
     pub(super) inspector: &'a dyn Inspector,
     pub(super) identifier: &'a Identifier,
     pub(super) digests: Option<&'a Digests>,
+    pub(super) checks_boundary: bool,
     pub(super) width: usize,
-}
-
-/// The steps out of a piece, before the boundary applies.
-#[derive(Default)]
-pub(super) struct Expanded {
-    pub(super) from: Piece,
-    /// The steps of each state. Those of a state that had a miss come last.
-    pub(super) spans: Vec<Range<usize>>,
-    kinds: Vec<u16>,
-    labels: Vec<u32>,
-    pub(super) targets: Vec<u32>,
-    /// The states that had a miss.
-    pub(super) missing: Vec<usize>,
-    /// The steps to unvisited states, each with its source. An initial state has none.
-    pub(super) unknown: Vec<(u32, u32)>,
-}
-
-/// How far the steps of a state are looked up.
-#[derive(Default)]
-pub(super) struct Cursor {
-    listing: Listing,
-    moves: Vec<u32>,
-    /// The number of moves whose targets are known, once all are listed.
-    done: Option<usize>,
-}
-
-impl Cursor {
-    pub(super) fn reset(&mut self) {
-        (self.listing, self.done) = Default::default();
-    }
-}
-
-impl Expanded {
-    /// Looks up the steps out of a piece, as far as they are known.
-    pub(super) fn expand(&mut self, from: Piece, machine: &Machine, width: usize) {
-        self.from = from;
-        self.spans.clear();
-        self.truncate(0, width);
-        let mut cursor = Cursor::default();
-        for state in 0..self.from.bits.len() {
-            let start = self.kinds.len();
-            cursor.reset();
-            if self.push(state, machine, width, &mut cursor).is_err() {
-                self.truncate(start, width);
-                self.missing.push(state);
-            }
-            self.spans.push(start..self.kinds.len());
-        }
-    }
-
-    pub(super) fn steps(&self) -> usize {
-        self.kinds.len()
-    }
-
-    fn truncate(&mut self, steps: usize, width: usize) {
-        self.kinds.truncate(steps);
-        self.labels.truncate(steps);
-        self.targets.truncate(steps * width);
-    }
-
-    /// Appends the steps out of one state. After a miss, a call with the same `cursor` continues.
-    #[inline]
-    pub(super) fn push(
-        &mut self,
-        state: usize,
-        machine: &Machine,
-        width: usize,
-        cursor: &mut Cursor,
-    ) -> Result<(), Box<Missing>> {
-        let row = &self.from.rows[state * width..][..width];
-        let mut asked = Asked::about(row);
-        if cursor.done.is_none() {
-            machine.moves(&mut asked, &mut cursor.moves, &mut cursor.listing)?;
-            if cursor.moves.len() > 2 && has(Defect::SkippedSuccessor) {
-                cursor.moves.pop();
-            }
-        }
-        let done = cursor.done.get_or_insert(0);
-        for step in &cursor.moves[*done..] {
-            let (step, start) = (machine.get(*step), self.targets.len());
-            self.targets.extend_from_slice(row);
-            if let Err(missing) = machine.apply(step, &mut asked, &mut self.targets[start..]) {
-                self.targets.truncate(start);
-                return Err(missing);
-            }
-            self.kinds.push(step.kind);
-            self.labels.push(step.label);
-            *done += 1;
-        }
-        if let Some(kind) = machine.stutter {
-            self.targets.extend_from_slice(row);
-            self.kinds.push(kind);
-            self.labels.push(PLAIN);
-        }
-        Ok(())
-    }
-
-    #[inline]
-    pub(super) fn target(&self, step: usize, width: usize) -> &[u32] {
-        &self.targets[step * width..][..width]
-    }
-
-    /// Returns the lookups for one state, without its stuttering step.
-    pub(super) fn sample(&self, state: usize, machine: &Machine, width: usize) -> Sample<'_> {
-        let Range { start, end } = self.spans[state];
-        let end = end - usize::from(machine.stutter.is_some());
-        Sample {
-            row: &self.from.rows[state * width..][..width],
-            bits: self.from.bits[state],
-            targets: &self.targets[start * width..end * width],
-            kinds: &self.kinds[start..end],
-            labels: &self.labels[start..end],
-        }
-    }
 }
 
 /// The buffers and caches of one thread.
 #[derive(Default)]
 pub(super) struct Worker {
+    pub(super) batch: Batch,
     scratch: Option<Box<dyn Any + Send>>,
-    /// A direct-mapped cache of [`Worker::admit`].
-    rows: Vec<u32>,
-    admitted: Vec<Option<Fingerprint>>,
-    words: Vec<u64>,
-    fingerprints: Vec<Fingerprint>,
-    ids: Vec<u32>,
+    /// A direct-mapped cache of rows that were decoded, with the results of [`Worker::identify`].
+    cached_rows: Vec<u32>,
+    cached: Vec<Option<Fingerprint>>,
+    /// A direct-mapped cache of 64-bit fingerprints that this thread has reported. Most steps lead where others just led.
+    pub(super) recent: Vec<u64>,
+    bytes: Vec<u8>,
+    hashes: Vec<Fingerprint>,
+    fingerprints: Vec<Option<Fingerprint>>,
+}
+
+fn decode<'s>(
+    scratch: &'s mut Option<Box<dyn Any + Send>>,
+    row: &[u32],
+    decoder: &dyn Decoder,
+) -> &'s dyn Any {
+    decoder.decode(row, &mut **scratch.get_or_insert_with(|| decoder.scratch()))
 }
 
 impl Worker {
-    fn decode(&mut self, row: &[u32], context: Context<'_>) -> &dyn Any {
-        let scratch = self
-            .scratch
-            .get_or_insert_with(|| context.decoder.scratch());
-        context.decoder.decode(row, &mut **scratch)
-    }
-
-    /// Returns the fingerprint of a row, ignoring symmetry.
-    #[inline]
-    fn identify(&mut self, row: &[u32], context: Context<'_>) -> Fingerprint {
-        let Some(digests) = context.digests else {
-            return context.identifier.identify(row);
-        };
-        digests.of(row, &mut self.words);
-        context.identifier.identify(&*self.words)
-    }
-
-    /// Returns the fingerprint of a state within the boundary.
-    pub(super) fn fingerprint(&mut self, row: &[u32], context: Context<'_>) -> Fingerprint {
-        match context.machine.is_symmetric {
-            true => (context.inspector).representative_fingerprint(self.decode(row, context)),
-            false => self.identify(row, context),
+    /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
+    pub(super) fn identify(
+        &mut self,
+        rows: &[u32],
+        context: Context<'_>,
+    ) -> &[Option<Fingerprint>] {
+        let (identifier, inspector, width) = (context.identifier, context.inspector, context.width);
+        let is_symmetric = context.machine.is_symmetric;
+        self.bytes.clear();
+        match context.digests {
+            Some(digests) => digests.encode(rows, &mut self.bytes),
+            None => (self.bytes).extend(rows.iter().flat_map(|number| number.to_le_bytes())),
         }
+        let size = self.bytes.len().checked_div(rows.len() / width);
+        let (encoded, hashing) = (
+            self.bytes.chunks_exact(size.unwrap_or(1)),
+            identifier.hashing(),
+        );
+        self.hashes.clear();
+        (self.hashes).extend(encoded.clone().map(|bytes| hashing.of_bytes(bytes)));
+        let hashed = self.hashes.iter().copied().zip(encoded);
+        self.fingerprints.clear();
+        if !is_symmetric && !context.checks_boundary {
+            let identify = |(hash, bytes)| Some(identifier.identify_hashed::<[u8]>(hash, bytes));
+            self.fingerprints.extend(hashed.map(identify));
+            return &self.fingerprints;
+        }
+        self.cached_rows.resize(REMEMBERED * width, OPEN);
+        self.cached.resize(REMEMBERED, None);
+        prefetch(
+            self.hashes.iter().map(slot).map(|slot| {
+                self.cached_rows[slot * width] ^ u32::from(self.cached[slot].is_some())
+            }),
+        );
+        for (row, (hash, bytes)) in rows.chunks_exact(width).zip(hashed) {
+            let cached_row = &mut self.cached_rows[slot(&hash) * width..][..width];
+            let cached = &mut self.cached[slot(&hash)];
+            if cached_row != row {
+                let state = decode(&mut self.scratch, row, context.decoder);
+                let is_within = !context.checks_boundary || inspector.is_within_boundary(state);
+                *cached = is_within.then(|| match is_symmetric {
+                    true => inspector.representative_fingerprint(state),
+                    false => identifier.identify_hashed(hash, bytes),
+                });
+                cached_row.copy_from_slice(row);
+            }
+            self.fingerprints.push(*cached);
+        }
+        &self.fingerprints
     }
 
-    /// Returns the fingerprint of a state, or `None` if the state is outside the boundary.
-    pub(super) fn admit(&mut self, row: &[u32], context: Context<'_>) -> Option<Fingerprint> {
-        if self.rows.is_empty() {
-            self.rows = vec![u32::MAX; REMEMBERED * row.len()];
-            self.admitted = vec![None; REMEMBERED];
-        }
-        let slot = hash(row) as usize % REMEMBERED;
-        if self.rows[slot * row.len()..][..row.len()] != *row {
-            let is_within = !context.machine.is_bounded
-                || (context.inspector).is_within_boundary(self.decode(row, context));
-            self.admitted[slot] = is_within.then(|| self.fingerprint(row, context));
-            self.rows[slot * row.len()..][..row.len()].copy_from_slice(row);
-        }
-        self.admitted[slot]
-    }
-
-    /// Applies the boundary to the steps of a piece, and finds their targets among the visited states.
-    pub(super) fn look_up(
+    /// Applies the boundary to the steps of a piece, and identifies their targets.
+    pub(super) fn steps(
         &mut self,
         expanded: &mut Expanded,
         visited: &Visited,
         detail: Detail,
         context: Context<'_>,
     ) -> Steps {
-        const CUT: Fingerprint = Fingerprint { low: 0, high: 0 };
-        let (machine, width) = (context.machine, context.width);
-        self.fingerprints.clear();
-        for row in expanded.targets.chunks_exact(width) {
-            let fingerprint = match machine.is_symmetric {
-                true => self.admit(row, context).unwrap_or(CUT),
-                false => self.identify(row, context),
-            };
-            self.fingerprints.push(fingerprint);
-        }
-        self.ids.clear();
-        visited.find_all(&self.fingerprints, &mut self.ids);
-        let mut steps = Steps::with_capacity(expanded.spans.len(), expanded.steps());
+        let fingerprints = self.identify(&expanded.targets, context);
+        let mut steps = Steps::with_capacity(expanded.spans.len(), fingerprints.len());
         expanded.unknown.clear();
         for (state, span) in (0..).zip(&expanded.spans) {
             let first = steps.kinds.len();
             for step in span.clone() {
-                let id = self.ids[step];
-                if id == UNKNOWN {
-                    // Visited states are within the boundary.
-                    let row = &expanded.targets[step * width..][..width];
-                    if machine.is_bounded && self.admit(row, context).is_none() {
-                        steps.cut += 1;
-                        continue;
-                    }
-                    steps.unknown.push(self.fingerprints[step]);
-                    steps.places.push(steps.kinds.len() as u32);
-                    expanded.unknown.push((step as u32, state));
-                }
+                let Some(fingerprint) = fingerprints[step] else {
+                    steps.cut += 1;
+                    continue;
+                };
+                steps.unknown.push(fingerprint);
                 steps.kinds.push(expanded.kinds[step]);
-                if detail == Detail::Graph {
-                    steps.labels.push(expanded.labels[step]);
-                    steps.targets.push(id);
-                }
+                expanded.unknown.push((step as u32, state));
             }
             steps.counts.push((steps.kinds.len() - first) as u32);
         }
+        steps.places.extend(0..steps.unknown.len() as u32);
+        let mut may_be_new = Vec::new();
+        if detail == Detail::Graph {
+            let label = |(step, _): &(u32, u32)| expanded.labels[*step as usize];
+            steps.labels = expanded.unknown.iter().map(label).collect();
+            visited.find_all(&steps.unknown, &mut steps.targets);
+            may_be_new.extend(steps.targets.iter().map(|id| *id == UNKNOWN));
+        } else {
+            // Inserting the others looks them up as well.
+            self.recent.resize(REMEMBERED, 0);
+            may_be_new.extend(steps.unknown.iter().map(|it| {
+                let last = std::mem::replace(&mut self.recent[slot(it)], it.low);
+                (last != it.low) | (it.high != 0) | (last == 0)
+            }));
+        }
+        retain(&mut steps.unknown, &may_be_new);
+        retain(&mut steps.places, &may_be_new);
+        retain(&mut expanded.unknown, &may_be_new);
         steps.tally()
     }
 
-    /// Returns the new successors of a piece. Those whose memoized predicates had a miss are noted in
-    /// [`Expanded::missing`], and have only the values of the `opaque` ones.
+    /// Evaluates predicates on the whole state.
+    #[inline]
+    pub(super) fn evaluate_opaque(&mut self, row: &[u32], bits: u64, context: Context<'_>) -> u64 {
+        match bits {
+            0 => 0,
+            _ => (context.inspector)
+                .predicates(decode(&mut self.scratch, row, context.decoder), bits),
+        }
+    }
+
+    /// Returns the new successors of a piece, and the indices of those whose memoized predicates had a miss.
     pub(super) fn keep(
         &mut self,
-        expanded: &mut Expanded,
+        expanded: &Expanded,
         fresh: &[bool],
         opaque: u64,
         context: Context<'_>,
-    ) -> Piece {
-        let (width, count) = (context.width, fresh.iter().filter(|new| **new).count());
+    ) -> (Piece, Vec<usize>) {
+        let (machine, width) = (context.machine, context.width);
+        let mut new = expanded.unknown.clone();
+        retain(&mut new, fresh);
         let mut piece = Piece {
-            rows: Vec::with_capacity(count * width),
-            bits: Vec::with_capacity(count),
+            rows: Vec::with_capacity(new.len() * width),
+            bits: Vec::with_capacity(new.len()),
         };
-        for (&(step, source), _) in expanded.unknown.iter().zip(fresh).filter(|(_, new)| **new) {
-            let (row, source) = (expanded.target(step as usize, width), source as usize);
+        let mut lookups = Vec::with_capacity(new.len() * machine.groups().len());
+        for (state, (step, source)) in (0..).zip(new) {
+            let row = expanded.target(step as usize, width);
+            let mut bits = self.evaluate_opaque(row, opaque, context);
             piece.rows.extend_from_slice(row);
-            let from = expanded.from.bits.get(source);
-            let from = from.map(|bits| (&expanded.from.rows[source * width..][..width], *bits));
-            let memoized = context.machine.evaluate(row, from);
-            let mut bits = memoized.as_ref().map_or(0, |bits| *bits);
-            if opaque != 0 {
-                bits |= (context.inspector).predicates(self.decode(row, context), opaque);
+            // A predicate keeps its value unless a part that it reads has changed.
+            let known = expanded.from.bits.get(source as usize);
+            let known = known.filter(|_| !machine.groups().is_empty()).map(|known| {
+                let parts = row
+                    .iter()
+                    .zip(expanded.source(source as usize, width))
+                    .zip(0..);
+                let changed = parts.map(|((to, from), part)| u64::from(to != from) << part);
+                (changed.sum::<u64>(), known)
+            });
+            for group in machine.groups() {
+                match known {
+                    Some((changed, known)) if group.parts & changed == 0 => {
+                        bits |= known & group.bits
+                    }
+                    _ => lookups.push((group.question, state)),
+                }
             }
-            (expanded.missing).extend(memoized.is_err().then_some(piece.bits.len()));
             piece.bits.push(bits);
         }
-        piece
+        machine
+            .tables
+            .answer_all(lookups.iter().copied(), &mut self.batch, &piece.rows, width);
+        let mut missed = Vec::new();
+        for ((_, state), answer) in lookups.iter().zip(&self.batch.answers) {
+            match *answer {
+                OPEN => missed.push(*state as usize),
+                answer => piece.bits[*state as usize] |= machine.values(answer),
+            }
+        }
+        (piece, missed)
     }
+}
+
+fn slot(fingerprint: &Fingerprint) -> usize {
+    (fingerprint.low >> 32) as usize % REMEMBERED
+}
+
+/// Keeps the items whose flag is set. The flags are unpredictable, so there is no branch on them.
+fn retain<T: Copy>(items: &mut Vec<T>, flags: &[bool]) {
+    let mut len = 0;
+    for (at, flag) in flags.iter().enumerate() {
+        items[len] = items[at];
+        len += usize::from(*flag);
+    }
+    items.truncate(len);
 }

@@ -1,0 +1,205 @@
+//! The steps out of a piece of a layer.
+//!
+//! Any thread can look them up. Lookups that miss are put aside, and the leading thread completes them.
+
+use std::ops::Range;
+
+use super::machine::Listing;
+use super::tables::{Batch, OPEN};
+use super::{Asked, Becomes, Machine, Missing, Question, Sample};
+use crate::search::defects::{Defect, has};
+use crate::search::fairness::PLAIN;
+
+/// Consecutive states of a layer, with the values of their predicates.
+#[derive(Default)]
+pub(super) struct Piece {
+    pub(super) rows: Vec<u32>,
+    pub(super) bits: Vec<u64>,
+}
+
+/// The steps out of a piece, before the boundary applies.
+#[derive(Default)]
+pub(super) struct Expanded {
+    pub(super) from: Piece,
+    /// The steps of each state. Those of a state whose moves were not known come last.
+    pub(super) spans: Vec<Range<usize>>,
+    pub(super) kinds: Vec<u16>,
+    pub(super) labels: Vec<u32>,
+    pub(super) targets: Vec<u32>,
+    /// The steps that may lead to new states, each with its source. An initial state has none.
+    pub(super) unknown: Vec<(u32, u32)>,
+    /// The states whose moves are not known yet, and the progress of the last one.
+    unlisted: Vec<usize>,
+    listing: Listing,
+    moves: Vec<u32>,
+    /// The changes that are not made yet: answers in any order, and then the others in their order.
+    answers: Vec<Pending>,
+    ordered: Vec<(Pending, Becomes)>,
+    done: usize,
+}
+
+/// A change of one part of a target.
+#[derive(Clone, Copy)]
+struct Pending {
+    question: Question,
+    source: u32,
+    /// An index of [`Expanded::targets`].
+    place: u32,
+}
+
+impl Expanded {
+    /// Looks up the steps out of a piece, as far as they are known.
+    pub(super) fn expand(
+        &mut self,
+        from: Piece,
+        machine: &Machine,
+        width: usize,
+        batch: &mut Batch,
+    ) {
+        self.from = from;
+        self.spans.clear();
+        self.kinds.clear();
+        self.labels.clear();
+        self.targets.clear();
+        let states = self.from.bits.len();
+        (machine.tables).answer_each(&machine.first, batch, &self.from.rows, width);
+        machine.fetch(&batch.answers);
+        for state in 0..states {
+            self.spans.push(0..0);
+            let known = |list: usize| batch.answers[list * states + state];
+            if self.push(state, known, machine, width).is_err() {
+                self.listing = Listing::default();
+                self.unlisted.push(state);
+            }
+        }
+        self.unlisted.reverse();
+        let lookups = self.answers.iter().map(|it| (it.question, it.source));
+        (machine.tables).answer_all(lookups, batch, &self.from.rows, width);
+        let mut answers = batch.answers.iter();
+        self.answers.retain(|pending| {
+            let answer = answers.next().copied().unwrap_or(OPEN);
+            self.targets[pending.place as usize] = answer;
+            answer == OPEN
+        });
+        let mut ordered = std::mem::take(&mut self.ordered);
+        let mut blocked = None;
+        ordered.retain(|(pending, becomes)| {
+            let step = pending.place as usize / width;
+            let is_ready = blocked != Some(step) && !self.target(step, width).contains(&OPEN);
+            let stays = !is_ready || self.change(*pending, *becomes, machine, width).is_err();
+            blocked = stays.then_some(step);
+            stays
+        });
+        self.ordered = ordered;
+    }
+
+    /// Repeats the lookups that missed, up to the next miss.
+    pub(super) fn complete(&mut self, machine: &Machine, width: usize) -> Result<(), Box<Missing>> {
+        while let Some(state) = self.unlisted.last() {
+            self.push(*state, |_| OPEN, machine, width)?;
+            self.unlisted.pop();
+        }
+        while let Some(pending) = self.answers.last() {
+            self.change(*pending, Becomes::Answer(pending.question), machine, width)?;
+            self.answers.pop();
+        }
+        while let Some((pending, becomes)) = self.ordered.get(self.done) {
+            self.change(*pending, *becomes, machine, width)?;
+            self.done += 1;
+        }
+        self.ordered.clear();
+        self.done = 0;
+        Ok(())
+    }
+
+    /// Appends the steps out of one state, with their changes still pending.
+    #[inline]
+    fn push(
+        &mut self,
+        state: usize,
+        known: impl Fn(usize) -> u32,
+        machine: &Machine,
+        width: usize,
+    ) -> Result<(), Box<Missing>> {
+        let row = &self.from.rows[state * width..][..width];
+        machine.moves(row, known, &mut self.moves, &mut self.listing)?;
+        self.listing = Listing::default();
+        if self.moves.len() > 2 && has(Defect::SkippedSuccessor) {
+            self.moves.pop();
+        }
+        let first = self.kinds.len();
+        for step in &self.moves {
+            let (step, start) = (machine.get(*step), self.targets.len());
+            self.targets.extend_from_slice(row);
+            self.kinds.push(step.kind);
+            self.labels.push(step.label);
+            let mut is_ordered = false;
+            for (part, becomes) in step.changes() {
+                let pending = |question| Pending {
+                    question,
+                    source: state as u32,
+                    place: (start + part) as u32,
+                };
+                match becomes {
+                    Becomes::Value(value) if !is_ordered => self.targets[start + part] = value,
+                    Becomes::Answer(question) if !is_ordered => {
+                        self.answers.push(pending(question))
+                    }
+                    _ => {
+                        is_ordered = true;
+                        self.ordered.push((pending(OPEN), becomes));
+                    }
+                }
+            }
+        }
+        if let Some(kind) = machine.stutter {
+            self.targets.extend_from_slice(row);
+            self.kinds.push(kind);
+            self.labels.push(PLAIN);
+        }
+        self.spans[state] = first..self.kinds.len();
+        Ok(())
+    }
+
+    fn change(
+        &mut self,
+        pending: Pending,
+        becomes: Becomes,
+        machine: &Machine,
+        width: usize,
+    ) -> Result<(), Box<Missing>> {
+        let answer = |question, row| machine.tables.answer(question, &mut Asked::about(row));
+        let place = pending.place as usize;
+        self.targets[place] = match becomes {
+            Becomes::Value(value) => value,
+            Becomes::Answer(question) => {
+                answer(question, self.source(pending.source as usize, width))?
+            }
+            Becomes::Then(question) => answer(question, self.target(place / width, width))?,
+        };
+        Ok(())
+    }
+
+    #[inline]
+    pub(super) fn source(&self, state: usize, width: usize) -> &[u32] {
+        &self.from.rows[state * width..][..width]
+    }
+
+    #[inline]
+    pub(super) fn target(&self, step: usize, width: usize) -> &[u32] {
+        &self.targets[step * width..][..width]
+    }
+
+    /// Returns the lookups for one state, without its stuttering step.
+    pub(super) fn sample(&self, state: usize, machine: &Machine, width: usize) -> Sample<'_> {
+        let Range { start, end } = self.spans[state];
+        let end = end - usize::from(machine.stutter.is_some());
+        Sample {
+            row: self.source(state, width),
+            bits: self.from.bits[state],
+            targets: &self.targets[start * width..end * width],
+            kinds: &self.kinds[start..end],
+            labels: &self.labels[start..end],
+        }
+    }
+}
