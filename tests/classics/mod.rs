@@ -9,7 +9,7 @@ use std::hash::Hash;
 
 use common::classics::gossip::{Action, Gossip};
 use common::classics::grid::Grid;
-use common::classics::paxos::Paxos;
+use common::classics::paxos;
 use common::classics::two_phase::TwoPhase;
 use common::soak;
 use concord::models::checker::{Checkable, Job, Judgement, Limits, Outcome, check, peer};
@@ -69,7 +69,18 @@ fn paxos() {
     let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
     let sizes = soak(1, 2) as usize;
     for (clients, states, depth) in spaces.into_iter().take(sizes) {
-        assert_space(Paxos::new(clients), states, depth);
+        let baseline = paxos::model(clients).checker().spawn_bfs().join();
+        baseline.assert_properties();
+        assert_eq!(baseline.unique_state_count(), states);
+        assert_eq!(baseline.max_depth(), depth + 1);
+        for check in [Check::new, Check::actors] {
+            let checked = check(paxos::model(clients)).threads(2).run();
+            checked.assert_holds();
+            assert_eq!((checked.states(), checked.depth()), (states, depth));
+            assert_eq!(checked.transitions() as usize + 1, baseline.state_count());
+            assert_eq!(checked.verdict("linearizable"), Verdict::Holds);
+            assert_eq!(checked.verdict("value_is_read"), Verdict::Reached);
+        }
     }
 }
 
@@ -102,7 +113,7 @@ fn one_expression_finds_the_same_spaces() {
     assert_holds(TwoPhase::new(3), 288);
     assert_holds(TwoPhase::new(5), 8_832);
     assert_holds(TwoPhase::new(7), 296_448);
-    assert_holds(Paxos::new(2), 16_668);
+    assert_holds(paxos::model(2), 16_668);
 }
 
 #[test]

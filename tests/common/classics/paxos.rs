@@ -7,15 +7,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_models::checker::{self, Bounds, Checkable, Claim};
-use serde::{Deserialize, Serialize, Serializer};
+use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::register::{RegisterActor, RegisterMsg};
-use stateright::actor::{
-    Actor, ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network, Out, majority,
-};
+use stateright::actor::{Actor, ActorModel, ActorModelState, Id, Network, Out, majority};
 use stateright::semantics::LinearizabilityTester;
 use stateright::semantics::register::Register;
-use stateright::{Model, Property};
 
 const SERVERS: usize = 3;
 
@@ -26,7 +22,7 @@ const NOTHING: char = '?';
 type Ballot = (u32, Id);
 
 /// A write: its value, and the request that it answers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Write {
     client: Id,
     request: u64,
@@ -37,8 +33,7 @@ pub struct Write {
 type Vote = (Ballot, Write);
 
 /// What servers say to each other.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Internal {
     Prepare(Ballot),
     Promise(Ballot, Option<Vote>),
@@ -50,7 +45,7 @@ pub enum Internal {
 type Message = RegisterMsg<u64, char, Internal>;
 
 /// What a server knows.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Knowledge {
     /// The latest round it takes part in.
     ballot: Ballot,
@@ -62,6 +57,7 @@ pub struct Knowledge {
     accepted_by: BTreeSet<Id>,
 }
 
+/// A proposer, acceptor and learner in one.
 #[derive(Clone, Debug)]
 pub struct Server;
 
@@ -173,129 +169,43 @@ impl Actor for Server {
     }
 }
 
-type History = LinearizabilityTester<Id, Register<char>>;
-type System = ActorModel<RegisterActor<Server>, (), History>;
+/// The calls and returns of all clients.
+pub type History = LinearizabilityTester<Id, Register<char>>;
 
-/// The actor system as a model that makes claims.
-#[derive(Clone)]
-pub struct Paxos {
-    clients: usize,
-    system: System,
+/// The servers, followed by the clients.
+pub type System = ActorModel<RegisterActor<Server>, (), History>;
+
+/// Returns the system with its properties.
+pub fn model(clients: usize) -> System {
+    system(clients)
+        .property(Always, "linearizable", |_, state| {
+            is_linearizable(&state.history)
+        })
+        .property(Sometimes, "value_is_read", is_value_read)
 }
 
-/// The state of the actor system, whose equality is total though its history does not say so.
-#[derive(Clone, Debug, PartialEq, Hash)]
-pub struct State(ActorModelState<RegisterActor<Server>, History>);
-
-impl Eq for State {}
-
-impl Serialize for State {
-    /// Messages in flight have no order of their own and are no keys of JSON, so they are sorted into
-    /// a list.
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut network: Vec<Envelope<&Message>> = self.0.network.iter_all().collect();
-        network.sort();
-        (&self.0.actor_states, network, &self.0.history).serialize(serializer)
-    }
+/// Returns the system without properties.
+pub fn system(clients: usize) -> System {
+    let client = RegisterActor::Client {
+        put_count: 1,
+        server_count: SERVERS,
+    };
+    System::new((), History::new(Register(NOTHING)))
+        .actors(vec![RegisterActor::Server(Server); SERVERS])
+        .actors(vec![client; clients])
+        .init_network(Network::new_unordered_nonduplicating([]))
+        .record_msg_out(RegisterMsg::record_invocations)
+        .record_msg_in(RegisterMsg::record_returns)
 }
 
-/// A message is delivered: all that happens on a network without losses among actors without timers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Deliver {
-    from: Id,
-    to: Id,
-    message: Message,
+/// Returns whether some sequential order of the calls explains their results.
+pub fn is_linearizable(history: &History) -> bool {
+    history.serialized_history().is_some()
 }
 
-impl Paxos {
-    pub fn new(clients: usize) -> Self {
-        let client = RegisterActor::Client {
-            put_count: 1,
-            server_count: SERVERS,
-        };
-        let history = LinearizabilityTester::new(Register(NOTHING));
-        let system = System::new((), history)
-            .actors(vec![RegisterActor::Server(Server); SERVERS])
-            .actors(vec![client; clients])
-            .init_network(Network::new_unordered_nonduplicating([]))
-            .record_msg_out(RegisterMsg::record_invocations)
-            .record_msg_in(RegisterMsg::record_returns);
-        Paxos { clients, system }
-    }
-}
-
-impl Model for Paxos {
-    type State = State;
-    type Action = Deliver;
-
-    fn init_states(&self) -> Vec<State> {
-        self.system.init_states().into_iter().map(State).collect()
-    }
-
-    fn actions(&self, state: &State, actions: &mut Vec<Deliver>) {
-        let mut all = Vec::new();
-        self.system.actions(&state.0, &mut all);
-        actions.extend(all.into_iter().map(|action| match action {
-            ActorModelAction::Deliver { src, dst, msg } => Deliver {
-                from: src,
-                to: dst,
-                message: msg,
-            },
-            other => unreachable!("{other:?} has no cause here"),
-        }));
-    }
-
-    fn next_state(&self, state: &State, action: Deliver) -> Option<State> {
-        let action = ActorModelAction::Deliver {
-            src: action.from,
-            dst: action.to,
-            msg: action.message,
-        };
-        self.system.next_state(&state.0, action).map(State)
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        checker::safety(&self.claims())
-    }
-}
-
-impl Checkable for Paxos {
-    fn bounds(&self) -> Bounds {
-        checker::bounds([("servers", SERVERS), ("clients", self.clients)])
-    }
-
-    fn kinds(&self) -> Vec<&'static str> {
-        vec!["call", "agree", "return"]
-    }
-
-    fn kind_of(&self, action: &Deliver) -> &'static str {
-        match action.message {
-            RegisterMsg::Put(..) | RegisterMsg::Get(_) => "call",
-            RegisterMsg::Internal(_) => "agree",
-            RegisterMsg::PutOk(_) | RegisterMsg::GetOk(..) => "return",
-        }
-    }
-
-    fn instance_of(&self, _: &Deliver) -> u64 {
-        0
-    }
-
-    fn describe(&self, action: &Deliver) -> String {
-        let Deliver { from, to, message } = action;
-        format!("{message:?} {from}->{to}")
-    }
-
-    fn claims(&self) -> Vec<Claim<Self>> {
-        vec![
-            Claim::always("linearizable", |_, State(state)| {
-                state.history.serialized_history().is_some()
-            }),
-            Claim::sometimes("value_is_read", |_, State(state)| {
-                let mut deliverable = state.network.iter_deliverable();
-                deliverable.any(|envelope| {
-                    matches!(envelope.msg, RegisterMsg::GetOk(_, value) if *value != NOTHING)
-                })
-            }),
-        ]
-    }
+/// Returns whether a written value is on its way to a reader.
+pub fn is_value_read(_: &System, state: &ActorModelState<RegisterActor<Server>, History>) -> bool {
+    let mut deliverable = state.network.iter_deliverable();
+    deliverable
+        .any(|envelope| matches!(envelope.msg, RegisterMsg::GetOk(_, value) if *value != NOTHING))
 }
