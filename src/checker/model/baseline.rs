@@ -32,12 +32,13 @@ pub fn peer<M: Checkable>(model: M) -> Peer {
 
 /// Runs stateright's breadth-first search. With several threads, [`Peer::generated`] and [`Peer::depth`] can vary.
 pub fn peer_with<M: Checkable>(model: M, threads: usize) -> Peer {
-    Baseline::of(Arc::new(model), &Definition::declared()).bfs(threads)
+    Baseline::of(Arc::new(model), &Definition::declared())
+        .search(Traversal::BreadthFirst { threads })
 }
 
 /// Runs stateright's depth-first search. [`Peer::depth`] is the length of the deepest path that it took.
 pub fn peer_depth_first<M: Checkable>(model: M) -> Peer {
-    Baseline::of(Arc::new(model), &Definition::declared()).dfs()
+    Baseline::of(Arc::new(model), &Definition::declared()).search(Traversal::DepthFirst)
 }
 
 /// Serves stateright's Explorer for `model` at `address` until the process exits.
@@ -45,6 +46,13 @@ pub fn explore<M: Checkable>(model: M, address: &str) -> io::Result<()> {
     let mut baseline = Baseline::of(Arc::new(model), &Definition::declared());
     baseline.describe = M::describe;
     baseline.serve(address)
+}
+
+/// One of stateright's searches.
+#[derive(Clone, Copy)]
+pub(crate) enum Traversal {
+    BreadthFirst { threads: usize },
+    DepthFirst,
 }
 
 /// A model with its safety properties.
@@ -68,12 +76,14 @@ impl<M: Searchable> Baseline<M> {
         }
     }
 
-    pub(crate) fn bfs(self, threads: usize) -> Peer {
-        Self::results(&self.checker().threads(threads).spawn_bfs().join())
-    }
-
-    pub(crate) fn dfs(self) -> Peer {
-        Self::results(&self.checker().spawn_dfs().join())
+    pub(crate) fn search(self, traversal: Traversal) -> Peer {
+        let checker = self.checker();
+        match traversal {
+            Traversal::BreadthFirst { threads } => {
+                Self::results(&checker.threads(threads).spawn_bfs().join())
+            }
+            Traversal::DepthFirst => Self::results(&checker.spawn_dfs().join()),
+        }
     }
 
     pub(crate) fn serve(self, address: &str) -> io::Result<()>

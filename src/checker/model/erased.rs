@@ -96,9 +96,9 @@ pub(crate) trait DynModel: Send + Sync {
         speculation: &'a Speculation,
     ) -> Option<Box<dyn Frontier + 'a>>;
 
-    /// Runs stateright's breadth-first search on the model's own types.
+    /// Runs a search of stateright on the model's own types.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
-    fn baseline(&self, threads: usize) -> super::baseline::Peer;
+    fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer;
 }
 
 /// A state or an action of any model.

@@ -341,11 +341,11 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     }
 
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
-    fn baseline(&self, threads: usize) -> super::baseline::Peer {
+    fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer {
         let Held::Owned(model) = &self.model else {
             unreachable!("the registry owns its models");
         };
-        super::baseline::Baseline::of(Arc::clone(model), &self.definition).bfs(threads)
+        super::baseline::Baseline::of(Arc::clone(model), &self.definition).search(traversal)
     }
 }
 

@@ -7,7 +7,7 @@ use stateright::Model;
 use crate::counterexample::path::Path;
 use crate::counterexample::sequence::Sequence;
 use crate::counterexample::walk::explain;
-use crate::model::baseline::Baseline;
+use crate::model::baseline::{Baseline, Peer, Traversal};
 use crate::model::{Condition, Definition, Description, State};
 use crate::readable;
 use crate::search::properties::Expectation;
@@ -20,6 +20,16 @@ pub(super) struct Transition {
     source: State,
     index: u32,
     target: State,
+}
+
+/// Runs a search of stateright, on the model's own types if that search is compiled.
+pub(super) fn search(model: Description<'static>, traversal: Traversal) -> Peer {
+    // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
+    #[cfg(all(feature = "baseline", not(debug_assertions)))]
+    if !model.options.may_stop {
+        return model.model.baseline(traversal);
+    }
+    baseline(model).search(traversal)
 }
 
 pub(super) fn baseline(model: Description<'static>) -> Baseline<Adapter> {

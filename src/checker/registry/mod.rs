@@ -347,8 +347,7 @@ pub trait Subject: Send + Sync {
     fn peer_with(&self, variant: Option<&str>, budget: Budget, _threads: usize) -> Peer {
         self.peer(variant, budget)
     }
-    /// Likewise, depth first.
-    #[deprecated(note = "use `checker::peer_depth_first`")]
+    /// Runs stateright's depth-first search on one thread. The feature `baseline` applies as in [`Subject::peer_with`].
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer;
 }
 

@@ -5,7 +5,7 @@ use std::io;
 
 use serde_json::Value;
 
-use super::baseline::baseline;
+use super::baseline::{baseline, search};
 use super::named::Named;
 use super::{Budget, CheckOptions, Claimed, FIXED, Reduction, Subject, Variant};
 use crate::conformance::Specification;
@@ -20,7 +20,7 @@ use crate::engine::{shape, simulation};
 use crate::graph::drawing::Drawing;
 use crate::graph::picture::Picture;
 use crate::graph::{drawing, picture};
-use crate::model::baseline::Peer;
+use crate::model::baseline::{Peer, Traversal};
 use crate::model::{Bounds, Property, Verdict};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::disk::Disk;
@@ -216,15 +216,13 @@ impl<T: Registered> Subject for T {
 
     fn peer_with(&self, variant: Option<&str>, budget: Budget, threads: usize) -> Peer {
         let model = self.named().describe(variant, budget);
-        // Cargo enables the benchmarks' features for tests too, which should not compile this for every model.
-        #[cfg(all(feature = "baseline", not(debug_assertions)))]
-        if !model.options.may_stop {
-            return model.model.baseline(threads);
-        }
-        baseline(model).bfs(threads)
+        search(model, Traversal::BreadthFirst { threads })
     }
 
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer {
-        baseline(self.named().describe(variant, budget)).dfs()
+        search(
+            self.named().describe(variant, budget),
+            Traversal::DepthFirst,
+        )
     }
 }
