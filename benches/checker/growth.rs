@@ -2,13 +2,12 @@
 
 use std::hint::black_box;
 
-use concord::models::checker::Limits;
+use ::common::classics::grid::Grid;
+use concord::models::checker::{Job, Limits, check};
 use criterion::{BenchmarkId, Throughput};
 
 use super::Criterion;
-use super::classics::grid::Grid;
 use super::groups::group;
-use super::spaces::checked;
 
 /// Points along the side of a grid, and about how many there are.
 const GRIDS: [(u32, usize); 4] = [
@@ -17,6 +16,11 @@ const GRIDS: [(u32, usize); 4] = [
     (316, 100_000),
     (1_000, 1_000_000),
 ];
+
+const JOB: Job<'_> = Job {
+    model: "classics/model",
+    variant: None,
+};
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "checker/growth");
@@ -32,7 +36,7 @@ pub(crate) fn grown(criterion: &mut Criterion) {
             BenchmarkId::new("state of a search, by states", size),
             |b| {
                 b.iter(|| {
-                    let run = checked(black_box(&grid), &limits);
+                    let run = check(black_box(&grid), JOB, &limits, &()).run;
                     assert_eq!(run.states as u64, states);
                 });
             },

@@ -1,162 +1,147 @@
-//! One search in a process of its own: none finds memory or an allocator as another one left them, and
-//! the peak of memory is that of one search.
+//! One search of a model, by concord's public API or by stateright.
 
-use std::env;
-use std::fmt;
-use std::fs;
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::str::FromStr;
 
-use rustix::time::ClockId;
-use serde::{Deserialize, Serialize};
+use concord::models::check::Searchable;
+use concord::models::checker::{Judgement, Limits};
+use concord::models::registry::{Budget, Reduction, Subject, resolve};
+use concord::{Check, Disk};
+use serde::Deserialize;
+use serde::de::value::{Error, StrDeserializer};
+use stateright::Checker;
+use tempfile::TempDir;
 
-use super::common::cpu::CpuTime;
-use super::common::pairs::TOGETHER;
-use super::memory::peak_bytes;
-use super::spaces::Space;
+/// The default memory limit of [`Engine::Disk`].
+const DISK_MEBIBYTES: usize = 128;
 
-/// Before the search that this program is to make instead of what it is asked for otherwise.
-const SEARCH: &str = "--search";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub(crate) enum Engine {
+    /// Concord in memory, with the model's own properties.
     Concord,
-    Stateright,
+    /// Concord in memory, with declared reads. Only for actor models.
+    Declared,
+    /// Concord with a checkpoint in a temporary directory.
+    Checkpoint,
+    /// Concord on disk, under a small memory limit.
+    Disk,
+    Bfs,
+    Dfs,
+    /// Only for the hand-packed two-phase commit.
     Spin,
 }
 
-/// What a search cost.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Cost {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Search {
     pub(crate) engine: Engine,
-    pub(crate) states: usize,
-    cpu: Duration,
-    wall: Duration,
-    /// Processor time that the rest of the machine took meanwhile.
-    others: Duration,
-    /// By how much the search raised the peak of memory; not known of Spin.
-    bytes: u64,
+    pub(crate) threads: usize,
+    /// The memory limit of [`Engine::Disk`].
+    pub(crate) mebibytes: usize,
 }
 
-/// What of a cost is compared.
-#[derive(Clone, Copy)]
-pub(crate) enum Quantity {
-    Cpu,
-    Wall,
-    Memory,
-}
+impl FromStr for Engine {
+    type Err = Error;
 
-impl fmt::Display for Engine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Engine::Concord => "concord",
-            Engine::Stateright => "stateright 0.31 bfs",
-            Engine::Spin => "Spin, no reduction",
-        })
+    fn from_str(name: &str) -> Result<Self, Error> {
+        Engine::deserialize(StrDeserializer::new(name))
     }
 }
 
-impl Quantity {
-    /// Whether a cost tells it. Time on the wall does not where others took cores away.
-    pub(crate) fn is_told_by(self, cost: &Cost) -> bool {
-        let most = cost.wall.mul_f64(1.0 - TOGETHER);
-        !matches!(self, Quantity::Wall) || cost.others <= most
+impl From<Engine> for Search {
+    fn from(engine: Engine) -> Self {
+        Search {
+            engine,
+            threads: 1,
+            mebibytes: DISK_MEBIBYTES,
+        }
+    }
+}
+
+/// The methods that take a model cover its whole space and return the number of states.
+impl Search {
+    pub(crate) fn plain<M: Searchable>(self, model: M) -> usize {
+        self.model(model, Check::new)
     }
 
-    /// Of each state: nanoseconds or bytes.
-    pub(crate) fn of(self, cost: &Cost) -> f64 {
-        let all = match self {
-            Quantity::Cpu => cost.cpu.as_nanos() as f64,
-            Quantity::Wall => cost.wall.as_nanos() as f64,
-            Quantity::Memory => cost.bytes as f64,
+    /// Searches a model that has its own properties. `check` prepares it for concord.
+    pub(crate) fn model<M: Searchable>(self, model: M, check: fn(M) -> Check<M>) -> usize {
+        match self.engine {
+            Engine::Bfs => covered(model.checker().threads(self.threads).spawn_bfs()),
+            Engine::Dfs => covered(model.checker().threads(self.threads).spawn_dfs()),
+            _ => self.check(check(model)),
+        }
+    }
+
+    /// Searches a cluster. Its properties are those of the check, so stateright gets them through the registry.
+    pub(crate) fn cluster<M: Searchable>(self, check: Check<M>) -> usize {
+        match self.engine {
+            Engine::Bfs | Engine::Dfs => {
+                self.subject(&concord::model("cluster", check), Budget::Quick)
+            }
+            _ => self.check(check),
+        }
+    }
+
+    /// Searches a built-in model without its liveness properties, which stateright cannot check.
+    pub(crate) fn built_in(self, name: &str, budget: Budget) -> usize {
+        let targets = resolve(concord::models::SYSTEMS, name);
+        let target = targets.and_then(|targets| targets.into_iter().next());
+        let mut subject = target.expect("the model is in the registry").subject;
+        let reduced = subject.reduce(Reduction::SafetyOnly, budget);
+        reduced.expect("every built-in model can skip liveness");
+        self.subject(&*subject, budget)
+    }
+
+    pub(crate) fn check<M: Searchable>(self, check: Check<M>) -> usize {
+        let mut check = check.threads(self.threads);
+        if let Some(bytes) = self.memory() {
+            check = check.memory(bytes);
+        }
+        let checked = match self.disk() {
+            Some((disk, _directory)) => check.run_on_disk(&disk).expect("the disk is writable"),
+            None => check.run(),
         };
-        all / cost.states as f64
+        checked.assert_holds();
+        checked.states()
     }
 
-    pub(crate) fn show(self, amount: f64) -> String {
-        match self {
-            Quantity::Cpu | Quantity::Wall => format!("{amount:.0} ns"),
-            Quantity::Memory => format!("{amount:.1} bytes"),
+    fn subject(self, subject: &dyn Subject, budget: Budget) -> usize {
+        let limits = Limits {
+            threads: self.threads,
+            memory: self.memory(),
+            ..Limits::default()
+        };
+        let outcome = match (self.engine, self.disk()) {
+            (Engine::Bfs, _) => return subject.peer_with(None, budget, self.threads).states,
+            (Engine::Dfs, _) => return subject.peer_depth_first(None, budget).states,
+            (_, Some((disk, _directory))) => subject
+                .check_on_disk(None, budget, &limits, &disk, &())
+                .expect("the disk is writable"),
+            (_, None) => subject.check(None, budget, &limits, &()),
+        };
+        assert_eq!(outcome.run.judgement(), Judgement::Pass);
+        outcome.run.states
+    }
+
+    fn memory(self) -> Option<usize> {
+        (self.engine == Engine::Disk).then_some(self.mebibytes << 20)
+    }
+
+    /// Returns the disk, and the directory that must outlive its search.
+    fn disk(self) -> Option<(Disk, Option<TempDir>)> {
+        match self.engine {
+            Engine::Disk => Some((Disk::temporary(), None)),
+            Engine::Checkpoint => {
+                let directory = TempDir::new().expect("there is room for temporary files");
+                Some((Disk::checkpoint(directory.path()), Some(directory)))
+            }
+            _ => None,
         }
     }
 }
 
-/// Makes a search in a new process; none if its engine is not installed.
-pub(crate) fn ask(space: &str, engine: Engine, threads: usize) -> Option<Cost> {
-    let program = env::current_exe().expect("a bench has a program");
-    let search = serde_json::to_string(&(space, engine, threads)).expect("plain data");
-    let child = Command::new(program)
-        .args([SEARCH, &search])
-        .stderr(Stdio::inherit())
-        .output()
-        .expect("the program starts");
-    assert!(child.status.success(), "{search}: {}", child.status);
-    serde_json::from_slice(&child.stdout).expect("a search says what it cost, and nothing else")
-}
-
-/// Makes the search that [`ask`] wants of this process, if that is what it is for.
-pub(crate) fn answer() -> bool {
-    let mut arguments = env::args().skip_while(|argument| argument != SEARCH);
-    let Some(search) = arguments.nth(1) else {
-        return false;
-    };
-    let (space, engine, threads): (String, Engine, usize) =
-        serde_json::from_str(&search).expect("it comes from `ask`");
-    let space = Space::named(&space).expect("it comes from `ask`");
-    let cost = match engine {
-        Engine::Concord => Some(measured(engine, own_cpu, || space.concord(threads))),
-        Engine::Stateright => Some(measured(engine, own_cpu, || space.stateright(threads))),
-        Engine::Spin => {
-            let pan = space.pan();
-            pan.map(|pan| measured(engine, cpu_of_children, || pan.states()))
-        }
-    };
-    println!("{}", serde_json::to_string(&cost).expect("plain data"));
-    true
-}
-
-fn measured(engine: Engine, cpu: fn() -> Duration, search: impl FnOnce() -> usize) -> Cost {
-    let (bytes_before, machine_before) = (peak_bytes(), cpu_of_machine());
-    let (cpu_before, start) = (cpu(), Instant::now());
-    let states = search();
-    let (wall, cpu) = (start.elapsed(), cpu() - cpu_before);
-    Cost {
-        engine,
-        states,
-        cpu,
-        wall,
-        others: (cpu_of_machine() - machine_before).saturating_sub(cpu),
-        bytes: peak_bytes() - bytes_before,
-    }
-}
-
-/// Of all threads, also those that have ended.
-fn own_cpu() -> Duration {
-    CpuTime(ClockId::ProcessCPUTime).now()
-}
-
-/// Of all processes that this one started and waited for.
-fn cpu_of_children() -> Duration {
-    let stat = fs::read_to_string("/proc/self/stat").expect("Linux tells");
-    // The name of the program may hold blanks; it ends with the last parenthesis.
-    let (_, fields) = stat.rsplit_once(") ").expect("a name in parentheses");
-    ticks(fields, &[13, 14])
-}
-
-/// Of all that ran on this machine, and what its host took away.
-fn cpu_of_machine() -> Duration {
-    let stat = fs::read_to_string("/proc/stat").expect("Linux tells");
-    let all = stat.lines().find_map(|line| line.strip_prefix("cpu  "));
-    // Between them stand the times of idling and of waiting for disks.
-    ticks(all.expect("the sum of all cores"), &[0, 1, 2, 5, 6, 7])
-}
-
-/// The sum of these fields, each a number of ticks of the kernel's accounts.
-fn ticks(fields: &str, which: &[usize]) -> Duration {
-    /// What Linux shows programs as a hundredth of a second, whatever its own clock is.
-    const MILLISECONDS: u64 = 10;
-    let fields: Vec<&str> = fields.split_whitespace().collect();
-    let ticks = which.iter().map(|field| fields[*field].parse::<u64>());
-    let sum: Result<u64, _> = ticks.sum();
-    Duration::from_millis(MILLISECONDS * sum.expect("numbers of ticks"))
+fn covered<M: Searchable>(checker: impl Checker<M>) -> usize {
+    let checker = checker.join();
+    checker.assert_properties();
+    checker.unique_state_count()
 }

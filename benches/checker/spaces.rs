@@ -1,138 +1,145 @@
-//! The spaces that are searched, and how each engine is set to it.
+//! The state spaces of the benchmark.
 
-use concord::models::checker::{self, Checkable, Job, Judgement, Limits};
-use concord::models::registry::{Budget, Subject, Target, resolve};
-use stateright::Checker as _;
+use ::common::classics::two_phase::TwoPhase;
+use concord::Check;
+use concord::models::registry::Budget::{Full, Quick};
 
-use super::classics::paxos::Paxos;
-use super::classics::promela::Pan;
-use super::classics::two_phase::TwoPhase;
+use super::models::bakery::Bakery;
+use super::models::commit::Commit;
+use super::models::{election, paxos, quorum, replicated_log, shared_set};
+use super::search::{Engine, Search};
 
-/// A space under the name that rows and filters have for it.
-#[derive(Clone)]
 pub(crate) struct Space {
     pub(crate) name: &'static str,
-    /// The id of its goal, and how many times the time of concord stateright is to take.
-    pub(crate) goal: (&'static str, f64),
-    source: Source,
+    pub(crate) class: Class,
+    /// Whether checkpoints and threads are measured on this space.
+    pub(crate) is_largest: bool,
+    /// The space whose stateright searches apply to this one.
+    pub(crate) baseline: &'static str,
+    /// Returns the number of states.
+    pub(crate) search: fn(Search) -> usize,
 }
 
-#[derive(Clone, Copy)]
-enum Source {
-    Listed(&'static str, Budget),
-    TwoPhase(u32),
-    Paxos(usize),
+/// Determines the speed goal of a space.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Class {
+    Actors,
+    Cluster,
+    SharedMemory,
+    Plain,
+    /// Has no speed goal, since stateright's BFS would take too long.
+    Large,
+    /// The hand-packed two-phase commit with this many managers, which is compared only with Spin.
+    Packed(u32),
 }
 
-pub(crate) static SPACES: [Space; 14] = [
-    cluster("counter/replicated"),
-    cluster("causal/text"),
-    cluster("causal/framed"),
-    cluster("pullsync/cancels"),
-    cluster("pullsync/neighbours"),
-    cluster("stats/documented"),
+/// An actor model from a module with `system`, `with_properties` and `with_declared_reads`.
+macro_rules! actors {
+    ($name:expr, $module:ident($($size:expr),*)) => {
+        Space::new($name, Class::Actors, |search| {
+            let system = $module::system($($size),*);
+            match search.engine {
+                Engine::Declared => search.check($module::with_declared_reads(system)),
+                _ => search.model($module::with_properties(system), Check::actors),
+            }
+        })
+    };
+}
+
+macro_rules! built_in {
+    ($name:literal, $class:ident) => {
+        Space::new($name, Class::$class, |search| search.built_in($name, Quick))
+    };
+}
+
+const PAXOS: &str = "Paxos, 3 clients";
+
+/// The spaces of the goals.
+pub(crate) static SPACES: &[Space] = &[
+    actors!(PAXOS, paxos(3)).largest(),
+    actors!("quorum register, 3 servers", quorum(3, 2, 4)),
+    actors!("leader election, 4 nodes", election(4, 2)),
+    actors!("replicated log, 3 restarts", replicated_log(2, 3, 3)),
+    built_in!("counter/replicated", Cluster),
+    built_in!("causal/text", Cluster),
+    built_in!("causal/framed", Cluster),
+    built_in!("pullsync/cancels", Cluster),
+    built_in!("pullsync/neighbours", Cluster),
+    built_in!("stats/documented", Cluster),
+    Space::new(
+        "counter/replicated, full budget",
+        Class::Cluster,
+        |search| search.built_in("counter/replicated", Full),
+    )
+    .largest(),
+    Space::new("user's cluster, two-phase set", Class::Cluster, |search| {
+        search.cluster(shared_set::check([2, 1, 1]))
+    }),
+    built_in!("catalog/saves", SharedMemory),
+    built_in!("catalog/permissive", SharedMemory),
+    built_in!("broadcast/capacity_one", SharedMemory),
+    built_in!("broadcast/capacity_two", SharedMemory),
+    Space::new("two-phase commit, 7 managers", Class::Plain, |search| {
+        search.plain(Commit { managers: 7 })
+    }),
+    Space::new("two-phase commit, 8 managers", Class::Large, |search| {
+        search.plain(Commit { managers: 8 })
+    })
+    .largest(),
+    Space::new("bakery lock, 4 processes", Class::Plain, |search| {
+        search.plain(Bakery {
+            processes: 4,
+            max_ticket: 3,
+        })
+    }),
     Space {
-        name: "counter/replicated, full budget",
-        goal: ("S1", 3.0),
-        source: Source::Listed("counter/replicated", Budget::Full),
+        baseline: PAXOS,
+        ..Space::new("Paxos as a plain model", Class::Plain, |search| {
+            search.plain(paxos::with_properties(paxos::system(3)))
+        })
     },
-    other("catalog/saves"),
-    other("catalog/permissive"),
-    other("broadcast/capacity_one"),
-    other("broadcast/capacity_two"),
-    Space {
-        name: "two-phase commit, 7 managers",
-        goal: ("S3", 6.0),
-        source: Source::TwoPhase(7),
-    },
-    Space {
-        name: "two-phase commit, 9 managers",
-        goal: ("S3", 6.0),
-        source: Source::TwoPhase(9),
-    },
-    Space {
-        name: "Paxos, 3 clients",
-        goal: ("S4", 1.5),
-        source: Source::Paxos(3),
-    },
+    Space::new(
+        "hand-packed two-phase commit, 7 managers",
+        Class::Packed(7),
+        |search| search.plain(TwoPhase::new(7)),
+    ),
+    Space::new(
+        "hand-packed two-phase commit, 9 managers",
+        Class::Packed(9),
+        |search| search.plain(TwoPhase::new(9)),
+    ),
 ];
 
-/// A model of messages between nodes.
-const fn cluster(name: &'static str) -> Space {
-    Space {
-        name,
-        goal: ("S1", 3.0),
-        source: Source::Listed(name, Budget::Quick),
-    }
-}
-
-/// A model with a state of its own.
-const fn other(name: &'static str) -> Space {
-    Space {
-        name,
-        goal: ("S2", 3.0),
-        source: Source::Listed(name, Budget::Quick),
-    }
-}
+/// Spaces of about ten million states. They have no goals, and only a name selects them.
+pub(crate) static TENFOLD: &[Space] = &[
+    actors!("tenfold/actors", replicated_log(3, 2, 3)),
+    Space::new("tenfold/cluster", Class::Cluster, |search| {
+        search.cluster(shared_set::check([2, 2, 2]))
+    }),
+    Space::new("tenfold/plain", Class::Plain, |search| {
+        search.plain(Commit { managers: 9 })
+    }),
+];
 
 impl Space {
-    pub(crate) fn named(name: &str) -> Option<&'static Self> {
-        SPACES.iter().find(|space| space.name == name)
-    }
-
-    pub(crate) fn has_promela(&self) -> bool {
-        matches!(self.source, Source::TwoPhase(_))
-    }
-
-    /// The states that concord finds.
-    pub(crate) fn concord(&self, threads: usize) -> usize {
-        let limits = Limits {
-            threads,
-            ..Limits::default()
-        };
-        let run = match self.source {
-            Source::Listed(name, budget) => listed(name).check(None, budget, &limits, &()).run,
-            Source::TwoPhase(managers) => checked(&TwoPhase::new(managers), &limits),
-            Source::Paxos(clients) => checked(&Paxos::new(clients), &limits),
-        };
-        assert_eq!(run.judgement(), Judgement::Pass);
-        run.states
-    }
-
-    /// The states that stateright finds.
-    pub(crate) fn stateright(&self, threads: usize) -> usize {
-        match self.source {
-            Source::Listed(name, budget) => listed(name).peer_with(None, budget, threads).states,
-            Source::TwoPhase(managers) => searched(TwoPhase::new(managers), threads),
-            Source::Paxos(clients) => searched(Paxos::new(clients), threads),
+    const fn new(name: &'static str, class: Class, search: fn(Search) -> usize) -> Self {
+        Space {
+            name,
+            class,
+            is_largest: false,
+            baseline: name,
+            search,
         }
     }
 
-    /// Spin's verifier of this space, if there is one and Spin is installed.
-    pub(crate) fn pan(&self) -> Option<Pan> {
-        match self.source {
-            Source::TwoPhase(managers) => Pan::of_two_phase(managers),
-            Source::Listed(..) | Source::Paxos(_) => None,
-        }
+    const fn largest(mut self) -> Self {
+        self.is_largest = true;
+        self
     }
-}
 
-fn listed(name: &str) -> Box<dyn Subject> {
-    let targets = resolve(concord::models::SYSTEMS, name);
-    let target: Option<Target> = targets.and_then(|targets| targets.into_iter().next());
-    target.expect("the model is in the registry").subject
-}
-
-pub(crate) fn checked<M: Checkable>(model: &M, limits: &Limits) -> checker::Run {
-    let job = Job {
-        model: "classics/model",
-        variant: None,
-    };
-    checker::check(model, job, limits, &()).run
-}
-
-/// Without what [`checker::peer`] puts around a model.
-fn searched<M: Checkable>(model: M, threads: usize) -> usize {
-    let checker = model.checker().threads(threads).spawn_bfs().join();
-    checker.unique_state_count()
+    /// Returns the first space whose name starts with `prefix`.
+    pub(crate) fn named(prefix: &str) -> Option<&'static Self> {
+        let mut spaces = SPACES.iter().chain(TENFOLD);
+        spaces.find(|space| space.name.starts_with(prefix))
+    }
 }

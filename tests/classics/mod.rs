@@ -64,17 +64,21 @@ fn three_managers_take_the_published_number_of_steps() {
     assert_eq!(peer(TwoPhase::new(3)).generated, 1_146);
 }
 
+fn paxos_with(clients: usize) -> paxos::System {
+    paxos::with_properties(paxos::system(clients))
+}
+
 #[test]
 fn paxos() {
     let spaces = [(2, 16_668, 20), (3, 1_194_428, 27)];
     let sizes = soak(1, 2) as usize;
     for (clients, states, depth) in spaces.into_iter().take(sizes) {
-        let baseline = paxos::model(clients).checker().spawn_bfs().join();
+        let baseline = paxos_with(clients).checker().spawn_bfs().join();
         baseline.assert_properties();
         assert_eq!(baseline.unique_state_count(), states);
         assert_eq!(baseline.max_depth(), depth + 1);
         for check in [Check::new, Check::actors] {
-            let checked = check(paxos::model(clients)).threads(2).run();
+            let checked = check(paxos_with(clients)).threads(2).run();
             checked.assert_holds();
             assert_eq!((checked.states(), checked.depth()), (states, depth));
             assert_eq!(checked.transitions() as usize + 1, baseline.state_count());
@@ -113,7 +117,7 @@ fn one_expression_finds_the_same_spaces() {
     assert_holds(TwoPhase::new(3), 288);
     assert_holds(TwoPhase::new(5), 8_832);
     assert_holds(TwoPhase::new(7), 296_448);
-    assert_holds(paxos::model(2), 16_668);
+    assert_holds(paxos_with(2), 16_668);
 }
 
 #[test]

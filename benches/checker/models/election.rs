@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use concord::Check;
 use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::{Actor, ActorModel, Id, Out, majority, model_peers, model_timeout};
 
@@ -145,6 +146,17 @@ pub(crate) fn with_properties(system: System) -> System {
         })
         .property(Sometimes, "leader_is_known", |_, state| {
             is_leader_known(&state.actor_states)
+        })
+}
+
+/// Adds the properties with declared reads.
+pub(crate) fn with_declared_reads(system: System) -> Check<System> {
+    Check::actors(system)
+        .actors_property(Always, "one_leader_per_term", |_, nodes| {
+            has_one_leader_per_term(nodes)
+        })
+        .actors_property(Sometimes, "leader_is_known", |_, nodes| {
+            is_leader_known(nodes)
         })
 }
 

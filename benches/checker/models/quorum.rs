@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use concord::Check;
 use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::register::{RegisterActor, RegisterActorState, RegisterMsg};
 use stateright::actor::{Actor, ActorModel, Id, Network, Out, majority};
@@ -195,6 +196,15 @@ pub(crate) fn with_properties(system: System) -> System {
         .property(Sometimes, "overwritten", |_, state| {
             is_overwritten(&state.actor_states)
         })
+}
+
+/// Adds the properties with declared reads.
+pub(crate) fn with_declared_reads(system: System) -> Check<System> {
+    Check::actors(system)
+        .history_property(Always, "linearizable", |_, history| {
+            is_linearizable(history)
+        })
+        .actors_property(Sometimes, "overwritten", |_, actors| is_overwritten(actors))
 }
 
 fn is_linearizable(history: &History) -> bool {

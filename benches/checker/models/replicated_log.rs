@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use concord::Check;
 use stateright::Expectation::{Always, Sometimes};
 use stateright::actor::{
     Actor, ActorModel, Id, Network, Out, majority, model_peers, model_timeout,
@@ -185,6 +186,18 @@ pub(crate) fn with_properties(system: System) -> System {
         })
         .property(Sometimes, "all_committed", |system, state| {
             is_all_committed(system, state.history)
+        })
+}
+
+/// Adds the properties with declared reads.
+pub(crate) fn with_declared_reads(system: System) -> Check<System> {
+    Check::actors(system)
+        .actors_property(Always, "logs_agree", |_, nodes| logs_agree(nodes))
+        .actors_and_history_property(Always, "commits_are_durable", |_, nodes, committed| {
+            is_durable(nodes, *committed)
+        })
+        .history_property(Sometimes, "all_committed", |system, committed| {
+            is_all_committed(system, *committed)
         })
 }
 

@@ -44,7 +44,7 @@ impl Replica for SharedSet {
 }
 
 /// Returns the check of three replicas. Each has a client that adds and clears in turn, `calls[node]` times in all.
-pub(crate) fn check(calls: [usize; 3], faults: Faults) -> Check<Cluster<Replicas<SharedSet>>> {
+pub(crate) fn check(calls: [usize; 3]) -> Check<Cluster<Replicas<SharedSet>>> {
     let clients = calls.into_iter().enumerate().map(|(node, calls)| {
         let call = |index| match index % 2 {
             0 => Call::Add(10 * node + index),
@@ -56,7 +56,11 @@ pub(crate) fn check(calls: [usize; 3], faults: Faults) -> Check<Cluster<Replicas
     let cluster = replicas::<SharedSet>(ClusterBounds {
         replicas: calls.len(),
         clients: clients.collect(),
-        faults,
+        faults: Faults {
+            crashes: 1,
+            losses: 1,
+            ..Faults::default()
+        },
         ..ClusterBounds::default()
     });
     Check::new(cluster)

@@ -175,9 +175,9 @@ pub type History = LinearizabilityTester<Id, Register<char>>;
 /// The servers, followed by the clients.
 pub type System = ActorModel<RegisterActor<Server>, (), History>;
 
-/// Returns the system with its properties.
-pub fn model(clients: usize) -> System {
-    system(clients)
+/// Adds the properties to a [`system`].
+pub fn with_properties(system: System) -> System {
+    system
         .property(Always, "linearizable", |_, state| {
             is_linearizable(&state.history)
         })

@@ -1,0 +1,172 @@
+//! Measures one search in a process of its own, so that neither its allocator nor its peak memory depends on
+//! earlier searches.
+
+use std::process::{Command, Stdio};
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+use std::{env, fmt, fs};
+
+use ::common::classics::promela::Pan;
+use rustix::time::ClockId;
+use serde::{Deserialize, Serialize};
+
+use super::common::arguments;
+use super::common::cpu::CpuTime;
+use super::common::pairs::TOGETHER;
+use super::memory::peak_bytes;
+use super::search::{Engine, Search};
+use super::spaces::{Class, Space};
+
+/// The first argument of a process that makes one search.
+const SEARCH: &str = "--search";
+
+const USAGE: &str = "usage: --search SPACE ENGINE [THREADS [MIB]]";
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Cost {
+    pub(crate) states: usize,
+    pub(crate) cpu: Duration,
+    wall: Duration,
+    /// Processor time that the rest of the machine took meanwhile.
+    others: Duration,
+    /// By how much the search raised the peak of memory; not known of Spin.
+    bytes: u64,
+}
+
+/// The part of a cost that a goal compares.
+#[derive(Clone, Copy)]
+pub(crate) enum Quantity {
+    Cpu,
+    Wall,
+    Memory,
+}
+
+impl Quantity {
+    /// Wall time is invalid if other processes took cores away.
+    pub(crate) fn is_valid(self, cost: Cost) -> bool {
+        let max_others = cost.wall.mul_f64(1.0 - TOGETHER);
+        !matches!(self, Quantity::Wall) || cost.others <= max_others
+    }
+
+    /// Returns seconds or MiB.
+    pub(crate) fn of(self, cost: Cost) -> f64 {
+        match self {
+            Quantity::Cpu => cost.cpu.as_secs_f64(),
+            Quantity::Wall => cost.wall.as_secs_f64(),
+            Quantity::Memory => cost.bytes as f64 / f64::from(1 << 20),
+        }
+    }
+
+    pub(crate) fn show(self, cost: Cost) -> String {
+        let amount = self.of(cost);
+        match self {
+            Quantity::Cpu => format!("{amount:.3} s CPU"),
+            Quantity::Wall => format!("{amount:.3} s wall"),
+            Quantity::Memory => format!("{amount:.1} MiB"),
+        }
+    }
+}
+
+impl fmt::Display for Cost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let all = [Quantity::Cpu, Quantity::Wall, Quantity::Memory];
+        let shown = all.map(|quantity| quantity.show(*self));
+        write!(f, "{} states, {}", self.states, shown.join(", "))
+    }
+}
+
+/// Makes a search in a new process. Returns `None` if its engine is not installed.
+pub(crate) fn ask(space: &str, search: Search) -> Option<Cost> {
+    let program = env::current_exe().expect("a bench has a program");
+    let engine = format!("{:?}", search.engine).to_lowercase();
+    let child = Command::new(program)
+        .args([SEARCH, space, &engine])
+        .args([search.threads, search.mebibytes].map(|number| number.to_string()))
+        .stderr(Stdio::inherit())
+        .output()
+        .expect("the program starts");
+    let status = child.status;
+    assert!(status.success(), "{space}, {engine}: {status}");
+    let output = String::from_utf8_lossy(&child.stdout);
+    let json = output.lines().last().unwrap_or_default();
+    serde_json::from_str(json).expect("a search ends by printing its cost")
+}
+
+/// Makes the search that the arguments name, and prints its cost as text and as JSON. Returns whether they name one.
+pub(crate) fn answer() -> bool {
+    let arguments = arguments();
+    if arguments.first().is_none_or(|first| first != SEARCH) {
+        return false;
+    }
+    let name: String = argument(&arguments, 1).expect(USAGE);
+    let space = Space::named(&name).unwrap_or_else(|| panic!("no space starts with {name:?}"));
+    let mut search = Search::from(argument::<Engine>(&arguments, 2).expect(USAGE));
+    search.threads = argument(&arguments, 3).unwrap_or(search.threads);
+    search.mebibytes = argument(&arguments, 4).unwrap_or(search.mebibytes);
+    let cost = match (search.engine, space.class) {
+        (Engine::Spin, Class::Packed(managers)) => {
+            Pan::of_two_phase(managers).map(|pan| measured(cpu_of_children, || pan.states()))
+        }
+        (Engine::Spin, _) => panic!("{} has no Promela model", space.name),
+        (Engine::Declared, class) if class != Class::Actors => {
+            panic!("{} is not an actor model", space.name)
+        }
+        _ => Some(measured(own_cpu, || (space.search)(search))),
+    };
+    if let Some(cost) = cost {
+        println!("{}: {cost}", space.name);
+    }
+    println!("{}", serde_json::to_string(&cost).expect("plain data"));
+    true
+}
+
+fn argument<T: FromStr<Err: fmt::Display>>(arguments: &[String], index: usize) -> Option<T> {
+    let text = arguments.get(index)?;
+    let invalid = |error| panic!("{text:?}: {error}; {USAGE}");
+    Some(text.parse().unwrap_or_else(invalid))
+}
+
+fn measured(cpu: fn() -> Duration, search: impl FnOnce() -> usize) -> Cost {
+    let (bytes_before, machine_before) = (peak_bytes(), cpu_of_machine());
+    let (cpu_before, start) = (cpu(), Instant::now());
+    let states = search();
+    let (wall, cpu) = (start.elapsed(), cpu() - cpu_before);
+    Cost {
+        states,
+        cpu,
+        wall,
+        others: (cpu_of_machine() - machine_before).saturating_sub(cpu),
+        bytes: peak_bytes() - bytes_before,
+    }
+}
+
+/// Of all threads, also those that have ended.
+fn own_cpu() -> Duration {
+    CpuTime(ClockId::ProcessCPUTime).now()
+}
+
+/// Of all processes that this one started and waited for.
+fn cpu_of_children() -> Duration {
+    let stat = fs::read_to_string("/proc/self/stat").expect("Linux tells");
+    // The name of the program may hold blanks; it ends with the last parenthesis.
+    let (_, fields) = stat.rsplit_once(") ").expect("a name in parentheses");
+    ticks(fields, &[13, 14])
+}
+
+/// Of all that ran on this machine, and what its host took away.
+fn cpu_of_machine() -> Duration {
+    let stat = fs::read_to_string("/proc/stat").expect("Linux tells");
+    let all = stat.lines().find_map(|line| line.strip_prefix("cpu  "));
+    // Between them stand the times of idling and of waiting for disks.
+    ticks(all.expect("the sum of all cores"), &[0, 1, 2, 5, 6, 7])
+}
+
+/// The sum of these fields, each a number of ticks of the kernel's accounts.
+fn ticks(fields: &str, which: &[usize]) -> Duration {
+    /// What Linux shows programs as a hundredth of a second, whatever its own clock is.
+    const MILLISECONDS: u64 = 10;
+    let fields: Vec<&str> = fields.split_whitespace().collect();
+    let ticks = which.iter().map(|field| fields[*field].parse::<u64>());
+    let sum: Result<u64, _> = ticks.sum();
+    Duration::from_millis(MILLISECONDS * sum.expect("numbers of ticks"))
+}

@@ -1,0 +1,183 @@
+//! The goal table: which searches each row compares, and its bound.
+
+use std::collections::HashMap;
+
+use ::common::classics::promela::INSTALL;
+use concord::goals::Bound::{AtLeast, AtMost};
+use concord::goals::{Bound, Run, median};
+
+use super::common::Goals;
+use super::cost::{self, Cost, Quantity};
+use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, Dfs, Spin};
+use super::search::Search;
+use super::spaces::{Class, SPACES, Space};
+
+/// Runs are merged by this name, so it does not say which search was faster.
+const FASTER: &str = "stateright 0.31, faster of BFS and DFS";
+
+/// From this many states on, the states dominate the peak memory.
+const MIN_STATES_FOR_MEMORY: usize = 1_000_000;
+
+/// The id, the spaces, concord's engine, and the minimum speedup of each space and of their median.
+const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 5] = [
+    ("S1", Class::Actors, Concord, 2.5, Some(5.0)),
+    ("S2", Class::Actors, Declared, 10.0, Some(10.0)),
+    ("S3", Class::Cluster, Concord, 2.0, Some(4.0)),
+    ("S4", Class::SharedMemory, Concord, 2.0, None),
+    ("S5", Class::Plain, Concord, 1.1, None),
+];
+
+/// One run of the goals.
+struct Table<'a> {
+    goals: &'a mut Goals,
+    /// Rows share searches, so that each is made once in a run.
+    costs: HashMap<(&'static str, Search), Cost>,
+}
+
+/// Records one run of every goal of the spaces that have `filter` in their name.
+pub(crate) fn measure(goals: &mut Goals, filter: &str) {
+    let mut table = Table {
+        goals,
+        costs: HashMap::new(),
+    };
+    let spaces = SPACES.iter().filter(|space| space.name.contains(filter));
+    for (id, class, engine, min_each, min_median) in SPEED_GOALS {
+        let spaces = spaces.clone().filter(|space| space.class == class);
+        let speedups = spaces.map(|space| table.speed(id, space, engine, min_each));
+        let ratio = median(speedups.collect());
+        if let (Some(min), "") = (min_median, filter) {
+            println!("{id:4} median");
+            let samples = None;
+            let run = Run { ratio, samples };
+            table.goals.push(id, "median", AtLeast(min), FASTER, run);
+        }
+    }
+    let (packed, others): (Vec<_>, Vec<_>) =
+        spaces.partition(|space| matches!(space.class, Class::Packed(_)));
+    others.iter().for_each(|space| table.memory(space));
+    let largest = others.iter().filter(|space| space.is_largest);
+    largest.clone().for_each(|space| table.checkpoint(space));
+    largest.for_each(|space| table.threads(space));
+    packed.iter().for_each(|space| table.spin(space));
+}
+
+/// A row of the table, without its measurements.
+struct Row<'a> {
+    id: &'a str,
+    what: String,
+    baseline: &'a str,
+    bound: Bound,
+    quantity: Quantity,
+}
+
+impl Table<'_> {
+    fn cost(&mut self, space: &'static str, search: impl Into<Search>) -> Cost {
+        let search = search.into();
+        let measure = || cost::ask(space, search).expect("only Spin can be missing");
+        *self.costs.entry((space, search)).or_insert_with(measure)
+    }
+
+    /// Returns the speedup over stateright's faster search.
+    fn speed(&mut self, id: &str, space: &Space, engine: Engine, min: f64) -> f64 {
+        let concord = self.cost(space.name, engine);
+        let [bfs, dfs] = [Bfs, Dfs].map(|engine| self.cost(space.baseline, engine));
+        assert_eq!(bfs.states, dfs.states, "{}: BFS and DFS", space.name);
+        let (name, faster) = if bfs.cpu < dfs.cpu {
+            ("BFS", bfs)
+        } else {
+            ("DFS", dfs)
+        };
+        let suffix = if engine == Declared {
+            ", declared reads"
+        } else {
+            ""
+        };
+        let row = Row {
+            id,
+            what: format!("{}{suffix}", space.name),
+            baseline: FASTER,
+            bound: AtLeast(min),
+            quantity: Quantity::Cpu,
+        };
+        self.record(&row, concord, (name, faster))
+    }
+
+    fn memory(&mut self, space: &Space) {
+        let concord = self.cost(space.name, Concord);
+        if concord.states < MIN_STATES_FOR_MEMORY {
+            return;
+        }
+        let dfs = self.cost(space.baseline, Dfs);
+        let row = Row {
+            id: "S6",
+            what: format!("{}, memory", space.name),
+            baseline: "stateright 0.31 DFS",
+            bound: AtMost(2.5),
+            quantity: Quantity::Memory,
+        };
+        self.record(&row, concord, ("DFS", dfs));
+    }
+
+    fn checkpoint(&mut self, space: &Space) {
+        let [saved, in_memory] = [Checkpoint, Concord].map(|engine| self.cost(space.name, engine));
+        let row = Row {
+            id: "S7",
+            what: format!("{}, checkpoint", space.name),
+            baseline: "concord in memory",
+            bound: AtMost(1.5),
+            // CPU time would leave out the waits for the disk.
+            quantity: Quantity::Wall,
+        };
+        self.record(&row, saved, (row.baseline, in_memory));
+    }
+
+    fn threads(&mut self, space: &Space) {
+        let search = |threads| Search {
+            threads,
+            ..Concord.into()
+        };
+        let [two, one] = [2, 1].map(|threads| self.cost(space.name, search(threads)));
+        let row = Row {
+            id: "S8",
+            what: format!("{}, two threads", space.name),
+            baseline: "concord on one thread",
+            bound: AtLeast(1.6),
+            quantity: Quantity::Wall,
+        };
+        self.record(&row, two, (row.baseline, one));
+    }
+
+    fn spin(&mut self, space: &Space) {
+        let Some(spin) = cost::ask(space.name, Spin.into()) else {
+            return println!("{INSTALL}");
+        };
+        let concord = self.cost(space.name, Concord);
+        let row = Row {
+            id: "S9",
+            what: space.name.to_owned(),
+            baseline: "Spin, no reduction",
+            bound: AtLeast(5.0),
+            quantity: Quantity::Cpu,
+        };
+        self.record(&row, concord, (row.baseline, spin));
+    }
+
+    /// Prints and records a row, and returns its ratio. `name` is that of the baseline in this run.
+    fn record(&mut self, row: &Row<'_>, concord: Cost, (name, baseline): (&str, Cost)) -> f64 {
+        let Row {
+            id, what, quantity, ..
+        } = row;
+        let states = concord.states;
+        assert_eq!(states, baseline.states, "{what}: {name}");
+        let [ours, theirs] = [concord, baseline].map(|cost| quantity.show(cost));
+        println!("{id:4} {what}, {states} states: {ours} / {name}: {theirs}");
+        let ratio = row.bound.ratio(quantity.of(concord), quantity.of(baseline));
+        let is_valid = quantity.is_valid(concord) && quantity.is_valid(baseline);
+        let run = Run {
+            ratio: is_valid.then_some(ratio),
+            samples: None,
+        };
+        self.goals.push(id, what, row.bound, row.baseline, run);
+        ratio
+    }
+}
