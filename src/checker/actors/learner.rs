@@ -23,8 +23,8 @@ const SENDER_BITS: u32 = 13;
 enum Query {
     /// The moves of the node in this part.
     Moves(usize),
-    /// This move, if another actor may crash.
-    Crash(u32),
+    /// The crash of this actor, if it runs and another one may crash.
+    Crash(usize),
     /// The environment with this many more crashed actors.
     Crashed(i32),
     /// The node in this part, with these envelopes added to its inbox.
@@ -59,8 +59,14 @@ struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
     questions: HashMap<Query, Question>,
     /// By the recipient's state and runtime, and the envelope.
     deliveries: HashMap<(u32, u32, u32), Option<Rc<Effect>>>,
-    /// The effects of all other actions, by actor, state and runtime.
+    /// The effects of timeouts, random choices and recovery, by actor, state and runtime.
     local: HashMap<(usize, u32, u32), Rc<[Effect]>>,
+    /// By actor, state and runtime.
+    crashes: HashMap<(usize, u32, u32), Option<Rc<Effect>>>,
+    /// Inboxes without the envelope at an index, and with the envelopes of a [`Query::Post`]. Many nodes share one.
+    taken: HashMap<(u32, u32), u32>,
+    posted: HashMap<(u32, Question), u32>,
+    changes: Vec<(u8, Becomes)>,
 }
 
 /// Returns the memoized form of a model, unless it has too many actors.
@@ -82,8 +88,8 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
     for (bit, condition) in wanted.conditions.iter().enumerate() {
         machine.opaque |= u64::from(!matches!(condition, Condition::Partial(..))) << bit;
     }
-    // The view of an actor's state alone has the number `width + actor`.
-    let states = (0..parts.actors() as u8).map(|actor| View::Class(actor, actor));
+    // The view of a node's state alone has the number `width + part`.
+    let states = (0..=parts.actors() as u8).map(|part| View::Class(part, part));
     machine.tables.views = (0..parts.width as u8)
         .map(View::Part)
         .chain(states)
@@ -100,10 +106,19 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
         questions: HashMap::default(),
         deliveries: HashMap::default(),
         local: HashMap::default(),
+        crashes: HashMap::default(),
+        taken: HashMap::default(),
+        posted: HashMap::default(),
+        changes: Vec::new(),
     };
     let is_lossy = model.lossy_network == LossyNetwork::Yes;
-    for part in 0..learner.parts.actors() + usize::from(is_lossy) {
-        let question = learner.ask(Query::Moves(part), &mut machine);
+    let actors = learner.parts.actors();
+    let moves = (0..actors + usize::from(is_lossy)).map(Query::Moves);
+    let crashes = (0..actors)
+        .filter(|_| model.max_crashes > 0)
+        .map(Query::Crash);
+    for query in moves.chain(crashes) {
+        let question = learner.ask(query, &mut machine);
         machine.first.push(question);
     }
     Some(Tabling(Box::new(learner), machine))
@@ -219,7 +234,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             .clone()
     }
 
-    /// Returns the effects of an actor's timeouts and random choices, and of its crash or recovery.
+    /// Returns the effects of an actor's timeouts and random choices, or of its recovery.
     fn local_effects(&mut self, actor: usize, node: Node, machine: &mut Machine) -> Rc<[Effect]> {
         let key = (actor, node.state, node.runtime);
         if let Some(known) = self.local.get(&key) {
@@ -227,16 +242,25 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         }
         let (id, runtime) = (Id::from(actor), &self.parts.runtimes[actor][node.runtime]);
         let mut actions = spontaneous_actions::<A>(id, runtime);
-        if runtime.is_crashed {
-            actions.push(ActorModelAction::Recover(id));
-        } else if self.model.max_crashes > 0 {
-            actions.push(ActorModelAction::Crash(id));
-        }
+        actions.extend(runtime.is_crashed.then_some(ActorModelAction::Recover(id)));
         let effects = actions
             .iter()
             .filter_map(|it| self.effect(actor, node, it, None, machine));
         let effects = effects.collect();
         Rc::clone(self.local.entry(key).or_insert(effects))
+    }
+
+    /// Lists the crash of a node.
+    fn crash(&mut self, actor: usize, node: Node, machine: &mut Machine) -> Option<Entry> {
+        let key = (actor, node.state, node.runtime);
+        if !self.crashes.contains_key(&key) {
+            let runs = !self.parts.runtimes[actor][node.runtime].is_crashed;
+            let action = runs.then_some(ActorModelAction::Crash(actor.into()));
+            let effect = action.and_then(|action| self.effect(actor, node, &action, None, machine));
+            self.crashes.insert(key, effect.map(Rc::new));
+        }
+        let effect = self.crashes[&key].clone()?;
+        Some(self.add_move(actor, node, &effect, None, machine))
     }
 
     /// Adds the move of an effect on a node, whose envelope at the index `taken` leaves the network.
@@ -247,28 +271,39 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         effect: &Effect,
         taken: Option<usize>,
         machine: &mut Machine,
-    ) -> u32 {
-        let mut next = Node {
-            state: effect.state,
-            runtime: effect.runtime,
-            ..node
-        };
-        if taken.is_some() || !effect.echoes.is_empty() {
-            let mut inbox = self.parts.inboxes[node.inbox].to_vec();
-            taken.map(|index| inbox.remove(index));
-            next.inbox = self.parts.inbox(inbox, &effect.echoes);
+    ) -> Entry {
+        let (parts, mut inbox) = (&mut self.parts, node.inbox);
+        if let Some(index) = taken {
+            inbox = *self.taken.entry((inbox, index as u32)).or_insert_with(|| {
+                let old = &parts.inboxes[inbox];
+                parts
+                    .inboxes
+                    .intern([&old[..index], &old[index + 1..]].concat().into())
+            });
         }
-        let own = (
-            part as u8,
-            Becomes::Value(self.parts.node(part, next, machine)),
+        if !effect.echoes.is_empty() {
+            inbox = parts.inbox(parts.inboxes[inbox].to_vec(), &effect.echoes);
+        }
+        let (state, runtime) = (effect.state, effect.runtime);
+        let next = parts.node(
+            part,
+            Node {
+                state,
+                runtime,
+                inbox,
+            },
+            machine,
         );
-        machine.add_move(&Move {
+        self.changes.clear();
+        self.changes.push((part as u8, Becomes::Value(next)));
+        self.changes.extend(&effect.changes);
+        Entry::Move(machine.add_move(&Move {
             kind: effect.kind,
             label: effect.label,
             rank: effect.rank,
-            changes: &[&[own], &*effect.changes].concat(),
+            changes: &self.changes,
             later: None,
-        })
+        }))
     }
 
     /// Lists the moves of a node.
@@ -300,28 +335,16 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
                     echoes: Vec::new(),
                     changes: Vec::new(),
                 };
-                moves.push(Entry::Move(self.add_move(
-                    part,
-                    node,
-                    &effect,
-                    Some(index),
-                    machine,
-                )));
+                moves.push(self.add_move(part, node, &effect, Some(index), machine));
             }
             if is_actor && let Some(effect) = self.delivery(part, node, envelope, machine) {
                 let taken = self.parts.delivery_part.is_none().then_some(index);
-                moves.push(Entry::Move(
-                    self.add_move(part, node, &effect, taken, machine),
-                ));
+                moves.push(self.add_move(part, node, &effect, taken, machine));
             }
         }
         if is_actor {
             for effect in self.local_effects(part, node, machine).iter() {
-                let step = self.add_move(part, node, effect, None, machine);
-                moves.push(match self.parts.runtimes[part][effect.runtime].is_crashed {
-                    true => Entry::List(self.ask(Query::Crash(step), machine)),
-                    false => Entry::Move(step),
-                });
+                moves.push(self.add_move(part, node, effect, None, machine));
             }
         }
         moves
@@ -387,12 +410,17 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
                 let moves = self.moves(part, node(self, part), machine);
                 (machine.add_list(&moves), part)
             }
-            Query::Crash(step) => {
+            Query::Crash(actor) => {
                 let may_crash = (node(self, environment).state as usize) < self.model.max_crashes;
-                (
-                    machine.add_list(may_crash.then_some(Entry::Move(step)).as_slice()),
-                    environment,
-                )
+                let crash = may_crash.then(|| self.crash(actor, node(self, actor), machine));
+                let list = machine.add_list(crash.flatten().as_slice());
+                let views = [self.parts.width + environment, actor].map(|view| view as u8);
+                return (machine.tables).learn(
+                    *question,
+                    row,
+                    &views[..1 + usize::from(may_crash)],
+                    list,
+                );
             }
             Query::Crashed(more) => {
                 let mut next = node(self, environment);
@@ -401,9 +429,12 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
             }
             Query::Post(part, sent) => {
                 let mut next = node(self, part);
-                next.inbox = self
-                    .parts
-                    .inbox(self.parts.inboxes[next.inbox].to_vec(), &sent);
+                let parts = &mut self.parts;
+                let post = || parts.inbox(parts.inboxes[next.inbox].to_vec(), &sent);
+                next.inbox = *self
+                    .posted
+                    .entry((next.inbox, *question))
+                    .or_insert_with(post);
                 (self.parts.node(part, next, machine), part)
             }
             Query::Record(received, sent) => {
