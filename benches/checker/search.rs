@@ -21,6 +21,9 @@ pub(crate) enum Engine {
     Concord,
     /// Concord in memory, with declared reads. Only for actor models.
     Declared,
+    /// Concord in memory, with `Check::depth_first`. Only for plain models.
+    #[serde(rename = "depth-first")]
+    DepthFirst,
     /// Concord with a checkpoint in a temporary directory.
     Checkpoint,
     /// Concord on disk, under a small memory limit.
@@ -68,6 +71,7 @@ impl Search {
         match self.engine {
             Engine::Bfs => covered(model.checker().threads(self.threads).spawn_bfs()),
             Engine::Dfs => covered(model.checker().threads(self.threads).spawn_dfs()),
+            Engine::DepthFirst => self.check(check(model).depth_first()),
             _ => self.check(check(model)),
         }
     }

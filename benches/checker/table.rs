@@ -8,7 +8,7 @@ use concord::goals::{Bound, Run, median};
 
 use super::common::Goals;
 use super::cost::{self, Cost, Quantity};
-use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, Dfs, Spin};
+use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, DepthFirst, Dfs, Spin};
 use super::search::Search;
 use super::spaces::{Class, SPACES, Space};
 
@@ -19,12 +19,13 @@ const FASTER: &str = "stateright 0.31, faster of BFS and DFS";
 const MIN_STATES_FOR_MEMORY: usize = 1_000_000;
 
 /// The id, the spaces, concord's engine, and the minimum speedup of each space and of their median.
-const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 5] = [
+const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 6] = [
     ("S1", Class::Actors, Concord, 2.5, Some(5.0)),
     ("S2", Class::Actors, Declared, 10.0, Some(10.0)),
     ("S3", Class::Cluster, Concord, 2.0, Some(4.0)),
     ("S4", Class::SharedMemory, Concord, 2.0, None),
     ("S5", Class::Plain, Concord, 1.1, None),
+    ("S5", Class::Plain, DepthFirst, 1.1, None),
 ];
 
 /// One run of the goals.
@@ -54,11 +55,24 @@ pub(crate) fn measure(goals: &mut Goals, filter: &str) {
     }
     let (packed, others): (Vec<_>, Vec<_>) =
         spaces.partition(|space| matches!(space.class, Class::Packed(_)));
-    others.iter().for_each(|space| table.memory(space));
+    for space in &others {
+        table.memory(space, Concord);
+        if matches!(space.class, Class::Plain | Class::Large) {
+            table.memory(space, DepthFirst);
+        }
+    }
     let largest = others.iter().filter(|space| space.is_largest);
     largest.clone().for_each(|space| table.checkpoint(space));
     largest.for_each(|space| table.threads(space));
     packed.iter().for_each(|space| table.spin(space));
+}
+
+fn label(space: &Space, engine: Engine) -> String {
+    match engine {
+        Declared => format!("{}, declared reads", space.name),
+        DepthFirst => format!("{}, depth first", space.name),
+        _ => space.name.to_owned(),
+    }
 }
 
 /// A row of the table, without its measurements.
@@ -87,14 +101,9 @@ impl Table<'_> {
         } else {
             ("DFS", dfs)
         };
-        let suffix = if engine == Declared {
-            ", declared reads"
-        } else {
-            ""
-        };
         let row = Row {
             id,
-            what: format!("{}{suffix}", space.name),
+            what: label(space, engine),
             baseline: FASTER,
             bound: AtLeast(min),
             quantity: Quantity::Cpu,
@@ -102,15 +111,15 @@ impl Table<'_> {
         self.record(&row, concord, (name, faster))
     }
 
-    fn memory(&mut self, space: &Space) {
-        let concord = self.cost(space.name, Concord);
+    fn memory(&mut self, space: &Space, engine: Engine) {
+        let concord = self.cost(space.name, engine);
         if concord.states < MIN_STATES_FOR_MEMORY {
             return;
         }
         let dfs = self.cost(space.baseline, Dfs);
         let row = Row {
             id: "S6",
-            what: format!("{}, memory", space.name),
+            what: format!("{}, memory", label(space, engine)),
             baseline: "stateright 0.31 DFS",
             bound: AtMost(2.5),
             quantity: Quantity::Memory,

@@ -136,7 +136,7 @@ fn system(seed: u64) -> System {
         });
     // A recovery refills the fuel.
     if crashes > 0 || draw((seed, 3), 3) == 0 {
-        system.within_boundary = |_, state| state.network.len() <= 4;
+        system.within_boundary = |_, state| state.network.len() <= 3;
     }
     system
 }
@@ -251,8 +251,12 @@ fn paths(checked: &Checked<System>, is_live: bool) -> Vec<(Verdict, String)> {
 #[test]
 fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
     let (mut settings, mut verdicts, mut actions) =
-        (BTreeSet::new(), BTreeSet::new(), String::new());
-    for seed in 0..soak(96, 6000) {
+        (HashMap::new(), BTreeSet::new(), String::new());
+    for seed in 0..soak(600, 6000) {
+        // Most systems with faults are too large for the short run.
+        if settings.get(&(seed % 12)) >= Some(&soak(3, usize::MAX)) {
+            continue;
+        }
         let Some(expected) = reference(&system(seed), soak(1200, 20_000)) else {
             continue;
         };
@@ -282,7 +286,7 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
             assert_eq!(counts(&checked), expected);
             assert_eq!(paths(&checked, is_live), paths(&plain, is_live));
         }
-        settings.insert(seed % 12);
+        *settings.entry(seed % 12).or_insert(0) += 1;
         for (property, (verdict, path)) in paths(&plain, is_live).into_iter().enumerate() {
             verdicts.insert((
                 property,
@@ -448,7 +452,7 @@ fn nondeterministic_history_is_reported() {
     model.record_msg_in = |_, _, _| Some(CALLS.fetch_add(1, Ordering::Relaxed) as u8);
     let text = Check::actors(model).run().to_string();
     assert!(
-        text.contains("every step can be computed: VIOLATED"),
+        text.contains("every step can be computed: violated"),
         "{text}"
     );
 }

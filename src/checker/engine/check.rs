@@ -323,6 +323,17 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
+    /// Lets a safety check of an unmemoized model run depth first without recording its graph, which saves memory.
+    ///
+    /// Counts and verdicts are unchanged, and a violation still gets a shortest counterexample from a second search.
+    /// In a pass, `sometimes` properties have no example, and the depth is that of the longest path taken. A search
+    /// that is memoized, symmetric, on disk, for liveness, or limited in states or depth ignores this option.
+    #[must_use]
+    pub fn depth_first(mut self) -> Self {
+        self.options.is_depth_first = true;
+        self
+    }
+
     /// Fails the check if it has [warnings](crate::checker::Assurance::warnings).
     #[must_use]
     pub fn strict(mut self) -> Self {

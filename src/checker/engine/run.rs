@@ -100,7 +100,7 @@ impl<'a> Search<'a> {
                 ..*self
             },
             clock: Clock::start(&limits),
-            speculation: Speculation::default(),
+            speculation: Speculation::new(model.options.is_depth_first),
             backend,
         };
         let hint = model
@@ -264,7 +264,7 @@ impl Phases<'_> {
         let properties: Vec<_> = (0..model.properties.len()).map(finding).collect();
         let (origin, threads) = (self.search.job.origin(), self.search.limits.threads);
         let (states, seconds) = (
-            explored.states() + explored.ahead,
+            explored.states() + explored.ahead.states,
             self.clock.elapsed().as_secs_f64(),
         );
         let run = Run {
@@ -350,6 +350,7 @@ impl Phases<'_> {
         answers: &mut impl Iterator<Item = Answer>,
     ) -> Result<Finding, Stop> {
         let property = model.properties[index];
+        let mask = model.compiled.claims[index].mask();
         let finding = |verdict| Finding::new(property, verdict);
         let (if_found, otherwise) = match property.kind {
             Kind::Sometimes => (Verdict::Reached, Verdict::Unreached),
@@ -364,6 +365,7 @@ impl Phases<'_> {
             Some(None) => return Ok(finding(Verdict::Unknown)),
         };
         let Lasso { stem, cycle } = match found {
+            None if explored.ahead.reached & mask != 0 => return Ok(finding(if_found)),
             None if explored.complete => return Ok(finding(otherwise)),
             None => return Ok(finding(Verdict::Unknown)),
             Some(_) if if_found == Verdict::Reached && !self.search.wants_examples => {
@@ -382,8 +384,8 @@ impl Phases<'_> {
         let cycle_start = (!cycle.is_empty()).then(|| stem.len() - 1);
         let finding = match &path {
             Some(path) if if_found == Verdict::Reached => {
-                let bit = model.compiled.claims[index].mask().trailing_zeros();
-                if self.speculation.has_begun() && !model.holds(bit, path.last()) {
+                if self.speculation.has_begun() && !model.holds(mask.trailing_zeros(), path.last())
+                {
                     return Ok(finding(Verdict::Unknown).because(DIVERGED));
                 }
                 finding(if_found)

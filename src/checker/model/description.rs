@@ -57,6 +57,8 @@ pub(crate) struct Options {
     /// Whether the model's partial-order reduction applies, if it has one.
     pub(crate) is_search: bool,
     pub(crate) fails_fast: bool,
+    /// Whether a pass may do without the exact depth and without examples.
+    pub(crate) is_depth_first: bool,
     /// Whether a warning fails the check.
     pub(crate) denies_warnings: bool,
 }

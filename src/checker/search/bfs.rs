@@ -12,7 +12,7 @@ use super::defects::{Defect, has};
 use super::edges::Edges;
 use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
-use super::frontier::{Frontier, Steps};
+use super::frontier::{Ahead, Frontier, Steps};
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
 use super::notes::SharedNotes;
 use super::pool::ThreadPool;
@@ -39,8 +39,7 @@ pub(crate) struct Explored {
     /// Of each `always` the first state without, of each `sometimes` the first state with it, and of each
     /// `leads_to` the first state that triggers it.
     pub(crate) found: Vec<Option<u32>>,
-    /// See [`Frontier::ahead`].
-    pub(crate) ahead: usize,
+    pub(crate) ahead: Ahead,
     pub(crate) transitions: u64,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
@@ -63,7 +62,7 @@ impl Explored {
             instances: Vec::new(),
             bits: Kept::of(compiled.live()),
             found: vec![None; compiled.claims.len()],
-            ahead: 0,
+            ahead: Ahead::default(),
             transitions: 0,
             cut: 0,
             actions: vec![0; compiled.kinds],
@@ -78,7 +77,7 @@ impl Explored {
     }
 
     pub(crate) fn depth(&self) -> usize {
-        self.layers.len().saturating_sub(1)
+        self.layers.len().saturating_sub(1).max(self.ahead.depth)
     }
 
     pub(crate) fn is_initial(&self, state: u32) -> bool {

@@ -3,7 +3,7 @@
 use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_128_with_seed;
+use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 
 /// The longest input that XXH3 hashes without setting up its accumulators.
 const BLOCK: usize = 240;
@@ -38,7 +38,10 @@ impl Hashing {
     /// Returns the fingerprint of a value that is already encoded.
     #[inline(always)]
     pub(crate) fn of_bytes(self, bytes: &[u8]) -> Fingerprint {
-        self.truncate(xxh3_128_with_seed(bytes, self.spread_seed()))
+        self.truncate(match self.is_wide {
+            true => xxh3_128_with_seed(bytes, self.spread_seed()),
+            false => xxh3_64_with_seed(bytes, self.spread_seed()).into(),
+        })
     }
 
     /// XXH3 only adds the seed to its key, so small seeds would give closely related functions.

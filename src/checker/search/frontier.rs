@@ -72,13 +72,21 @@ pub(crate) trait Frontier {
     /// nothing is asked any more.
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
 
-    /// Returns how many states the frontier has found but not yet reported.
-    fn ahead(&self) -> usize {
-        0
+    fn ahead(&self) -> Ahead {
+        Ahead::default()
     }
 
     /// What each label stands for.
     fn instances(&mut self) -> Vec<Option<Instance>>;
+}
+
+/// The findings of a frontier that it has not reported as steps.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Ahead {
+    pub(crate) states: usize,
+    /// If no steps will follow: the greatest depth, and the bits of the `sometimes` properties that were reached.
+    pub(crate) depth: usize,
+    pub(crate) reached: u64,
 }
 
 /// The steps out of some states, in the order of (state, action).

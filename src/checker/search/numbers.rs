@@ -60,12 +60,11 @@ impl Numbers {
         }
     }
 
-    /// Loads the bucket of a key. See [`prefetch`].
+    /// Loads the first two buckets of a key. See [`prefetch`].
     #[inline(always)]
     pub(crate) fn touch(&self, key: u64) -> u32 {
-        self.buckets
-            .get(self.home(key))
-            .map_or(0, |it| it.len.into())
+        let (home, len) = (self.home(key), |it: &Bucket| it.len.into());
+        self.buckets.get(home).map_or(0, len) ^ self.buckets.get(home + 1).map_or(0, len)
     }
 
     /// Returns the number of a key, or [`NONE`].

@@ -86,14 +86,15 @@ impl Reports {
         }
         self.last = elapsed;
         let progress = Progress {
-            states: explored.states() + explored.ahead,
+            states: explored.states() + explored.ahead.states,
             transitions: explored.transitions,
             depth: explored.depth(),
             queue,
             elapsed,
         };
         // Layers say little about a space that is mostly explored depth first.
-        let Some((growth, states)) = extrapolate(&explored.layers).filter(|_| explored.ahead == 0)
+        let Some((growth, states)) =
+            extrapolate(&explored.layers).filter(|_| explored.ahead.states == 0)
         else {
             return observer.progress(&progress);
         };

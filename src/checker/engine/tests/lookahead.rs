@@ -118,6 +118,34 @@ fn counts_depth_and_paths_are_those_of_the_breadth_first_frontier() {
 }
 
 #[test]
+fn depth_first_keeps_counts_verdicts_and_counterexamples() {
+    let mut verdicts = Vec::new();
+    for seed in 0..soak(24, 1000) {
+        println!("seed {seed}");
+        let check = || check(seed, false).sometimes("never", |_, _| false);
+        let expected = breadth_first(check());
+        let checked = check().depth_first().threads(1 + seed as usize % 3).run();
+        let summary = |it: &Checked<Maze>| {
+            let verdicts = ["safe", "far", "never"].map(|name| it.verdict(name));
+            (
+                it.is_complete(),
+                it.states(),
+                it.transitions(),
+                verdicts,
+                it.counterexample("safe").cloned(),
+            )
+        };
+        assert_eq!(summary(&checked), summary(&expected));
+        if checked.verdict("safe") == Verdict::Holds && checked.states() > 100 {
+            assert!(checked.depth() > expected.depth() && checked.path("far").is_none());
+            verdicts.push(Verdict::Holds);
+        }
+        verdicts.extend(checked.steps("safe").map(|_| Verdict::Violated));
+    }
+    assert!(verdicts.contains(&Verdict::Holds) && verdicts.contains(&Verdict::Violated));
+}
+
+#[test]
 fn deep_states_are_expanded_early() {
     let order = |max_states: Option<usize>| {
         let maze = Maze {

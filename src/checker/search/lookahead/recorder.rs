@@ -7,12 +7,13 @@ use crate::search::edges::{push_varint, zigzag};
 use crate::search::numbers::NONE;
 
 /// The successors that a thread remembers. Most steps lead where others just led.
-const RECENT: usize = 1 << 12;
+const RECENT: usize = 1 << 13;
 
 /// One thread's results since they were last added to the graph.
 #[derive(Default)]
 #[repr(align(128))]
 pub(super) struct Recorder {
+    keeps_rows: bool,
     /// The expanded nodes, each with the position of its row in `bytes`.
     pub(super) rows: Vec<(u32, usize)>,
     /// A row has the properties that the node settles, the number of steps, and each target relative to the node.
@@ -22,14 +23,17 @@ pub(super) struct Recorder {
     pub(super) settled: u64,
     pub(super) tally: Vec<u64>,
     pub(super) cut: u64,
+    /// The greatest depth of an expanded state.
+    pub(super) depth: u32,
     /// Totals, by which the audit chooses its samples.
     pub(super) expanded: usize,
     pub(super) calls: usize,
     /// The expanded states of the current batch: each node, the properties that it settles, and the end of its targets.
     states: Vec<(u32, u64, usize)>,
+    pub(super) fingerprints: Vec<u64>,
     pub(super) targets: Vec<u32>,
-    /// The fingerprints of the targets that are not looked up yet, each with its index.
-    unknown: Vec<(u64, usize)>,
+    /// The indices of the targets that are not recent.
+    unknown: Vec<usize>,
     reserved: Range<u32>,
     recent: Vec<(u64, u32)>,
 }
@@ -39,52 +43,55 @@ fn slot(fingerprint: u64) -> usize {
 }
 
 impl Recorder {
-    pub(super) fn new(kinds: usize) -> Self {
+    pub(super) fn new(kinds: usize, keeps_rows: bool) -> Self {
         Recorder {
+            keeps_rows,
             tally: vec![0; kinds],
             recent: vec![(0, NONE); RECENT],
             ..Recorder::default()
         }
     }
 
-    /// Records a step of the current state. Returns whether its target may be new.
+    /// Records that the fingerprints since the last call are those of the successors of `node`.
     #[inline]
-    pub(super) fn step(&mut self, fingerprint: u64) -> bool {
-        let (recent, node) = self.recent[slot(fingerprint)];
-        let is_unknown = recent != fingerprint || node == NONE;
-        if is_unknown {
-            self.unknown.push((fingerprint, self.targets.len()));
-        }
-        self.targets.push(node);
-        self.calls += 1;
-        is_unknown
-    }
-
-    /// Records that the steps since the last call are those of `node`.
-    #[inline]
-    pub(super) fn end_state(&mut self, node: u32, settles: u64) {
-        self.states.push((node, settles, self.targets.len()));
+    pub(super) fn end_state(&mut self, node: u32, settles: u64, depth: u32) {
+        self.depth = self.depth.max(depth);
+        let start = self.states.last().map_or(0, |(_, _, end)| *end);
+        self.states.push((node, settles, self.fingerprints.len()));
         self.expanded += 1;
-        self.calls += 1;
+        self.calls += 1 + self.fingerprints.len() - start;
     }
 
-    /// Looks up the targets that may be new. Writes the node of each to `new`, or [`NONE`] if it was known.
+    /// Looks up the targets of a batch. Writes the node of each to `new`, or [`NONE`] if it was known.
     pub(super) fn look_up(&mut self, nodes: &Nodes, new: &mut Vec<u32>) {
-        nodes.fetch(self.unknown.iter().map(|(fingerprint, _)| *fingerprint));
+        let mut count = 0;
+        self.unknown.resize(self.fingerprints.len(), 0);
+        for (step, fingerprint) in self.fingerprints.iter().enumerate() {
+            let (recent, node) = self.recent[slot(*fingerprint)];
+            self.targets.push(node);
+            self.unknown[count] = step;
+            count += usize::from((recent != *fingerprint) | (node == NONE));
+        }
+        let unknown = self.unknown[..count]
+            .iter()
+            .map(|step| (*step, self.fingerprints[*step]));
+        nodes.fetch(unknown.clone().map(|(_, fingerprint)| fingerprint));
         new.clear();
-        for (fingerprint, step) in self.unknown.drain(..) {
+        new.resize(self.fingerprints.len(), NONE);
+        for (step, fingerprint) in unknown {
             let (node, is_new) = nodes.insert(fingerprint, &mut self.reserved);
             self.recent[slot(fingerprint)] = (fingerprint, node);
             self.targets[step] = node;
             self.found += usize::from(is_new);
-            new.push(if is_new { node } else { NONE });
+            new[step] = if is_new { node } else { NONE };
         }
+        self.fingerprints.clear();
     }
 
     /// Encodes the rows of a batch that was looked up.
     pub(super) fn end_batch(&mut self) {
         let mut start = 0;
-        for (node, settles, end) in self.states.drain(..) {
+        for (node, settles, end) in self.states.drain(..).filter(|_| self.keeps_rows) {
             self.rows.push((node, self.bytes.len()));
             push_varint(&mut self.bytes, settles);
             push_varint(&mut self.bytes, (end - start) as u64);

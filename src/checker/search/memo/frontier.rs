@@ -16,7 +16,7 @@ use crate::search::pool::ThreadPool;
 use crate::search::visited::Visited;
 
 /// The number of pieces that each of several threads expands before their successors are numbered.
-const PIECES: usize = 4;
+const PIECES: usize = 8;
 
 /// A frontier whose steps are looked up.
 pub(crate) struct Memoized<'a> {

@@ -141,6 +141,10 @@ impl Machine {
             start < LIST as usize,
             "the memoized steps take less than 8 GiB"
         );
+        if self.code.capacity() - start < 1024 {
+            // Untouched memory costs nothing, while a vector that moves exists twice. Failing, it grows as usual.
+            let _ = self.code.try_reserve_exact(15 * start + 1024);
+        }
         self.code.extend(words);
         start as u32
     }

@@ -1,0 +1,66 @@
+//! How far the searches of one check may depart from breadth-first order.
+
+use std::any::Any;
+use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::search::bfs::Setting;
+use crate::search::identifier::Restart;
+
+#[derive(Default)]
+pub(crate) struct Speculation {
+    /// Whether to search without recording the graph, until a violation needs a path.
+    is_depth_first: AtomicBool,
+    has_begun: AtomicBool,
+    is_withdrawn: AtomicBool,
+}
+
+impl Speculation {
+    pub(crate) fn new(is_depth_first: bool) -> Self {
+        Speculation {
+            is_depth_first: is_depth_first.into(),
+            ..Speculation::default()
+        }
+    }
+
+    /// Returns whether looking ahead is allowed, and wastes nothing: the search is for safety, and covers the space.
+    pub(crate) fn suits(&self, setting: &Setting<'_>) -> bool {
+        let is_limited = setting.max_depth.or(setting.limits.max_states).is_some();
+        let is_whole = setting.enough.is_empty() && !is_limited;
+        is_whole && !setting.compiled.has_liveness() && !self.is_withdrawn.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_depth_first(&self) -> bool {
+        self.is_depth_first.load(Ordering::Relaxed)
+    }
+
+    /// Restarts the search, so that it records the graph.
+    pub(super) fn need_graph(&self) -> ! {
+        self.is_depth_first.store(false, Ordering::Relaxed);
+        resume_unwind(Box::new(Restart))
+    }
+
+    pub(super) fn begin(&self) {
+        self.has_begun.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_begun(&self) -> bool {
+        self.has_begun.load(Ordering::Relaxed)
+    }
+
+    /// Forbids looking ahead, after a failure that may be due to the order of expansions. Returns whether the search
+    /// did look ahead, and should be repeated.
+    pub(crate) fn withdraw(&self) -> bool {
+        !self.is_withdrawn.swap(true, Ordering::Relaxed) && self.has_begun()
+    }
+
+    /// Restarts the search in breadth-first order if it has looked ahead, and otherwise resumes the panic.
+    pub(super) fn fail(&self, panic: Box<dyn Any + Send>) -> ! {
+        self.withdraw();
+        resume_unwind(if self.has_begun() {
+            Box::new(Restart)
+        } else {
+            panic
+        })
+    }
+}

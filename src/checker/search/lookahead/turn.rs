@@ -1,0 +1,138 @@
+//! The depth-first expansions between two blocks of the breadth-first search.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicIsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use foldhash::fast::FixedState;
+use indexmap::IndexMap;
+
+use super::Speculation;
+use super::nodes::Nodes;
+use super::recorder::Recorder;
+use crate::search::audit;
+use crate::search::defects::{Defect, has};
+use crate::search::frontier::StateSpace;
+use crate::search::limits::{Clock, Stop};
+use crate::search::numbers::NONE;
+
+/// The successors that are looked up together, so that their cache misses overlap.
+const BATCH: usize = 24;
+/// The expansions between two checks of the limits and of the budget.
+const STRIDE: usize = 32;
+
+/// A state that is not expanded yet.
+pub(super) struct Leaf<S> {
+    pub(super) state: S,
+    /// The bits of the properties that it settles.
+    pub(super) settles: u64,
+    /// The length of the path on which it was found.
+    pub(super) depth: u32,
+}
+
+/// Leaves by node, the most recent last.
+pub(super) type Leaves<S> = IndexMap<u32, Leaf<S>, FixedState>;
+pub(super) type Stack<S> = Vec<(u32, Leaf<S>)>;
+
+/// Everything that the threads share during a turn.
+pub(super) struct Turn<'a, M: StateSpace> {
+    pub(super) space: M,
+    pub(super) speculation: &'a Speculation,
+    pub(super) clock: &'a Clock<'a>,
+    pub(super) nodes: &'a Nodes,
+    pub(super) leaves: Mutex<&'a mut Leaves<M::State>>,
+    /// The expansions that are left, apart from those of the roots.
+    pub(super) budget: AtomicIsize,
+    pub(super) invariants: u64,
+    pub(super) open: u64,
+}
+
+impl<M: StateSpace> Turn<'_, M> {
+    /// Makes one thread's expansions. Returns the states that are left on its stack, and any limit that was reached.
+    pub(super) fn run(
+        &self,
+        mut roots: Stack<M::State>,
+        recorder: &mut Recorder,
+    ) -> (Stack<M::State>, Option<Stop>) {
+        let (mut stack, mut actions, mut successors, mut new) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (mut credit, mut checked) = (0, recorder.expanded);
+        loop {
+            let first = recorder.expanded;
+            while successors.len() < BATCH && recorder.expanded < first + STRIDE {
+                let next = roots.pop().or_else(|| {
+                    if credit == 0 && self.budget.fetch_sub(STRIDE as isize, Ordering::Relaxed) > 0
+                    {
+                        credit = STRIDE;
+                    }
+                    credit = credit.checked_sub(1)?;
+                    let leaves = || self.leaves.lock().unwrap_or_else(PoisonError::into_inner);
+                    stack
+                        .pop()
+                        .or_else(|| successors.is_empty().then(|| leaves().pop())?)
+                });
+                let Some((node, leaf)) = next else { break };
+                self.expand(&leaf, recorder, &mut actions, &mut successors);
+                recorder.end_state(node, leaf.settles, leaf.depth);
+            }
+            recorder.look_up(self.nodes, &mut new);
+            recorder.end_batch();
+            for ((state, depth), node) in successors.drain(..).zip(&new) {
+                if *node != NONE {
+                    let settles = self.evaluate(&state);
+                    recorder.settled |= settles;
+                    stack.push((
+                        *node,
+                        Leaf {
+                            state,
+                            settles,
+                            depth,
+                        },
+                    ));
+                }
+            }
+            if recorder.expanded == first {
+                return (stack, None);
+            }
+            if recorder.expanded >= checked {
+                checked = recorder.expanded + STRIDE;
+                if let Some(stop) = self.clock.stop_growing() {
+                    return (stack, Some(stop));
+                }
+            }
+        }
+    }
+
+    /// Appends the successors of a leaf, each with its depth.
+    #[inline]
+    fn expand(
+        &self,
+        Leaf { state, depth, .. }: &Leaf<M::State>,
+        recorder: &mut Recorder,
+        actions: &mut Vec<M::Action>,
+        successors: &mut Vec<(M::State, u32)>,
+    ) {
+        if let repeats @ 1.. = audit::repeats(recorder.calls, recorder.expanded) {
+            self.space.audit(state, repeats);
+        }
+        let before = successors.len();
+        recorder.cut += self.space.steps(state, actions, |action, next| {
+            if successors.len() > before + 1 && has(Defect::SkippedSuccessor) {
+                return;
+            }
+            recorder.tally[usize::from(self.space.classify(state, action).0)] += 1;
+            recorder
+                .fingerprints
+                .push(self.space.fingerprint(&next).low);
+            successors.push((next, depth + 1));
+        });
+    }
+
+    /// Returns the bits of the open properties that a state settles.
+    fn evaluate(&self, state: &M::State) -> u64 {
+        let bits = catch_unwind(AssertUnwindSafe(|| self.space.evaluate(state, self.open)));
+        // The breadth-first search may settle the property before it reaches this state.
+        let bits = bits.unwrap_or_else(|panic| self.speculation.fail(panic));
+        (bits ^ self.invariants) & self.open
+    }
+}
