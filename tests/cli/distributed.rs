@@ -106,6 +106,21 @@ fn workers_find_what_one_process_finds() {
 }
 
 #[test]
+fn workers_resume_after_a_full_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().display();
+    let cut = toys(&format!(
+        "check tank --workers 2 --disk 10 --checkpoint {directory}"
+    ));
+    assert!(
+        cut.code == 3 && cut.errors.contains("cannot go on on disk: process"),
+        "{cut:?}"
+    );
+    let resumed = toys(&format!("resume {directory} --disk 1G --format json"));
+    assert_eq!(resumed.runs(), toys("check tank --format json").runs());
+}
+
+#[test]
 fn hosts_that_cannot_be_used_are_refused() {
     let (folder, taken) = (
         tempfile::tempdir().unwrap(),

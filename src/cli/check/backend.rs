@@ -22,12 +22,7 @@ impl Backend {
         if check.is_distributed() {
             return super::distributed::connect(check, _console).map(Backend::Distributed);
         }
-        let checkpoint = check.checkpoint.as_ref().map(Disk::checkpoint);
-        let Some(bytes) = check.disk else {
-            return Ok(checkpoint.map_or(Backend::Memory, Backend::Disk));
-        };
-        let disk = checkpoint.unwrap_or_else(Disk::temporary);
-        Ok(Backend::Disk(disk.limit(bytes as u64)))
+        Ok(check.disk().map_or(Backend::Memory, Backend::Disk))
     }
 
     /// Makes one run.

@@ -35,8 +35,9 @@ pub(super) fn connect(check: &Check, console: &mut Console<'_>) -> Result<Vec<Pr
         }
         _ => Process::workers(check.workers.map_or(1, usize::from)),
     };
-    let resumable = |process: Process| check.checkpoint.iter().fold(process, Process::checkpoint);
-    Ok(processes.into_iter().map(resumable).collect())
+    let disk = check.disk();
+    let with_disk = |process: Process| disk.iter().fold(process, Process::disk);
+    Ok(processes.into_iter().map(with_disk).collect())
 }
 
 /// Runs `search` on each process. Only the first reports progress.

@@ -253,7 +253,7 @@ pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",
         Some(Stop::States) => "the most states that the checker can number",
         Some(Stop::Time) => "--timeout",
-        Some(Stop::Memory) if check.is_on_disk() => "--memory or the disk",
+        Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
         Some(Stop::Memory) => "--memory",
         Some(Stop::Interrupt) => "an interrupt",
         None => "no limit",

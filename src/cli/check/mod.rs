@@ -23,7 +23,8 @@ use anyhow::{Result, anyhow, bail, ensure};
 use clap::Args;
 use concord_checker::check::Named;
 use concord_checker::checker::{
-    Assurance, Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop, Verdict,
+    Assurance, Disk, Explanation, Judgement, Limits, Outcome, Report, Run, SearchError, Stop,
+    Verdict,
 };
 use concord_checker::registry::{CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
@@ -106,7 +107,7 @@ pub struct Check {
     memory: Option<usize>,
 
     /// Keeps on disk what does not fit into --memory (by default up to 2GiB): at most so much for one run, in TMPDIR or
-    /// the checkpoint.
+    /// the checkpoint. With --hosts or --workers, SIZE applies to each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
     disk: Option<usize>,
 
@@ -116,7 +117,12 @@ pub struct Check {
     checkpoint: Option<PathBuf>,
 
     /// Searches together with other processes: a file with one line HOST:PORT for each.
-    #[arg(long, value_name = "FILE", requires = "process", conflicts_with_all = ["max_states", "disk"])]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "process",
+        conflicts_with = "max_states"
+    )]
     hosts: Option<PathBuf>,
 
     /// Which of the --hosts this process is, counted from 0.
@@ -125,7 +131,7 @@ pub struct Check {
     process: Option<usize>,
 
     /// Searches as so many processes would, within this one.
-    #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "disk", "hosts"])]
+    #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "hosts"])]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
     workers: Option<u16>,
 
@@ -492,8 +498,17 @@ impl Check {
         }
     }
 
-    fn is_on_disk(&self) -> bool {
-        !self.is_distributed() && (self.disk.is_some() || self.checkpoint.is_some())
+    /// Returns where a search spills, if anywhere.
+    fn disk(&self) -> Option<Disk> {
+        let checkpoint = self.checkpoint.as_ref().map(Disk::checkpoint);
+        let Some(bytes) = self.disk else {
+            return checkpoint;
+        };
+        Some(
+            checkpoint
+                .unwrap_or_else(Disk::temporary)
+                .limit(bytes as u64),
+        )
     }
 
     fn is_distributed(&self) -> bool {

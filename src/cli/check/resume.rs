@@ -36,7 +36,7 @@ pub struct Resume {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
-    /// Most that the files of one run may take.
+    /// Maximum size of the files of one run, for each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     disk: Option<usize>,
 
@@ -68,10 +68,6 @@ impl Resume {
             (None, Some(_)) => bail!("{directory} is of one process: leave out --process"),
             _ => {}
         }
-        ensure!(
-            self.disk.is_none() || !check.is_distributed(),
-            "{directory} is of several processes, which have no --disk"
-        );
         Ok(Check {
             process: self.process,
             hosts: self.hosts.or(check.hosts),

@@ -9,7 +9,10 @@ use super::disk::JOB;
 use super::line::Line;
 use super::two_phase::of_managers;
 use super::{gossip, run, stable, threads};
-use crate::checker::{Checkable, Limits, Outcome, Process, SearchError, Stop, check_distributed};
+use crate::Check;
+use crate::checker::{
+    Checkable, Disk, Limits, Outcome, Process, SearchError, Stop, check_distributed,
+};
 
 /// Does `work` for each process at once.
 pub(crate) fn together<R: Send>(
@@ -54,6 +57,11 @@ fn resuming(count: usize, directory: &Path) -> Vec<Process> {
         .collect()
 }
 
+pub(super) fn spilling(count: usize, disk: &Disk) -> Vec<Process> {
+    let workers = Process::workers(count).into_iter();
+    workers.map(|process| process.disk(disk)).collect()
+}
+
 /// Makes one more round, since the time of the last process is up.
 fn advance(model: &impl Checkable, directory: &Path) -> usize {
     let outcomes = together(&resuming(2, directory), |index, process| {
@@ -74,6 +82,67 @@ fn every_process_has_the_result_of_a_single_one() {
         assert_same(&of_managers(5), &threads(used), &processes);
         assert_same(&gossip::fair(), &threads(used), &processes);
         assert_same(&Line::to(100), &threads(used), &processes);
+    }
+}
+
+#[test]
+fn spilling_changes_no_result() {
+    for (count, used, table) in [(1, 2, 100), (2, 1, 60), (3, 1, 400)] {
+        let processes = spilling(count, &Disk::temporary().spill_at(table));
+        assert_same(&of_managers(4), &threads(used), &processes);
+        assert_same(&gossip::fair(), &threads(used), &processes);
+    }
+    let processes = spilling(2, &Disk::temporary().spill_at(0));
+    assert_same(&Line::to(30), &threads(1), &processes);
+}
+
+#[test]
+fn only_some_processes_need_a_disk() {
+    let mut processes = Process::workers(2);
+    processes[1] = processes[1].clone().disk(&Disk::temporary().spill_at(50));
+    assert_same(&gossip::fair(), &threads(1), &processes);
+}
+
+#[test]
+fn spilled_wide_fingerprints_are_found() {
+    let check = || Check::new(of_managers(4)).wide_fingerprints();
+    let processes = spilling(2, &Disk::temporary().spill_at(60));
+    let reports = together(&processes, |_, process| {
+        check().run_distributed(process).unwrap().to_string()
+    });
+    assert_eq!(reports, vec![check().run().to_string(); 2]);
+}
+
+#[test]
+fn a_spilling_search_resumes_after_every_round() {
+    let (model, folder) = (of_managers(3), tempfile::tempdir().unwrap());
+    let processes = spilling(2, &Disk::checkpoint(folder.path()).spill_at(10));
+    let limits = Limits {
+        timeout: Some(Duration::ZERO),
+        ..threads(1)
+    };
+    let mut states = Vec::new();
+    for _ in 0..8 {
+        let outcome = outcomes(&model, &limits, &processes).remove(0).unwrap();
+        states.push(outcome.run.states);
+    }
+    assert!(states.is_sorted() && states[0] < states[7], "{states:?}");
+    assert_same(&model, &threads(1), &processes);
+}
+
+#[test]
+fn one_full_disk_stops_all_and_the_checkpoint_resumes() {
+    let (model, folder) = (of_managers(4), tempfile::tempdir().unwrap());
+    for disk in [Disk::temporary(), Disk::checkpoint(folder.path())] {
+        let disk = disk.spill_at(60);
+        let mut processes = spilling(2, &disk);
+        processes[1] = processes[1].clone().disk(&disk.clone().limit(3000));
+        for outcome in outcomes(&model, &threads(1), &processes) {
+            let outcome = outcome.unwrap();
+            assert_eq!(outcome.stop, Some(Stop::Memory));
+            assert!(!outcome.run.complete);
+        }
+        assert_same(&model, &threads(1), &spilling(2, &disk));
     }
 }
 

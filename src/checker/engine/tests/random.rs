@@ -8,7 +8,7 @@ use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
 
 use super::disk::on_disk;
-use super::distributed::{outcomes, together};
+use super::distributed::{outcomes, spilling, together};
 use super::graph::{Arrow, Form, Graph, KINDS};
 use super::{assert_reproduces, counterexample, oracle, run, soak, stable, threads, verdict};
 use crate::Check;
@@ -92,9 +92,12 @@ proptest! {
     #![proptest_config(cases(soak(300, 3000)))]
 
     #[test]
-    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4) {
+    fn several_processes_find_the_same_lassos(graph in graphs(), count in 2_usize..4, table in 0_usize..8) {
         let expected = stable(&run(&graph, &threads(1)));
-        let processes = Process::workers(count);
+        let processes = match table {
+            0..4 => spilling(count, &Disk::temporary().spill_at(table)),
+            _ => Process::workers(count),
+        };
         for outcome in outcomes(&graph, &threads(1), &processes) {
             prop_assert_eq!(&stable(&outcome.unwrap()), &expected);
         }

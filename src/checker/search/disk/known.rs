@@ -42,22 +42,6 @@ fn parts(record: &[u8]) -> (Fingerprint, u32) {
     (Fingerprint { low, high }, id)
 }
 
-/// Shows all records in their order.
-pub(super) fn each(
-    log: &mut Log,
-    size: usize,
-    mut each: impl FnMut(Fingerprint, u32),
-) -> io::Result<()> {
-    let bytes = log.len();
-    let (mut reader, mut record) = (log.read(bytes)?, vec![0; size]);
-    for _ in 0..bytes / size as u64 {
-        reader.read_exact(&mut record)?;
-        let (fingerprint, id) = parts(&record);
-        each(fingerprint, id);
-    }
-    Ok(())
-}
-
 /// Passes over the first `states` records. Shows `meet` the fingerprints and ids of all that are `wanted`, and of few
 /// others.
 pub(super) fn pass(

@@ -22,7 +22,7 @@ pub(crate) use checkpoint::{Identity, Standing, Sums};
 pub(crate) use expansion::Expansion;
 pub(crate) use journal::Entry;
 pub(crate) use replayed::{Reloading, Replay, Replayed, Tree};
-pub(crate) use search::explore;
+pub(crate) use search::{explore, room};
 pub(crate) use store::{SAVE_EVERY, Store};
 
 /// Where a search keeps what does not fit into memory.
@@ -30,7 +30,7 @@ pub(crate) use store::{SAVE_EVERY, Store};
 pub struct Disk {
     directory: Option<PathBuf>,
     max_bytes: u64,
-    max_in_memory: usize,
+    pub(super) max_in_memory: usize,
 }
 
 impl Disk {

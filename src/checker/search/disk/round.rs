@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::expansion::Expansion;
 use super::journal::Entry;
-use super::known;
 use super::store::Store;
 use crate::search::bfs::Explored;
 use crate::search::pool::ThreadPool;
@@ -64,22 +63,8 @@ impl Round {
             .candidates
             .iter()
             .map(|candidate| candidate.fingerprint.low);
-        known::pass(
-            &mut store.known,
-            store.record_size,
-            self.spilled,
-            wanted,
-            pool,
-            |fingerprints, ids| {
-                let mut numbers = Vec::with_capacity(ids.len());
-                self.expansion.table.find_all(fingerprints, &mut numbers);
-                for (number, id) in numbers.into_iter().zip(ids) {
-                    if number != UNKNOWN {
-                        self.ids[number as usize].store(*id, Ordering::Relaxed);
-                    }
-                }
-            },
-        )?;
+        let found = |number, id| self.ids[number as usize].store(id, Ordering::Relaxed);
+        store.find_known(self.spilled, &self.expansion.table, wanted, pool, found)?;
         let ids = self.ids[first..].iter();
         Ok(ids
             .map(|id| id.load(Ordering::Relaxed) == UNKNOWN)

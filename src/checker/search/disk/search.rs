@@ -9,7 +9,7 @@ use super::round::Round;
 use super::store::{SAVE_EVERY, Store};
 use super::{Disk, SearchError};
 use crate::search::bfs::{Explored, Setting};
-use crate::search::limits::{Notice, Stop};
+use crate::search::limits::{Clock, Notice, Stop};
 use crate::search::liveness;
 use crate::search::progress::Reports;
 use crate::search::signature::Signer;
@@ -37,8 +37,7 @@ pub(crate) fn explore(
     identity: &Identity,
 ) -> Result<Explored, SearchError> {
     let memory = setting.limits.memory.unwrap_or(Disk::DEFAULT_MEMORY);
-    // What the process has beyond this is mostly left over from earlier runs, and is used again.
-    let program = setting.clock.memory().look().min(PROGRAM.max(memory / 4));
+    let room = room(memory, setting.clock);
     let mut explored = Explored::new(setting.compiled);
     explored
         .ancestry
@@ -55,7 +54,7 @@ pub(crate) fn explore(
         index: Vec::new(),
         sums: Sums::default(),
         memory,
-        room: room(memory.saturating_sub(program)),
+        room,
         max_in_memory: disk.max_in_memory,
         saved: None,
     };
@@ -73,7 +72,10 @@ pub(crate) fn explore(
 }
 
 /// How much of the free memory is planned with. Allocators keep for a moment what was freed, which of a small table is all.
-fn room(free: usize) -> usize {
+pub(crate) fn room(memory: usize, clock: &Clock<'_>) -> usize {
+    // What the process has beyond this is mostly left over from earlier runs, and is used again.
+    let program = clock.memory().look().min(PROGRAM.max(memory / 4));
+    let free = memory.saturating_sub(program);
     free - (free / 2).min(256 << 20).max(free / 8)
 }
 

@@ -11,7 +11,9 @@ use super::log::{Extent, Log};
 use super::{Disk, SearchError, known};
 use crate::search::bfs::Explored;
 use crate::search::fingerprint::Fingerprint;
+use crate::search::pool::ThreadPool;
 use crate::search::signature::Signature;
+use crate::search::visited::{UNKNOWN, Visited};
 
 /// Least time between two checkpoints, so that thin layers do not wait for the disk.
 pub(crate) const SAVE_EVERY: Duration = Duration::from_millis(50);
@@ -21,8 +23,8 @@ const JOURNAL: &str = "journal.bin";
 
 /// A write that fails is told by [`Store::written`], and none follows it: the round in memory can be finished.
 pub(crate) struct Store<'a> {
-    pub(super) known: Log,
-    pub(super) record_size: usize,
+    known: Log,
+    record_size: usize,
     resumable: Option<Resumable<'a>>,
     /// Bytes that may still be written.
     room: u64,
@@ -115,16 +117,35 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Shows every fingerprint that was added, with its id.
-    pub(crate) fn each_known(
-        &mut self,
-        each: impl FnMut(Fingerprint, u32),
-    ) -> Result<(), SearchError> {
-        known::each(&mut self.known, self.record_size, each)
-            .map_err(SearchError::io(self.directory()))
+    /// Returns how many fingerprints were added.
+    pub(crate) fn known_states(&self) -> usize {
+        (self.known.len() / self.record_size as u64) as usize
     }
 
-    pub(super) fn is_checkpoint(&self) -> bool {
+    /// Passes over the first `states` fingerprints. Calls `found` with the number in `table` and the id of each whose
+    /// low half is `wanted`, and of a few others in the table.
+    pub(crate) fn find_known(
+        &mut self,
+        states: usize,
+        table: &Visited,
+        wanted: impl ExactSizeIterator<Item = u64>,
+        pool: ThreadPool,
+        found: impl Fn(u32, u32) + Sync,
+    ) -> io::Result<()> {
+        let meet = |fingerprints: &[Fingerprint], ids: &[u32]| {
+            let mut numbers = Vec::with_capacity(ids.len());
+            table.find_all(fingerprints, &mut numbers);
+            for (number, id) in numbers.into_iter().zip(ids) {
+                if number != UNKNOWN {
+                    found(number, *id);
+                }
+            }
+        };
+        let size = self.record_size;
+        known::pass(&mut self.known, size, states, wanted, pool, meet)
+    }
+
+    pub(crate) fn is_checkpoint(&self) -> bool {
         self.resumable.is_some()
     }
 
@@ -143,7 +164,7 @@ impl<'a> Store<'a> {
     }
 
     /// Where its files are.
-    pub(crate) fn directory(&self) -> PathBuf {
+    fn directory(&self) -> PathBuf {
         self.resumable
             .as_ref()
             .map_or_else(tempfile::env::temp_dir, |resumable| {

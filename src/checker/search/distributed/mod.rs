@@ -4,12 +4,14 @@
 //! counterexamples are the same. No state travels: each process computes its share of a layer along the spanning tree,
 //! which all have, and asks the owner of a fingerprint whether it is new.
 
+mod budget;
 mod components;
 mod connection;
 mod dataflow;
 mod graph;
 mod liveness;
 mod meeting;
+mod owned;
 mod search;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -37,7 +39,9 @@ pub struct Process {
     index: usize,
     count: usize,
     dataflow: Arc<Mutex<Dataflow>>,
-    checkpoint: Option<Disk>,
+    /// How many workers share the memory of this operating system process.
+    local_workers: usize,
+    disk: Option<Disk>,
 }
 
 impl Process {
@@ -69,7 +73,10 @@ impl Process {
         let count = count.clamp(1, Self::MOST);
         let dataflows = Dataflow::within_process(count).into_iter().enumerate();
         dataflows
-            .map(|(index, dataflow)| Process::new(index, count, dataflow))
+            .map(|(index, dataflow)| Process {
+                local_workers: count,
+                ..Process::new(index, count, dataflow)
+            })
             .collect()
     }
 
@@ -78,22 +85,31 @@ impl Process {
             index,
             count,
             dataflow: Arc::new(Mutex::new(dataflow)),
-            checkpoint: None,
+            local_workers: 1,
+            disk: None,
         }
     }
 
-    /// Keeps its part of a checkpoint below this directory, which others may share. If all find theirs, they go on with it.
+    /// Spills the fingerprints that this process owns to `disk` when they outgrow its memory limit, or
+    /// [`Disk::DEFAULT_MEMORY`] if it has none. The limits of `disk` apply to each process. Replaces an earlier disk or
+    /// checkpoint.
     #[must_use]
-    pub fn checkpoint(mut self, directory: impl Into<PathBuf>) -> Self {
-        self.checkpoint =
-            Some(Disk::checkpoint(directory).below(&format!("process-{}", self.index)));
+    pub fn disk(mut self, disk: &Disk) -> Self {
+        self.disk = Some(disk.below(&format!("process-{}", self.index)));
         self
+    }
+
+    /// Keeps its part of a checkpoint below this directory, which others may share. If all find theirs, they go on with it.
+    /// Short for [`Process::disk`] with [`Disk::checkpoint`].
+    #[must_use]
+    pub fn checkpoint(self, directory: impl Into<PathBuf>) -> Self {
+        self.disk(&Disk::checkpoint(directory))
     }
 
     /// The same for a further search of one model.
     pub(crate) fn below(&self, name: &str) -> Self {
         Process {
-            checkpoint: self.checkpoint.as_ref().map(|disk| disk.below(name)),
+            disk: self.disk.as_ref().map(|disk| disk.below(name)),
             ..self.clone()
         }
     }

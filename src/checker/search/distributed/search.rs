@@ -3,6 +3,7 @@
 //! In a round each process expands a run of states, the first process the first. Owners take fingerprints in the order of
 //! processes, which is that of (parent, action). Then all tell all which successors were new.
 
+use std::io;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Instant;
@@ -11,6 +12,8 @@ use indexmap::IndexSet;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::budget::{self, Budget, Share};
+use super::owned::Owned;
 use super::{End, ModelPanicked, Process};
 use crate::search::backend::SearchError;
 use crate::search::bfs::{Explored, Setting};
@@ -19,16 +22,13 @@ use crate::search::disk::{
 };
 use crate::search::edges::Edges;
 use crate::search::fairness::Instance;
-use crate::search::fingerprint::Fingerprint;
 use crate::search::invalid::panic_message;
-use crate::search::limits::{Clock, Limits, Notice, Stop};
+use crate::search::limits::{Clock, Notice, Stop};
 use crate::search::notes::Notes;
 use crate::search::progress::Reports;
 use crate::search::signature::{Signature, Signer};
-use crate::search::visited::Visited;
 
-/// States that a process expands in a round, and at once.
-const SHARE: u32 = 1 << 15;
+/// States that a process expands at once.
 const TURN: usize = 2048;
 
 /// Successors that a process remembers, and so need not ask for again.
@@ -45,8 +45,9 @@ pub(super) fn explore(
 ) -> Result<Explored, SearchError> {
     let identity = identity.of_process(process.index, process.count);
     agree_on_search(process, setting, &identity)?;
+    let budget = Budget::of(process, setting);
     let mut explored = Explored::new(setting.compiled);
-    let (store, standing) = match &process.checkpoint {
+    let (store, standing) = match &process.disk {
         Some(disk) => {
             let (store, standing) = Store::open(disk, &identity, &mut explored, |saves| {
                 agree_on_save(process, saves)
@@ -60,11 +61,12 @@ pub(super) fn explore(
         signer,
         setting,
         process,
+        owned: Owned::after(store.as_ref(), explored.edges.is_some()),
         store,
+        budget,
+        round_length: 0,
         expansion: Expansion::after(&explored),
         ids: Vec::new(),
-        owned: Visited::default(),
-        owned_ids: Vec::new(),
         instances: IndexSet::from([None]),
         index: Vec::new(),
         sums: Sums::default(),
@@ -92,7 +94,7 @@ fn agree_on_search(
         .collect();
     fields.push((
         "checkpoint",
-        if process.checkpoint.is_some() {
+        if process.disk.as_ref().is_some_and(Disk::is_checkpoint) {
             "on"
         } else {
             "off"
@@ -151,6 +153,9 @@ struct Findings {
     notes: Notes,
     stop: Option<Stop>,
     wants_save: bool,
+    share: Share,
+    /// Why its files cannot be used. The round is then void.
+    disk_failure: Option<String>,
 }
 
 /// A new state.
@@ -187,28 +192,20 @@ fn gather_all<T: Serialize + DeserializeOwned>(
     }
 }
 
-/// What an owner was asked in a round.
-#[derive(Default)]
-struct Asked {
-    /// The fingerprints that were new, in their order.
-    new: Vec<Fingerprint>,
-    /// What each process asked for, by numbers of [`Search::owned`].
-    numbers: Vec<Vec<u32>>,
-}
-
 struct Search<'a> {
     model: &'a mut dyn Reloading,
     signer: &'a mut dyn Signer,
     setting: &'a Setting<'a>,
     process: &'a Process,
     store: Option<Store<'a>>,
+    budget: Option<Budget>,
+    /// States that all processes together expand in the next round.
+    round_length: u32,
     explored: Explored,
     expansion: Expansion,
     /// For liveness: the id for each number of its table.
     ids: Vec<u32>,
-    /// The fingerprints that this process owns and, for liveness, their ids.
-    owned: Visited,
-    owned_ids: Vec<u32>,
+    owned: Owned,
     /// By the labels that all processes have for them.
     instances: IndexSet<Option<Instance>>,
     /// Of the spanning tree.
@@ -244,23 +241,20 @@ impl Search<'_> {
                 Some(0)
             })?;
         }
-        let memory = self
-            .setting
-            .limits
-            .memory
-            .unwrap_or_else(|| Limits::default_memory(Disk::DEFAULT_MEMORY));
+        let memory = budget::memory(self.setting.limits);
         while let Some((layer, is_whole)) = self.setting.next_layer(&mut self.explored) {
             let is_kept = is_whole && self.model.is_worth_keeping(layer.len(), memory);
             self.model.enter(layer.start, is_kept);
             self.explored.ancestry.index(&mut self.index);
-            let length = SHARE * self.process.count as u32;
-            for first in layer.clone().step_by(length as usize) {
-                let end = first.saturating_add(length).min(layer.end);
+            let mut first = layer.start;
+            while first < layer.end {
+                let end = first.saturating_add(self.round_length).min(layer.end);
                 self.round(end + 1, end == layer.end, |search| {
                     search.expand(first..end, is_kept)
                 })?;
                 let queue = self.explored.states() - end as usize;
                 self.reports.tell(&self.explored, queue, self.setting);
+                first = end;
             }
         }
         Ok(())
@@ -284,13 +278,6 @@ impl Search<'_> {
     }
 
     fn resume(&mut self, mut standing: Standing) -> Result<(), End> {
-        if let Some(store) = &mut self.store {
-            store.each_known(|fingerprint, id| {
-                self.owned.insert(fingerprint);
-                self.owned_ids
-                    .extend(self.explored.edges.is_some().then_some(id));
-            })?;
-        }
         self.instances
             .extend(standing.instances.take().unwrap_or_default());
         self.sums = standing.sums;
@@ -300,6 +287,7 @@ impl Search<'_> {
         self.store
             .iter()
             .try_for_each(|store| store.verify(saved, own))?;
+        self.round_length = Share::round_length(self.process.gather(&self.share())?.into_iter());
         let notice = Notice::Resumed {
             states: self.explored.states(),
             depth: self.explored.depth(),
@@ -312,11 +300,7 @@ impl Search<'_> {
     fn expand(&mut self, states: Range<u32>, is_kept: bool) -> Option<u64> {
         let border = |process| states.start + (states.len() * process / self.process.count) as u32;
         let own = border(self.process.index)..border(self.process.index + 1);
-        if self.expansion.table.len() >= REMEMBERED {
-            self.expansion = Expansion::after(&self.explored);
-            self.ids.clear();
-            self.model.spilled();
-        }
+        self.make_room();
         self.expansion.families = own.start + 1;
         self.expansion.found.clone_from(&self.explored.found);
         self.expansion.actions.fill(0);
@@ -344,6 +328,54 @@ impl Search<'_> {
         Some(sum)
     }
 
+    /// Empties the tables that are full, between two rounds.
+    fn make_room(&mut self) {
+        let entries = self.owned.in_memory() + self.expansion.table.len();
+        let is_full = |budget: &Budget| budget.is_full(entries, &self.explored);
+        let spills = self.budget.as_ref().is_some_and(is_full);
+        if spills {
+            self.owned = Owned::after(self.store.as_ref(), self.explored.edges.is_some());
+        }
+        if spills || self.expansion.table.len() >= REMEMBERED {
+            self.expansion = Expansion::after(&self.explored);
+            self.ids.clear();
+            self.model.spilled();
+        }
+    }
+
+    fn share(&self) -> Share {
+        let share = |budget: &Budget| budget.share(self.owned.spilled(), &self.explored);
+        self.budget.as_ref().map(share).unwrap_or_default()
+    }
+
+    /// Returns the limit that this process has reached.
+    fn stop(&self) -> Option<Stop> {
+        let clock = self.setting.clock;
+        clock.stop().or_else(|| match self.setting.limits.memory {
+            // Tables that spill do not keep growing, so there is no growth to anticipate.
+            Some(max) if self.budget.is_some() => {
+                (clock.memory().look() > max).then_some(Stop::Memory)
+            }
+            _ => clock.memory().stop(),
+        })
+    }
+
+    /// Ends the search if the files of any process have failed. As in a single process, that is a limit.
+    fn check_disks<'f>(
+        &mut self,
+        failures: impl Iterator<Item = &'f Option<String>>,
+    ) -> Result<(), End> {
+        let mut failures = failures.enumerate();
+        let Some((process, why)) = failures.find_map(|(at, why)| Some((at, why.as_ref()?))) else {
+            return Ok(());
+        };
+        // No process saves again, so the last complete checkpoint stays.
+        self.store = None;
+        let notice = Notice::DiskFailed(format!("process {process}: {why}"));
+        self.setting.tell(notice, &mut self.explored);
+        Err(End::Limit(Stop::Memory))
+    }
+
     /// A round after which so many families have ended.
     fn round(
         &mut self,
@@ -352,19 +384,25 @@ impl Search<'_> {
         expand: impl FnOnce(&mut Self) -> Option<u64>,
     ) -> Result<(), End> {
         let expanded = attempt(|| expand(self));
-        let (are_new, asked) = self.ask_owners()?;
-        let findings = expanded.map(|sum| self.findings(&are_new, sum));
+        let (are_new, looked_up) = self.ask_owners()?;
+        let findings = expanded.map(|sum| Findings {
+            disk_failure: looked_up.err().map(|error| error.to_string()),
+            ..self.findings(&are_new, sum)
+        });
         let all = gather_all(self.process, &findings)?;
+        self.check_disks(all.iter().map(|findings| &findings.disk_failure))?;
+        self.round_length = Share::round_length(all.iter().map(|findings| findings.share));
         let new: usize = all.iter().map(|findings| findings.children.len()).sum();
         if self.explored.states() + new > self.setting.limits.state_limit() {
             return Err(End::Limit(Stop::States));
         }
-        let mut owned = asked.new.into_iter();
+        let mut owned = Vec::new();
         all.iter()
             .for_each(|findings| self.take(findings, &mut owned));
+        self.owned.commit(owned, self.store.as_mut());
         self.end_families(families);
         if let Some((_, rows)) = self.expansion.take_graph() {
-            self.send_home(&rows, asked.numbers)?;
+            self.send_home(&rows)?;
         }
         self.expansion.candidates.clear();
         if ends_layer {
@@ -382,27 +420,17 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Whether each candidate is new, and what this process was asked.
-    fn ask_owners(&mut self) -> Result<(Vec<bool>, Asked), SearchError> {
+    /// Returns whether each candidate is new, and whether this process could use its file to answer the others.
+    fn ask_owners(&mut self) -> Result<(Vec<bool>, io::Result<()>), SearchError> {
         let mut questions = self.process.lists();
         for candidate in &self.expansion.candidates {
             questions[self.process.owner(candidate.fingerprint)].push(candidate.fingerprint);
         }
-        let (mut asked, mut answers) = (Asked::default(), self.process.lists());
-        for (fingerprints, answer) in self.process.exchange(&questions)?.iter().zip(&mut answers) {
-            let mut numbers = Vec::with_capacity(fingerprints.len());
-            for few in fingerprints.chunks(TURN) {
-                self.owned.fetch(few);
-                for fingerprint in few {
-                    let (number, is_new) = self.owned.insert(*fingerprint);
-                    numbers.push(number);
-                    answer.push(is_new);
-                    asked.new.extend(is_new.then_some(*fingerprint));
-                }
-            }
-            asked.numbers.push(numbers);
-        }
-        Ok((self.by_candidate(self.process.exchange(&answers)?), asked))
+        self.owned.insert(self.process.exchange(&questions)?);
+        let look_up = |store| self.owned.look_up(store, self.setting.pool);
+        let looked_up = self.store.as_mut().map_or(Ok(()), look_up);
+        let answers = self.process.exchange(&self.owned.are_new())?;
+        Ok((self.by_candidate(answers), looked_up))
     }
 
     /// The answers of the owners in the order of the candidates.
@@ -432,14 +460,14 @@ impl Search<'_> {
             // If it is not new, a process before this one has found it.
             are_new[at].then(|| are_new[..at].iter().filter(|is_new| **is_new).count())
         });
-        let clock = self.setting.clock;
         let mut findings = Findings {
             instances: self.model.frontier().instances(),
             found: found.collect(),
             actions: actions.clone(),
             cut: self.expansion.cut,
             notes: self.setting.notes.lock().clone(),
-            stop: clock.stop().or_else(|| clock.memory().stop()),
+            stop: self.stop(),
+            share: self.share(),
             wants_save: self.saved.elapsed() >= SAVE_EVERY,
             ..Findings::default()
         };
@@ -462,8 +490,8 @@ impl Search<'_> {
         findings
     }
 
-    /// Adds what the next process has found. `owned` are the fingerprints of the children that this one owns.
-    fn take(&mut self, findings: &Findings, owned: &mut impl Iterator<Item = Fingerprint>) {
+    /// Adds what the next process has found. Appends to `owned` the ids of the children that this one owns.
+    fn take(&mut self, findings: &Findings, owned: &mut Vec<u32>) {
         let first = self.explored.states();
         for (at, child) in findings.children.iter().enumerate() {
             let (id, bits) = ((first + at) as u32, findings.bits.get(at));
@@ -473,10 +501,7 @@ impl Search<'_> {
                 self.add(Entry::Bits(*bits));
             }
             if usize::from(child.owner) == self.process.index {
-                self.owned_ids.extend(bits.map(|_| id));
-                if let (Some(fingerprint), Some(store)) = (owned.next(), &mut self.store) {
-                    store.add_known(fingerprint, id);
-                }
+                owned.push(id);
             }
         }
         for (before, child) in self.explored.found.iter_mut().zip(&findings.found) {
@@ -494,12 +519,8 @@ impl Search<'_> {
     }
 
     /// Learns the ids of the candidates from their owners, and sends the steps out of each state to its home.
-    fn send_home(&mut self, rows: &Edges, mut asked: Vec<Vec<u32>>) -> Result<(), SearchError> {
-        asked
-            .iter_mut()
-            .flatten()
-            .for_each(|number| *number = self.owned_ids[*number as usize]);
-        let ids = self.by_candidate(self.process.exchange(&asked)?);
+    fn send_home(&mut self, rows: &Edges) -> Result<(), SearchError> {
+        let ids = self.by_candidate(self.process.exchange(&self.owned.ids())?);
         self.ids.extend(ids);
         let instances = self.model.frontier().instances().into_iter();
         let labels: Vec<u32> = instances
@@ -533,19 +554,22 @@ impl Search<'_> {
     }
 
     fn save(&mut self) -> Result<(), End> {
-        if self.store.is_none() || self.explored.ancestry.families() == 0 {
+        let is_checkpoint = self.store.as_ref().is_some_and(Store::is_checkpoint);
+        if !is_checkpoint || self.explored.ancestry.families() == 0 {
             return Ok(());
         }
         let signature = self.agree_on_signature(None)?;
         let instances = self.instances.iter().cloned().collect();
         let notes = self.setting.notes.lock().clone();
         let standing = Standing::of(&self.explored, instances, self.sums, signature, notes);
-        if let Some(store) = &mut self.store {
-            let saved = store.written().and_then(|()| store.save(standing));
-            saved.map_err(SearchError::io(store.directory()))?;
-        }
+        let save =
+            |store: &mut Store<'_>| store.written().and_then(|()| store.save(standing)).err();
+        let failure = self.store.as_mut().and_then(save);
         self.saved = Instant::now();
         // Nobody saves again before all have saved.
-        Ok(self.process.gather(&()).map(drop)?)
+        let failures = self
+            .process
+            .gather(&failure.map(|error| error.to_string()))?;
+        self.check_disks(failures.iter())
     }
 }

@@ -1,0 +1,102 @@
+//! Divides the memory of a process that has a disk: half for its tables, half for a round.
+
+use serde::{Deserialize, Serialize};
+
+use super::Process;
+use crate::search::bfs::{Explored, Setting};
+use crate::search::disk::{self, Disk};
+use crate::search::limits::Limits;
+
+/// States that a process expands in a round, unless it has spilled many or is short of memory.
+const SHARE: usize = 1 << 15;
+
+/// Shorter rounds would do little else than pass over the file.
+const MIN_SHARE: usize = 1 << 10;
+
+/// A pass over this many records takes a small part of the time in which one state is expanded.
+const RECORDS_PER_STATE: usize = 64;
+
+/// Bytes for an entry of a table, for a successor on its way to its owner, and for a new state that is sent to all.
+const ENTRY: usize = 32;
+const SUCCESSOR: usize = 128;
+const CHILD: usize = 64;
+
+pub(super) struct Budget {
+    /// Bytes for this process or in-process worker.
+    room: usize,
+    /// Without a memory limit, the spanning tree and the graph grow beside the room, not within it.
+    is_limited: bool,
+    max_in_memory: usize,
+    processes: usize,
+}
+
+/// How many states a process proposes that each one expands in the next round.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Share {
+    wanted: usize,
+    max: usize,
+}
+
+impl Default for Share {
+    fn default() -> Self {
+        Share {
+            wanted: SHARE,
+            max: SHARE,
+        }
+    }
+}
+
+impl Share {
+    /// Returns the length of a round: the longest that any process wants and all have room for.
+    pub(super) fn round_length(all: impl Iterator<Item = Share>) -> u32 {
+        let (mut wanted, mut max, mut processes) = (0, usize::MAX, 0);
+        for share in all {
+            (wanted, max) = (wanted.max(share.wanted), max.min(share.max));
+            processes += 1;
+        }
+        u32::try_from(wanted.min(max).saturating_mul(processes)).unwrap_or(u32::MAX)
+    }
+}
+
+/// Returns the bytes that a process plans with.
+pub(super) fn memory(limits: &Limits) -> usize {
+    let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
+    limits.memory.unwrap_or_else(default)
+}
+
+impl Budget {
+    /// Returns `None` if the process has no disk.
+    pub(super) fn of(process: &Process, setting: &Setting<'_>) -> Option<Self> {
+        let disk = process.disk.as_ref()?;
+        Some(Budget {
+            room: disk::room(memory(setting.limits), setting.clock) / process.local_workers,
+            is_limited: setting.limits.memory.is_some(),
+            max_in_memory: disk.max_in_memory,
+            processes: process.count,
+        })
+    }
+
+    /// Returns whether tables with this many entries must be emptied.
+    pub(super) fn is_full(&self, entries: usize, explored: &Explored) -> bool {
+        entries >= self.max_in_memory.min(self.half(explored) / ENTRY)
+    }
+
+    /// Each round passes over all spilled fingerprints, so rounds grow with their number.
+    pub(super) fn share(&self, spilled: usize, explored: &Explored) -> Share {
+        let expanded = u64::from(explored.ancestry.families()).max(1);
+        let successors = (explored.transitions / expanded) as usize + 1;
+        let fitting = self.half(explored) / (successors * SUCCESSOR + self.processes * CHILD);
+        Share {
+            wanted: SHARE.max(spilled / RECORDS_PER_STATE),
+            max: fitting.max(MIN_SHARE).min(self.max_in_memory.max(1)),
+        }
+    }
+
+    fn half(&self, explored: &Explored) -> usize {
+        let tree = explored.states() / 2 * 3;
+        // A graph that grows is there twice for a moment.
+        let graph = explored.edges.as_ref().map_or(0, |edges| 2 * edges.bytes());
+        let kept = if self.is_limited { tree + graph } else { 0 };
+        self.room.saturating_sub(kept) / 2
+    }
+}

@@ -1,0 +1,131 @@
+//! The fingerprints that a process owns: the latest in a table and, if it has a disk, all in the file of known states.
+
+use std::io;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use crate::search::disk::Store;
+use crate::search::fingerprint::Fingerprint;
+use crate::search::pool::ThreadPool;
+use crate::search::visited::{UNKNOWN, Visited};
+
+/// Fingerprints whose slots are fetched at once.
+const AT_ONCE: usize = 2048;
+
+pub(super) struct Owned {
+    table: Visited,
+    /// The state id for each number of the table. Only liveness keeps those of earlier rounds.
+    ids: Vec<AtomicU32>,
+    keeps_ids: bool,
+    /// How many records at the start of the file may be missing from the table.
+    spilled: usize,
+    /// The fingerprints that the table gained in this round, in its order.
+    candidates: Vec<Fingerprint>,
+    /// The table numbers that each process asked for in this round.
+    asked: Vec<Vec<u32>>,
+}
+
+impl Owned {
+    /// Starts with an empty table. All fingerprints so far are in `store`.
+    pub(super) fn after(store: Option<&Store<'_>>, keeps_ids: bool) -> Self {
+        Owned {
+            table: Visited::default(),
+            ids: Vec::new(),
+            keeps_ids,
+            spilled: store.map_or(0, Store::known_states),
+            candidates: Vec::new(),
+            asked: Vec::new(),
+        }
+    }
+
+    pub(super) fn in_memory(&self) -> usize {
+        self.table.len()
+    }
+
+    pub(super) fn spilled(&self) -> usize {
+        self.spilled
+    }
+
+    /// Begins a round with the fingerprints that each process asks for.
+    pub(super) fn insert(&mut self, questions: Vec<Vec<Fingerprint>>) {
+        self.candidates.clear();
+        self.asked.clear();
+        for fingerprints in questions {
+            let mut numbers = Vec::with_capacity(fingerprints.len());
+            for few in fingerprints.chunks(AT_ONCE) {
+                self.table.fetch(few);
+                for fingerprint in few {
+                    let (number, is_candidate) = self.table.insert(*fingerprint);
+                    numbers.push(number);
+                    self.candidates.extend(is_candidate.then_some(*fingerprint));
+                }
+            }
+            self.asked.push(numbers);
+        }
+        if !self.keeps_ids {
+            self.ids.clear();
+        }
+        let unknown = self.candidates.iter().map(|_| AtomicU32::new(UNKNOWN));
+        self.ids.extend(unknown);
+    }
+
+    /// Finds the ids of the candidates that were spilled. Fails if the file is incomplete or unreadable.
+    pub(super) fn look_up(&self, store: &mut Store<'_>, pool: ThreadPool) -> io::Result<()> {
+        store.written()?;
+        let wanted = self.candidates.iter().map(|candidate| candidate.low);
+        store.find_known(self.spilled, &self.table, wanted, pool, |number, id| {
+            if let Some(slot) = self.id(number) {
+                slot.store(id, Ordering::Relaxed);
+            }
+        })
+    }
+
+    /// Returns for each question whether it is the first one for a new state.
+    pub(super) fn are_new(&self) -> Vec<Vec<bool>> {
+        let mut next = (self.table.len() - self.candidates.len()) as u32;
+        self.answers(|number| {
+            let is_first = number == next;
+            next += u32::from(is_first);
+            is_first && self.known_id(number) == UNKNOWN
+        })
+    }
+
+    /// Gives the new states these ids, in order, and appends them to the file.
+    pub(super) fn commit(&mut self, ids: Vec<u32>, store: Option<&mut Store<'_>>) {
+        let first = self.ids.len() - self.candidates.len();
+        let slots = self.ids[first..].iter_mut().map(AtomicU32::get_mut);
+        let new = slots
+            .zip(&self.candidates)
+            .filter(|(id, _)| **id == UNKNOWN);
+        let mut run = Vec::new();
+        for ((slot, fingerprint), id) in new.zip(ids) {
+            *slot = id;
+            run.extend(store.is_some().then_some((*fingerprint, id)));
+        }
+        if let Some(store) = store {
+            run.sort_unstable_by_key(|(fingerprint, _)| fingerprint.low);
+            for (fingerprint, id) in run {
+                store.add_known(fingerprint, id);
+            }
+        }
+    }
+
+    /// For liveness, after [`Owned::commit`]: returns the state id for each question.
+    pub(super) fn ids(&self) -> Vec<Vec<u32>> {
+        self.answers(|number| self.known_id(number))
+    }
+
+    fn answers<T>(&self, mut answer: impl FnMut(u32) -> T) -> Vec<Vec<T>> {
+        let each = |numbers: &Vec<u32>| numbers.iter().copied().map(&mut answer).collect();
+        self.asked.iter().map(each).collect()
+    }
+
+    fn known_id(&self, number: u32) -> u32 {
+        let id = self.id(number).expect("ids are kept while they are needed");
+        id.load(Ordering::Relaxed)
+    }
+
+    fn id(&self, number: u32) -> Option<&AtomicU32> {
+        let at = (number as usize).checked_sub(self.table.len() - self.ids.len())?;
+        self.ids.get(at)
+    }
+}
