@@ -1,11 +1,13 @@
 //! What a split reads does not grow with the table, and what it does is what it does when it reads all.
 
 use std::cell::Cell;
+use std::hash::{BuildHasher as _, RandomState};
 
 use bytes::Bytes;
 use common::cases;
 use concord::adapters::catalog::MvccStore;
 use concord::systems::catalog::codec::encode_route;
+use concord::systems::catalog::durable::snapshot;
 use concord::systems::catalog::task::Call;
 use concord::systems::catalog::{
     Engine, Input, KeyRange, Level, Memory, Mutation, Route, Settings, State, Store, StoreCall,
@@ -86,6 +88,112 @@ fn a_split_reads_as_much_of_a_large_table_as_of_a_small_one() {
             assert!(large[2..].iter().all(|read| *read < 12), "{large:?}");
         }
     }
+}
+
+/// Two nodes at level 2 on one store. Each saved route has its id as its group.
+struct Splitter {
+    store: Memory,
+    engines: [Engine; 2],
+    version: u64,
+}
+
+impl Splitter {
+    const SETTINGS: Settings = Settings::strict(Level::Two);
+
+    fn new(count: u64) -> Self {
+        let mut store = Memory::default();
+        let mut engines = [0, 1].map(|_| Engine::new(Self::SETTINGS, true, 0));
+        let mut routes = table(count);
+        routes.iter_mut().for_each(|route| route.group = route.id);
+        let save = Call::Save {
+            expected: 0,
+            routes,
+        };
+        Task::run(save, &mut store, &mut engines[0], &Self::SETTINGS).unwrap();
+        Self {
+            store,
+            engines,
+            version: 1,
+        }
+    }
+
+    fn split(&mut self, node: usize, route_id: u64, key: Bytes) {
+        let split = Call::Split {
+            expected: self.version,
+            route_id,
+            key,
+        };
+        let engine = &mut self.engines[node];
+        Task::run(split, &mut self.store, engine, &Self::SETTINGS).unwrap();
+        self.version += 1;
+    }
+}
+
+fn inside(number: u64, suffix: u8) -> Bytes {
+    [&key(number)[..], &[suffix]].concat().into()
+}
+
+#[test]
+fn splits_and_commit_checks_at_level_2_copy_no_table() {
+    let [small, large] = [100, 2000].map(|count| {
+        let mut nodes = Splitter::new(count);
+        // The first split reads the table, and the second one copies it.
+        (1..3).for_each(|id| nodes.split(0, id, inside(id, 0)));
+        let allocated = allocation_counter::measure(|| {
+            for id in 3..50 {
+                nodes.split(0, id, inside(id, 0));
+                let observed = Some(nodes.version - 2);
+                assert_eq!(
+                    nodes.engines[0].verify_commit(id, observed, &[key(id)]),
+                    Ok(())
+                );
+            }
+        });
+        allocated.bytes_total
+    });
+    assert!(large < 2 * small, "{small} and {large} bytes");
+}
+
+#[test]
+fn history_after_splits_equals_history_after_snapshots() {
+    let mut nodes = Splitter::new(50);
+    let mut expected = nodes.engines[0].clone();
+    for step in 0..90_u8 {
+        // Node 0 takes over one split or three at once, also of one route and of the unbounded one.
+        let (node, number) = (
+            usize::from(step % 5 > 2),
+            [1, 50, 7][usize::from(step / 4 % 3)],
+        );
+        let before = snapshot(&nodes.store, &Splitter::SETTINGS).unwrap().routes;
+        let key = inside(number, step.wrapping_mul(37));
+        let parent = before.iter().rfind(|route| route.start < key).unwrap();
+        nodes.split(node, parent.id, key);
+        if node == 0 {
+            let after = snapshot(&nodes.store, &Splitter::SETTINGS).unwrap();
+            expected
+                .apply_snapshot(after.version, &after.routes)
+                .unwrap();
+        }
+        if step % 30 == 29 {
+            assert_alike(&nodes.engines[0], &expected);
+        }
+    }
+}
+
+fn assert_alike(engine: &Engine, expected: &Engine) {
+    for version in 0..=expected.version() {
+        for key in [0, 1, 7, 8, 50].map(|number| inside(number, 99)) {
+            let answers = |engine: &Engine| {
+                let verified = engine.verify_commit(7, Some(version), &[&key]);
+                (engine.owner_at(version, &key), verified)
+            };
+            assert_eq!(answers(engine), answers(expected));
+        }
+        assert_eq!(engine.history_at(version), expected.history_at(version));
+    }
+    assert_eq!(engine, expected);
+    let hasher = RandomState::new();
+    assert_eq!(hasher.hash_one(engine), hasher.hash_one(expected));
 }
 
 /// What others do to the records of routes.

@@ -16,13 +16,13 @@ impl Engine {
         let (1.., Some(version)) = (group, observed) else {
             return Ok(());
         };
-        let observed = self.history_at(version);
+        let observed = self.history.groups_at(version);
         let observed = observed.ok_or(Error::Composed1VersionGcd { version })?;
         let judges_by = self.settings.strategies.guard;
         if judges_by != Guard::Current {
             verify(observed, group, keys)?;
         }
-        match self.history_current() {
+        match self.history.groups_at(self.version) {
             Some(current) if judges_by != Guard::Observed => verify(current, group, keys),
             _ => Ok(()),
         }

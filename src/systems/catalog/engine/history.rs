@@ -1,16 +1,39 @@
 //! The history ring (13.6).
+//!
+//! Splits move no key to another group, so all versions of a run of splits share the first table of the run for lookups,
+//! and keep only the routes that were split. The engine's list then has no second owner, and is split in place.
 
-use std::sync::Arc;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::{Arc, OnceLock};
 
-use serde::Serialize;
+use serde::ser::SerializeStruct as _;
+use serde::{Serialize, Serializer};
 
 use super::{Engine, EngineRoute, table};
 use crate::catalog::limits::HISTORY;
+use crate::catalog::store::summary::Halves;
 
 /// Tables of the last versions, in the order in which they were recorded; at most [`HISTORY`].
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+#[derive(Clone, Default)]
 pub struct History {
-    tables: Vec<Table>,
+    /// The last one has no `undo`.
+    entries: Vec<Entry>,
+}
+
+#[derive(Clone)]
+struct Entry {
+    /// Each key has the right group in it. Only without `undo` is it sure to have the routes of its version.
+    groups: Table,
+    undo: Option<Arc<Undo>>,
+}
+
+/// How the table of an entry differs from that of the next one.
+struct Undo {
+    /// The routes that were split. Their halves have their groups.
+    parents: Vec<EngineRoute>,
+    /// Built when it is first asked for.
+    table: OnceLock<Table>,
 }
 
 /// The table of one version.
@@ -33,26 +56,118 @@ impl Table {
 impl History {
     /// Remembers a table unless its version is remembered already; the one recorded first goes for it.
     pub(super) fn record(&mut self, version: u64, routes: &Arc<Vec<EngineRoute>>) {
-        if self.at(version).is_some() {
+        if self.groups_at(version).is_some() {
             return;
         }
-        if self.tables.len() == HISTORY {
-            self.tables.remove(0);
+        if self.entries.len() == HISTORY {
+            self.entries.remove(0);
         }
         let routes = Arc::clone(routes);
-        self.tables.push(Table { version, routes });
+        let groups = Table { version, routes };
+        self.entries.push(Entry { groups, undo: None });
     }
 
-    fn at(&self, version: u64) -> Option<&Table> {
-        let mut latest_first = self.tables.iter().rev();
+    /// Notes that the next table is `routes` after these splits, if `routes` are the last table and no key changes its
+    /// group. The caller must record that table next, under a new version.
+    pub(super) fn note_splits(&mut self, routes: &Arc<Vec<EngineRoute>>, splits: &[Halves]) {
+        let Some((last, earlier)) = self.entries.split_last_mut() else {
+            return;
+        };
+        let parent = |halves: &Halves| {
+            let parent = &routes[table::owner(routes, &halves[0].start)?];
+            let keeps_group = halves.iter().all(|half| half.group == parent.group);
+            keeps_group.then(|| parent.clone())
+        };
+        if Arc::ptr_eq(&last.groups.routes, routes)
+            && let Some(parents) = splits.iter().map(parent).collect()
+        {
+            let table = OnceLock::new();
+            last.undo = Some(Arc::new(Undo { parents, table }));
+            if let Some(before) = earlier.last().filter(|before| before.undo.is_some()) {
+                last.groups.routes = Arc::clone(&before.groups.routes);
+            }
+        }
+    }
+
+    /// Returns a table in which each key has the group that it has at `version`. Its ranges may be coarser.
+    pub(super) fn groups_at(&self, version: u64) -> Option<&Table> {
+        let mut latest_first = self.entries.iter().rev().map(|entry| &entry.groups);
         latest_first.find(|table| table.version == version)
+    }
+
+    #[inline]
+    fn table<'a>(&'a self, entry: &'a Entry) -> &'a Table {
+        match &entry.undo {
+            None => &entry.groups,
+            Some(undo) => undo
+                .table
+                .get_or_init(|| self.rebuild(entry.groups.version)),
+        }
+    }
+
+    /// Copies the table that ends the run of splits, and undoes these back to `version`.
+    fn rebuild(&self, version: u64) -> Table {
+        let mut later = self
+            .entries
+            .iter()
+            .skip_while(|entry| entry.groups.version != version);
+        let undos: Vec<_> = later
+            .clone()
+            .map_while(|entry| entry.undo.as_ref())
+            .collect();
+        let end = later.nth(undos.len()).expect("the last entry has no undo");
+        let mut routes = end.groups.routes.to_vec();
+        for parent in undos.iter().rev().flat_map(|undo| &undo.parents) {
+            table::merge(&mut routes, parent);
+        }
+        let routes = Arc::new(routes);
+        Table { version, routes }
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.entries.iter().map(|entry| self.table(entry))
+    }
+}
+
+// A history compares, hashes and prints as its list of tables, however these are kept.
+impl PartialEq for History {
+    fn eq(&self, other: &Self) -> bool {
+        let mut pairs = self.tables().zip(other.tables());
+        self.entries.len() == other.entries.len() && pairs.all(|(ours, theirs)| ours == theirs)
+    }
+}
+
+impl Eq for History {}
+
+impl Hash for History {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.entries.len().hash(state);
+        self.tables().for_each(|table| table.hash(state));
+    }
+}
+
+impl fmt::Debug for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let tables = Vec::from_iter(self.tables());
+        f.debug_struct("History").field("tables", &tables).finish()
+    }
+}
+
+impl Serialize for History {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("History", 1)?;
+        fields.serialize_field("tables", &Vec::from_iter(self.tables()))?;
+        fields.end()
     }
 }
 
 impl Engine {
-    /// The table of a version, if it is remembered. Never at level 1.
+    /// The table of a version, if it is remembered. Never at level 1. The first call for a table that was split since
+    /// builds it in O(n); [`Engine::owner_at`] builds none.
     pub fn history_at(&self, version: u64) -> Option<&Table> {
-        self.history.at(version)
+        let mut entries = self.history.entries.iter();
+        let entry = entries.rfind(|entry| entry.groups.version == version)?;
+        Some(self.history.table(entry))
     }
 
     /// The entry of the engine's version. Routes registered since are not in it (H22).
@@ -62,6 +177,8 @@ impl Engine {
 
     /// None if the version is unknown; within, none if no route owns the key. O(log n).
     pub fn owner_at(&self, version: u64, key: &[u8]) -> Option<Option<u64>> {
-        self.history_at(version).map(|table| table.group(key))
+        self.history
+            .groups_at(version)
+            .map(|table| table.group(key))
     }
 }

@@ -11,6 +11,7 @@ use crate::catalog::derived::Derived;
 use crate::catalog::error::Error;
 use crate::catalog::route::Route;
 use crate::catalog::store::summary::{Halves, TableId};
+use crate::catalog::strategy::Strategies;
 
 /// The durable table that the list of an engine is, but for loads.
 #[derive(Clone, Debug)]
@@ -128,6 +129,10 @@ impl Engine {
             } => {
                 // Where nobody else holds the list, it is changed in place.
                 drop(mem::take(&mut self.routes));
+                // Faulty strategies may not record the new table, or may have overlapping routes.
+                if !has_loads && self.settings.strategies == Strategies::CORRECT {
+                    self.history.note_splits(&before, &splits);
+                }
                 change(Arc::make_mut(&mut before), &splits, has_loads);
                 self.replace(version, before);
             }

@@ -101,6 +101,13 @@ pub(super) fn split(routes: &mut Vec<EngineRoute>, [left, right]: &[Route; 2]) {
     routes.insert(at + 1, right.into());
 }
 
+/// Puts a route back in the place of all that it was split into.
+pub(super) fn merge(routes: &mut Vec<EngineRoute>, parent: &EngineRoute) {
+    let first = routes.partition_point(|route| route.start < parent.start);
+    let end = routes.partition_point(|route| parent.reaches_past(&route.start));
+    routes.splice(first..end, [parent.clone()]);
+}
+
 /// Puts routes in order of starts. Fails with the first pair of neighbours, from the left, that begin together or
 /// of which one reaches into the other (8, apply snapshot, step 3).
 pub(super) fn arrange(routes: &mut [EngineRoute]) -> Result<(), Error> {
