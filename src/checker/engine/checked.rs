@@ -175,11 +175,14 @@ impl<M: Searchable> Checked<M> {
 impl Summary {
     fn new(model: &Description<'_>, job: Job<'_>, findings: Findings) -> Self {
         let properties = findings.properties.into_iter().map(|finding| {
-            let explanation = finding.path.as_ref().map(|path| explain(model, path));
+            // Explaining the path to a witness, which is never shown, can cost more than a small search.
+            let is_shown = matches!(finding.verdict, Verdict::Violated | Verdict::Unknown);
+            let shown = finding.path.as_ref().filter(|_| is_shown);
             PropertyResult {
                 doc: finding.property.doc,
                 verdict: finding.verdict,
-                path: finding.record(model, job).zip(explanation),
+                path: shown
+                    .and_then(|path| Some((finding.record(model, job)?, explain(model, path)))),
                 why: finding.why,
             }
         });
@@ -302,8 +305,7 @@ impl Display for PropertyResult {
             write!(f, ", since {why}")?;
         }
         writeln!(f)?;
-        let is_shown = matches!(self.verdict, Verdict::Violated | Verdict::Unknown);
-        let Some((found, explanation)) = self.path.as_ref().filter(|_| is_shown) else {
+        let Some((found, explanation)) = &self.path else {
             return Ok(());
         };
         if !statement.is_empty() {
