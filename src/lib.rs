@@ -35,7 +35,7 @@ pub use concord_checker::checker::Process;
 pub use concord_checker::conformance::{Log, Mapping};
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
-pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, stateright};
+pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, processes, stateright};
 #[cfg(feature = "registry")]
 pub use concord_checker::{model, model_with};
 #[cfg(feature = "systems")]

@@ -172,7 +172,7 @@ fn only_sync_names_primitives_of_concurrency() {
 
 #[test]
 fn checker_folders_import_only_from_lower_layers() {
-    const LAYERS: [&str; 11] = [
+    const LAYERS: [&str; 12] = [
         "readable",
         "search",
         "model",

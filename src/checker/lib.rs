@@ -3,6 +3,7 @@
 //! - [`Check`]: the entry point. States properties, fairness and limits, and runs the search.
 //! - [`crdt`]: checks a replicated data type on its real code, against convergence and specifications.
 //! - [`cluster`]: a model of message-passing nodes with a network, disks, clients and faults.
+//! - [`processes`]: memoized search for processes that share memory or a store.
 //! - [`checker`]: reports, counterexamples, and the [`Checkable`](checker::Checkable) trait.
 //! - [`conformance`]: validates logs against a model, and generates test cases from it.
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
@@ -26,6 +27,7 @@ pub mod laws;
     allow(dead_code, unreachable_pub, reason = "parts serve only that feature")
 )]
 mod model;
+pub mod processes;
 pub mod readable;
 #[cfg(feature = "registry")]
 pub mod registry;

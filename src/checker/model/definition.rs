@@ -144,6 +144,11 @@ impl<M: Model + 'static> Definition<M> {
         }
     }
 
+    /// Returns whether action kinds come from [`Checkable`], instead of being inferred from actions.
+    pub(crate) fn declares_kinds(&self) -> bool {
+        self.hooks.is_some()
+    }
+
     /// Returns the schema and the predicates of `model` under its current bounds.
     pub(super) fn resolve(&self, model: &M, settings: &Settings) -> (Schema, Vec<Condition<M>>) {
         let (mut schema, own) = match &self.hooks {

@@ -21,7 +21,7 @@ pub(crate) struct Move<'a> {
 }
 
 /// The new value of a part.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Becomes {
     Value(u32),
     /// The answer to a question about the source state.

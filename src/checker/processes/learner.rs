@@ -1,0 +1,217 @@
+//! Fills the memoization tables by running the model on a state whose reads are recorded.
+
+use foldhash::HashMap;
+
+use super::Processes;
+use super::reads::Reads;
+use super::rows::Rows;
+use crate::model::{Tabling, Wanted};
+use crate::search::memo::{
+    Becomes, Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, Question, Sample, View,
+};
+
+/// The subject of a question.
+#[derive(Clone, Copy)]
+enum Subject {
+    /// The list of moves of a process.
+    Process(usize),
+    /// The values of the predicates with these bits.
+    Predicates(u64),
+}
+
+/// The kind, fairness label and changes of a move.
+type Step = (u16, u32, Vec<(u8, Becomes)>);
+
+struct ProcessLearner<'a, M: Processes> {
+    model: &'a M,
+    wanted: Wanted<'a, M>,
+    infers_kinds: bool,
+    rows: Rows<M>,
+    subjects: HashMap<Question, Subject>,
+    /// Many states have equal lists, and sharing them keeps the tables in the cache.
+    lists: HashMap<Vec<Step>, u32>,
+    /// The predicates that the search still needs.
+    open: u64,
+    /// For each predicate, the parts that it has ever read.
+    footprints: Vec<u64>,
+}
+
+/// Returns the memoized form of a model, unless it has no state or too many parts.
+pub(super) fn memoize<'a, M: Processes>(
+    model: &'a M,
+    wanted: Wanted<'a, M>,
+    infers_kinds: bool,
+) -> Option<Tabling<'a>> {
+    let rows = Rows::new(model.init_states().into_iter().next()?);
+    if !(1..=MAX_PARTS).contains(&rows.width()) {
+        return None;
+    }
+    let mut machine = Machine::default();
+    machine.tables.views = (0..rows.width() as u8).map(View::Part).collect();
+    let mut learner = ProcessLearner {
+        model,
+        footprints: vec![0; wanted.conditions.len()],
+        wanted,
+        rows,
+        infers_kinds,
+        subjects: HashMap::default(),
+        lists: HashMap::default(),
+        open: u64::MAX,
+    };
+    for process in 0..model.processes() {
+        let question = machine.tables.question();
+        learner.subjects.insert(question, Subject::Process(process));
+        machine.first.push(question);
+    }
+    learner.group(&mut machine);
+    Some(Tabling(Box::new(learner), machine))
+}
+
+impl<M: Processes> ProcessLearner<'_, M> {
+    fn group(&mut self, machine: &mut Machine) {
+        for (bits, question) in machine.group(&self.footprints, self.open) {
+            self.subjects.insert(question, Subject::Predicates(bits));
+        }
+    }
+
+    fn classify(&self, action: &M::Action, machine: &mut Machine) -> (u16, u32) {
+        let (kind, instance) = (self.wanted.classify)(action);
+        (kind, machine.labels.label(instance))
+    }
+
+    /// Lists and executes the actions of a process.
+    fn process(&mut self, process: usize, machine: &mut Machine) -> (u32, Reads) {
+        let (recording, mut actions, mut steps) = (self.rows.record(), Vec::new(), Vec::new());
+        self.model
+            .process_actions(self.rows.state(), process, &mut actions);
+        recording.read_copies();
+        for action in actions {
+            let Some(next) = self.model.next_state(self.rows.state(), action.clone()) else {
+                recording.forget_copies();
+                if self.infers_kinds {
+                    // Lets reports name a kind that was never taken.
+                    (self.wanted.classify)(&action);
+                }
+                continue;
+            };
+            // The boundary's reads key this result, so the first step that leaves the boundary is a miss.
+            machine.is_bounded |= !self.model.within_boundary(&next);
+            let mut changes = Vec::new();
+            self.rows.changes(next, &recording, |part, value| {
+                changes.push((part, Becomes::Value(value)));
+            });
+            let (kind, label) = self.classify(&action, machine);
+            steps.push((kind, label, changes));
+        }
+        let list = self.lists.entry(steps);
+        (
+            *list.or_insert_with_key(|steps| add_list(steps, machine)),
+            recording.take_reads(),
+        )
+    }
+
+    /// Returns `None` if a predicate read a part for the first time, because that regroups the predicates.
+    fn predicates(&mut self, bits: u64, machine: &mut Machine) -> Option<(u32, Reads)> {
+        let recording = self.rows.record();
+        let (mut values, mut all, mut has_grown) = (0, Reads::NONE, false);
+        for (bit, condition) in self.wanted.conditions.iter().enumerate() {
+            if bits >> bit & 1 == 1 {
+                values |= u64::from(condition.holds(self.model, self.rows.state())) << bit;
+                let reads = recording.take_reads();
+                has_grown |= reads.set & !self.footprints[bit] != 0;
+                self.footprints[bit] |= reads.set;
+                reads.order().iter().for_each(|part| all.add(*part));
+            }
+        }
+        if has_grown {
+            self.group(machine);
+            return None;
+        }
+        Some((machine.add_values(values), all))
+    }
+}
+
+impl<M: Processes> Learner for ProcessLearner<'_, M> {
+    fn width(&self) -> usize {
+        self.rows.width()
+    }
+
+    fn initial(&mut self, _: &mut Machine) -> Vec<u32> {
+        let mut states = self.model.init_states();
+        states.retain(|state| self.model.within_boundary(state));
+        states
+            .into_iter()
+            .flat_map(|state| self.rows.row(state))
+            .collect()
+    }
+
+    fn learn(&mut self, missing: &Missing, machine: &mut Machine) {
+        let Missing { question, row } = missing;
+        self.rows.load(row);
+        let learnt = match self.subjects[question] {
+            Subject::Process(process) => Some(self.process(process, machine)),
+            Subject::Predicates(bits) => self.predicates(bits, machine),
+        };
+        if let Some((answer, reads)) = learnt {
+            machine.tables.learn(*question, row, reads.order(), answer);
+        }
+    }
+
+    fn narrow(&mut self, open: u64, machine: &mut Machine) {
+        self.open = open;
+        self.group(machine);
+    }
+
+    fn difference(
+        &mut self,
+        sample: &Sample<'_>,
+        open: u64,
+        machine: &mut Machine,
+    ) -> Option<String> {
+        self.rows.load(sample.row);
+        let (model, state) = (self.model, self.rows.state().clone());
+        for (bit, condition) in self.wanted.conditions.iter().enumerate() {
+            let known = sample.bits >> bit & 1 == 1;
+            if open >> bit & 1 == 1 && condition.holds(model, &state) != known {
+                return Some(format!("predicate {bit} is not {known}"));
+            }
+        }
+        let mut actions = Vec::new();
+        model.actions(&state, &mut actions);
+        let mut targets = sample.targets.chunks_exact(self.width()).enumerate();
+        for action in actions {
+            let Some(next) = model.next_state(&state, action.clone()) else {
+                continue;
+            };
+            let Some((at, target)) = targets.next() else {
+                return Some(format!("no process lists `{action:?}`"));
+            };
+            self.rows.load(target);
+            if (sample.kinds[at], sample.labels[at]) != self.classify(&action, machine)
+                || next != *self.rows.state()
+            {
+                return Some(format!("step {at} is not `{action:?}`"));
+            }
+        }
+        let (at, _) = targets.next()?;
+        Some(format!("step {at} is not enabled"))
+    }
+
+    fn decoder(&self) -> &dyn Decoder {
+        &self.rows
+    }
+}
+
+fn add_list(steps: &[Step], machine: &mut Machine) -> u32 {
+    let moves = steps.iter().map(|(kind, label, changes)| {
+        Entry::Move(machine.add_move(&Move {
+            kind: *kind,
+            label: *label,
+            rank: 0,
+            changes,
+            later: None,
+        }))
+    });
+    let moves: Vec<_> = moves.collect();
+    machine.add_list(&moves)
+}
