@@ -9,6 +9,7 @@
 mod call;
 mod channel;
 mod faulty;
+mod layout;
 mod message;
 pub mod shell;
 mod state;
@@ -18,6 +19,7 @@ pub mod trace;
 
 pub use call::{Next, NextStep, Progress, Receive, ReceiveStep};
 pub use channel::{Channel, Choices};
+pub use layout::StateLayout;
 pub use message::{
     Abort, CAPACITY, CallId, Choice, Counts, Input, Output, Reason, Receipt, Stop, TOPIC, Taken,
 };

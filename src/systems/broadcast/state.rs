@@ -8,15 +8,16 @@ use crate::map::SortedMap;
 
 use super::call::{Next, Receive};
 use super::channel::{Channel, Choices};
+use super::layout::StateLayout;
 use super::message::{Abort, CallId, Reason};
-use super::strategy::{Publication, Strategies};
+use super::strategy::Strategies;
 
 /// A broadcaster and the calls in progress on it, of which any may take the next step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct State<M> {
-    pub(super) channel: Channel<M>,
-    pub(super) calls: SortedMap<CallId, Call<M>>,
-    pub(super) aborted: Option<Abort>,
+    channel: Channel<M>,
+    calls: SortedMap<CallId, Call<M>>,
+    aborted: Option<Abort>,
 }
 
 /// A call in progress.
@@ -33,7 +34,7 @@ pub enum Call<M> {
 /// A Broadcast in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Broadcast<M> {
-    /// It waits for the mutex ([`Publication::Locked`] only).
+    /// It waits for the mutex ([`super::Publication::Locked`] only).
     Locking(M),
     /// It is about to publish.
     Ready(M),
@@ -78,30 +79,50 @@ impl<M> State<M> {
 
     /// The cases among which the next step of a call chooses; none if it does not choose.
     pub fn choices(&self, call: CallId) -> Choices {
-        match self.calls.get(&call) {
-            Some(Call::Receive(receive)) => receive.choices(&self.channel),
-            Some(Call::Next(next, caller)) => next.choices(&self.channel, *caller),
-            Some(Call::Broadcast(_)) | None => Choices::default(),
-        }
+        StateLayout::choices(self, call)
     }
 
     /// Whether [`super::Input::Advance`] would change something: the call is neither blocked nor
     /// parked, nor waiting for its publication.
     pub fn can_advance(&self, call: CallId) -> bool {
-        let free = match self.calls.get(&call) {
-            Some(Call::Receive(receive)) => !receive.is_blocked(&self.channel),
-            Some(Call::Next(next, _)) => !next.is_blocked(&self.channel),
-            Some(Call::Broadcast(Broadcast::Locking(_))) => !self.channel.is_locked(),
-            Some(Call::Broadcast(Broadcast::Ready(_))) => true,
-            Some(Call::Broadcast(Broadcast::Publishing)) | None => false,
-        };
-        free && self.aborted.is_none()
+        StateLayout::can_advance(self, call)
+    }
+}
+
+impl<M> StateLayout<M> for State<M> {
+    fn channel(&self) -> &Channel<M> {
+        &self.channel
     }
 
-    pub(super) fn begin_broadcast(&self, message: M) -> Broadcast<M> {
-        match self.channel.strategies().publication {
-            Publication::Unlocked => Broadcast::Ready(message),
-            Publication::Locked => Broadcast::Locking(message),
-        }
+    fn channel_mut(&mut self) -> &mut Channel<M> {
+        &mut self.channel
+    }
+
+    fn aborted(&self) -> Option<Abort> {
+        self.aborted
+    }
+
+    fn abort(&mut self, abort: Abort) {
+        self.aborted = Some(abort);
+    }
+
+    fn call(&self, call: CallId) -> Option<&Call<M>> {
+        self.calls.get(&call)
+    }
+
+    fn insert_call(&mut self, call: CallId, state: Call<M>) {
+        self.calls.insert(call, state);
+    }
+
+    fn remove_call(&mut self, call: CallId) -> Option<Call<M>> {
+        self.calls.remove(&call)
+    }
+
+    fn change_nexts(&mut self, mut change: impl FnMut(&mut Next)) {
+        self.calls.change_each(|call| {
+            if let Call::Next(next, _) = call {
+                change(next);
+            }
+        });
     }
 }

@@ -8,6 +8,7 @@ use crate::machine::Machine;
 use super::call::{Next, Progress, Receive, ReceiveStep};
 use super::channel::{Channel, Choices};
 use super::faulty;
+use super::layout::StateLayout;
 use super::message::{CallId, Choice, Input, Output, Reason};
 use super::state::{Broadcast, Call, State};
 use super::strategy::Publication;
@@ -19,33 +20,41 @@ impl<M: Clone + Eq + Hash + Debug> Machine for State<M> {
     /// Begins a call, or lets one take an atomic step. The name of a call in progress must not be
     /// given to another. An input for a call that is not in progress is ignored.
     fn step(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>) {
-        if self.aborted.is_some() {
-            return;
-        }
-        let before = outputs.len();
-        match input {
-            Input::Receive { call, message } => {
-                self.calls
-                    .insert(call, Call::Receive(Receive::new(message)));
-            }
-            Input::Next { call } => {
-                self.calls.insert(call, Call::Next(Next::new(), None));
-            }
-            Input::Broadcast { call, message } => {
-                let broadcast = self.begin_broadcast(message);
-                self.calls.insert(call, Call::Broadcast(broadcast));
-            }
-            Input::Cancel => {
-                self.channel.cancel();
-                self.wake();
-            }
-            Input::Signal { call, reason } => self.signal(call, reason),
-            Input::Published { call, ok } => self.published(call, ok, outputs),
-            Input::Withdraw { call } => self.withdraw(call),
-            Input::Advance { call, choice } => self.advance(call, choice, outputs),
-        }
-        faulty::mutate(&mut self.channel, &outputs[before..]);
+        apply(self, input, outputs);
     }
+}
+
+pub(super) fn apply<M: Clone>(
+    core: &mut impl StateLayout<M>,
+    input: Input<M>,
+    outputs: &mut Vec<Output<M>>,
+) {
+    if core.aborted().is_some() {
+        return;
+    }
+    let before = outputs.len();
+    match input {
+        Input::Receive { call, message } => {
+            core.insert_call(call, Call::Receive(Receive::new(message)));
+        }
+        Input::Next { call } => core.insert_call(call, Call::Next(Next::new(), None)),
+        Input::Broadcast { call, message } => {
+            let broadcast = match core.channel().strategies().publication {
+                Publication::Unlocked => Broadcast::Ready(message),
+                Publication::Locked => Broadcast::Locking(message),
+            };
+            core.insert_call(call, Call::Broadcast(broadcast));
+        }
+        Input::Cancel => {
+            core.channel_mut().cancel();
+            core.change_nexts(Next::wake);
+        }
+        Input::Signal { call, reason } => signal(core, call, reason),
+        Input::Published { call, ok } => published(core, call, ok, outputs),
+        Input::Withdraw { call } => withdraw(core, call),
+        Input::Advance { call, choice } => advance(core, call, choice, outputs),
+    }
+    faulty::mutate(core.channel_mut(), &outputs[before..]);
 }
 
 /// Takes the case that is named, or the only one.
@@ -53,99 +62,99 @@ fn chosen(choice: Option<Choice>) -> impl FnOnce(Choices) -> Option<Choice> {
     move |cases| choice.or_else(|| cases.only())
 }
 
-impl<M> State<M> {
-    fn wake(&mut self) {
-        self.calls.change_each(|call| {
-            if let Call::Next(next, _) = call {
-                next.wake();
-            }
-        });
+fn signal<M>(core: &mut impl StateLayout<M>, call: CallId, reason: Reason) {
+    if let Some(&Call::Next(mut next, _)) = core.call(call) {
+        next.wake();
+        core.insert_call(call, Call::Next(next, Some(reason)));
     }
+}
 
-    fn signal(&mut self, call: CallId, reason: Reason) {
-        if let Some(Call::Next(next, caller)) = self.calls.get_mut(&call) {
-            *caller = Some(reason);
-            next.wake();
-        }
+fn published<M>(
+    core: &mut impl StateLayout<M>,
+    call: CallId,
+    ok: bool,
+    outputs: &mut Vec<Output<M>>,
+) {
+    let state = core.call(call);
+    if !matches!(state, Some(Call::Broadcast(Broadcast::Publishing))) {
+        return;
     }
+    core.remove_call(call);
+    if core.channel().strategies().publication == Publication::Locked {
+        core.channel_mut().unlock();
+    }
+    outputs.push(Output::Broadcast(call, ok));
+}
 
-    fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<M>>) {
-        let state = self.calls.get(&call);
-        if !matches!(state, Some(Call::Broadcast(Broadcast::Publishing))) {
-            return;
-        }
-        self.calls.remove(&call);
-        if self.channel.strategies().publication == Publication::Locked {
-            self.channel.unlock();
-        }
-        outputs.push(Output::Broadcast(call, ok));
+fn withdraw<M>(core: &mut impl StateLayout<M>, call: CallId) {
+    let unchanged = match core.call(call) {
+        Some(Call::Receive(receive)) => receive.at() == ReceiveStep::Lock,
+        Some(Call::Next(next, _)) => !next.is_closing(),
+        Some(Call::Broadcast(_)) | None => false,
+    };
+    if unchanged {
+        core.remove_call(call);
     }
+}
 
-    fn withdraw(&mut self, call: CallId) {
-        let unchanged = match self.calls.get(&call) {
-            Some(Call::Receive(receive)) => receive.at() == ReceiveStep::Lock,
-            Some(Call::Next(next, _)) => !next.is_closing(),
-            Some(Call::Broadcast(_)) | None => false,
-        };
-        if unchanged {
-            self.calls.remove(&call);
+fn advance<M>(
+    core: &mut impl StateLayout<M>,
+    call: CallId,
+    choice: Option<Choice>,
+    outputs: &mut Vec<Output<M>>,
+) {
+    let Some(mut state) = core.remove_call(call) else {
+        return;
+    };
+    let channel = core.channel_mut();
+    let returned = match &mut state {
+        Call::Receive(receive) => {
+            let progress = receive.advance(channel, chosen(choice));
+            tell(core, call, progress, Output::Received, outputs)
         }
-    }
-
-    fn advance(&mut self, call: CallId, choice: Option<Choice>, outputs: &mut Vec<Output<M>>) {
-        let Some(mut state) = self.calls.remove(&call) else {
-            return;
-        };
-        let channel = &mut self.channel;
-        let returned = match &mut state {
-            Call::Receive(receive) => {
-                let progress = receive.advance(channel, chosen(choice));
-                self.tell(call, progress, Output::Received, outputs)
-            }
-            Call::Next(next, caller) => {
-                let progress = next.advance(channel, *caller, chosen(choice));
-                self.tell(call, progress, Output::Taken, outputs)
-            }
-            Call::Broadcast(broadcast) => {
-                outputs.extend(broadcast.advance(call, channel));
-                false
-            }
-        };
-        if !returned {
-            self.calls.insert(call, state);
+        Call::Next(next, caller) => {
+            let progress = next.advance(channel, *caller, chosen(choice));
+            tell(core, call, progress, Output::Taken, outputs)
         }
+        Call::Broadcast(broadcast) => {
+            outputs.extend(broadcast.advance(call, channel));
+            false
+        }
+    };
+    if !returned {
+        core.insert_call(call, state);
     }
+}
 
-    /// Says what came of a step, and whether the call returned by it.
-    fn tell<T>(
-        &mut self,
-        call: CallId,
-        progress: Progress<M, T>,
-        returned: fn(CallId, T) -> Output<M>,
-        outputs: &mut Vec<Output<M>>,
-    ) -> bool {
-        outputs.push(match progress {
-            Progress::More => return false,
-            Progress::Appended | Progress::Closed => {
-                self.wake();
-                return false;
-            }
-            Progress::Full => Output::Full(call),
-            Progress::Removed(message) => Output::Removed(call, message),
-            Progress::Parked => Output::Parked(call),
-            Progress::Blocked => Output::Blocked(call),
-            Progress::Undecided => Output::Undecided(call),
-            Progress::Aborted(abort) => {
-                self.aborted = Some(abort);
-                Output::Aborted(abort)
-            }
-            Progress::Done(result) => {
-                outputs.push(returned(call, result));
-                return true;
-            }
-        });
-        false
-    }
+/// Says what came of a step, and whether the call returned by it.
+fn tell<M, T>(
+    core: &mut impl StateLayout<M>,
+    call: CallId,
+    progress: Progress<M, T>,
+    returned: fn(CallId, T) -> Output<M>,
+    outputs: &mut Vec<Output<M>>,
+) -> bool {
+    outputs.push(match progress {
+        Progress::More => return false,
+        Progress::Appended | Progress::Closed => {
+            core.change_nexts(Next::wake);
+            return false;
+        }
+        Progress::Full => Output::Full(call),
+        Progress::Removed(message) => Output::Removed(call, message),
+        Progress::Parked => Output::Parked(call),
+        Progress::Blocked => Output::Blocked(call),
+        Progress::Undecided => Output::Undecided(call),
+        Progress::Aborted(abort) => {
+            core.abort(abort);
+            Output::Aborted(abort)
+        }
+        Progress::Done(result) => {
+            outputs.push(returned(call, result));
+            return true;
+        }
+    });
+    false
 }
 
 impl<M> Broadcast<M> {

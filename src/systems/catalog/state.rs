@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::durable::Step;
 use super::engine::Engine;
-use super::error::Error;
-use super::message::{Input, Output, StoreCall};
-use super::store::{CommitAt, Memory, Store, faulty};
+use super::message::{Input, Output};
+use super::step::StateLayout;
+use super::store::Memory;
 use super::strategy::Settings;
-use super::task::{Call, Task};
+use super::task::Task;
 use crate::machine::Machine;
 use crate::map::SortedMap;
 
@@ -64,82 +63,23 @@ impl State {
     pub fn node(&self, node: u8) -> Option<&Node> {
         self.nodes.get(usize::from(node))?.as_deref()
     }
+}
 
-    fn start(&mut self, node: u8, default_route: bool, threshold: u64) {
-        let settings = self.settings;
-        if let Some(node @ None) = self.nodes.get_mut(usize::from(node)) {
-            *node = Some(Arc::new(Node {
-                engine: Arc::new(Engine::new(settings, default_route, threshold)),
-                tasks: SortedMap::new(),
-            }));
-        }
+impl StateLayout for State {
+    fn settings(&self) -> &Settings {
+        &self.settings
     }
 
-    fn crash(&mut self, node: u8) {
-        if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            *node = None;
-        }
+    fn store_mut(&mut self) -> &mut Arc<Memory> {
+        &mut self.store
     }
 
-    fn begin(&mut self, node: u8, task: u8, call: Call) {
-        if let Some(node) = running(&mut self.nodes, node)
-            && !node.tasks.contains(&task)
-        {
-            node.tasks.insert(task, Task::new(call));
-        }
+    fn checkpoint_mut(&mut self) -> &mut Option<Arc<Memory>> {
+        &mut self.checkpoint
     }
 
-    fn advance(&mut self, at: u8, name: u8, outputs: &mut Vec<Output>) {
-        let Some(node) = running(&mut self.nodes, at) else {
-            return;
-        };
-        let Some(task) = node.tasks.remove(&name) else {
-            return;
-        };
-        let engine = Arc::make_mut(&mut node.engine);
-        match task.advance(&mut self.store, engine, &self.settings) {
-            Step::Next(task) => {
-                node.tasks.insert(name, task);
-            }
-            Step::Done(result) => outputs.push(Output::Done {
-                node: at,
-                task: name,
-                result,
-            }),
-        }
-    }
-
-    fn call(&mut self, call: StoreCall, outputs: &mut Vec<Output>) {
-        let stored = match call {
-            StoreCall::Put {
-                key,
-                value,
-                commit_ts,
-                expire_at,
-            } => self.store.put_at(key, value, commit_ts, expire_at),
-            StoreCall::Delete { key, commit_ts } => self.store.delete_at(key, commit_ts),
-            StoreCall::Apply {
-                mutations,
-                start_ts,
-                commit_ts,
-            } => {
-                let at = CommitAt::Exactly(commit_ts);
-                self.store.apply(&mutations, start_ts, at).map(|_| ())
-            }
-            StoreCall::Compact { min_ts } => self.store.compact(min_ts),
-            StoreCall::Checkpoint => self.store.checkpoint().map(|checkpoint| {
-                self.checkpoint = Some(checkpoint);
-            }),
-            StoreCall::Rollback => match &self.checkpoint {
-                Some(checkpoint) => self.store.rollback(checkpoint),
-                None => return,
-            },
-            StoreCall::LoseWatermark { to } => {
-                faulty::lose_watermark(Arc::make_mut(&mut self.store), to);
-                Ok::<(), Error>(())
-            }
-        };
-        outputs.push(Output::Stored(stored));
+    fn node_mut(&mut self, node: u8) -> Option<&mut Option<Arc<Node>>> {
+        self.nodes.get_mut(usize::from(node))
     }
 }
 
@@ -148,31 +88,6 @@ impl Machine for State {
     type Output = Output;
 
     fn step(&mut self, input: Input, outputs: &mut Vec<Output>) {
-        match input {
-            Input::Start {
-                node,
-                default_route,
-                threshold,
-            } => self.start(node, default_route, threshold),
-            Input::Crash { node } => self.crash(node),
-            Input::Begin { node, task, call } => self.begin(node, task, call),
-            Input::Advance { node, task } => self.advance(node, task, outputs),
-            Input::Store(call) => self.call(call, outputs),
-            Input::UpdateRoute {
-                node,
-                start,
-                end,
-                group,
-            } => {
-                if let Some(node) = running(&mut self.nodes, node) {
-                    Arc::make_mut(&mut node.engine).update_route(start, end, group);
-                }
-            }
-        }
+        self.apply(input, outputs);
     }
-}
-
-fn running(nodes: &mut [Option<Arc<Node>>], node: u8) -> Option<&mut Node> {
-    let node = nodes.get_mut(usize::from(node))?.as_mut()?;
-    Some(Arc::make_mut(node))
 }

@@ -1,0 +1,63 @@
+//! The broadcaster's state behind accessors, so that a model can store each field separately.
+
+use super::call::Next;
+use super::channel::{Channel, Choices};
+use super::message::{Abort, CallId, Input, Output};
+use super::state::{Broadcast, Call};
+use super::step;
+
+/// Holds the fields of a [`State`](super::State). The provided methods are the broadcaster's behavior.
+pub trait StateLayout<M>: Sized {
+    /// Returns the channel that the calls share.
+    fn channel(&self) -> &Channel<M>;
+
+    /// Returns the channel for writing.
+    fn channel_mut(&mut self) -> &mut Channel<M>;
+
+    /// Returns why the process aborted, if it did.
+    fn aborted(&self) -> Option<Abort>;
+
+    /// Records that the process aborted.
+    fn abort(&mut self, abort: Abort);
+
+    /// Returns a call in progress.
+    fn call(&self, call: CallId) -> Option<&Call<M>>;
+
+    /// Adds or replaces a call in progress.
+    fn insert_call(&mut self, call: CallId, state: Call<M>);
+
+    /// Removes and returns a call in progress.
+    fn remove_call(&mut self, call: CallId) -> Option<Call<M>>;
+
+    /// Applies `change` to every Next in progress.
+    fn change_nexts(&mut self, change: impl FnMut(&mut Next));
+
+    /// See [`State::choices`](super::State::choices).
+    fn choices(&self, call: CallId) -> Choices {
+        match self.call(call) {
+            Some(Call::Receive(receive)) => receive.choices(self.channel()),
+            Some(Call::Next(next, caller)) => next.choices(self.channel(), *caller),
+            Some(Call::Broadcast(_)) | None => Choices::default(),
+        }
+    }
+
+    /// See [`State::can_advance`](super::State::can_advance).
+    fn can_advance(&self, call: CallId) -> bool {
+        let free = match self.call(call) {
+            Some(Call::Receive(receive)) => !receive.is_blocked(self.channel()),
+            Some(Call::Next(next, _)) => !next.is_blocked(self.channel()),
+            Some(Call::Broadcast(Broadcast::Locking(_))) => !self.channel().is_locked(),
+            Some(Call::Broadcast(Broadcast::Ready(_))) => true,
+            Some(Call::Broadcast(Broadcast::Publishing)) | None => false,
+        };
+        free && self.aborted().is_none()
+    }
+
+    /// Handles an input, as [`Machine::step`](crate::machine::Machine::step) does for a `State`.
+    fn apply(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>)
+    where
+        M: Clone,
+    {
+        step::apply(self, input, outputs);
+    }
+}
