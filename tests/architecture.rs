@@ -53,11 +53,18 @@ fn the_state_of_each_model_holds_the_core() {
             "models/stats/repositories.rs",
             "type Core = State<Text<u32>>;",
         ),
-        ("models/broadcast/threads.rs", "core: State<u8>"),
         ("models/pullsync/chain/protocol.rs", "pub core: State<Ids>,"),
-        ("models/catalog/nodes/mod.rs", "pub(super) core: State,"),
         ("models/catalog/engine/mod.rs", "engine: Engine,"),
         ("models/catalog/commits/mod.rs", "engine: Engine,"),
+        // These hold the core's fields as separate parts, and run its code through `StateLayout`.
+        (
+            "models/broadcast/state.rs",
+            "impl StateLayout<u8> for State",
+        ),
+        (
+            "models/catalog/nodes/state.rs",
+            "impl StateLayout for State",
+        ),
     ] {
         let text = fs::read_to_string(root(model)).expect("the model exists");
         assert!(text.contains(field), "{model}");
@@ -182,6 +189,7 @@ fn checker_folders_import_only_from_lower_layers() {
         "graph",
         "engine",
         "actors",
+        "processes",
         "crdt",
         "registry",
     ];

@@ -8,7 +8,9 @@ use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{Abort, Choice, Receipt, Stop, Strategies, Taken};
+use concord_systems::broadcast::{
+    Abort, Choice, Receipt, StateLayout as _, Stop, Strategies, Taken,
+};
 use stateright::Model as _;
 
 pub use super::threads::{Call, Returned};

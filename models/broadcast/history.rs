@@ -1,19 +1,22 @@
 //! What properties remember of a run: the fate of every message, and what the last step did.
 
 use concord_systems::broadcast::{
-    Call, CallId, NextStep, Output, Receipt, ReceiveStep, State, Stop, Taken,
+    Call, CallId, NextStep, Output, Receipt, ReceiveStep, StateLayout as _, Stop, Taken,
 };
 use serde::Serialize;
 
+use crate::processes::{Part, Parts};
+
 use super::oracle::{self, Event, Fate};
+use super::state::State;
 
 /// What has happened so far.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
     /// What became of messages, in order.
-    pub(super) events: Vec<Event>,
+    pub(super) events: Part<Vec<Event>>,
     /// What the last step did.
-    seen: Seen,
+    seen: Part<Seen>,
 }
 
 /// Something that a step did. The first six must not happen.
@@ -64,9 +67,13 @@ impl Seen {
 }
 
 impl History {
+    pub(super) fn parts(&mut self, parts: &mut Parts<'_>) {
+        parts.add(&mut self.events).add(&mut self.seen);
+    }
+
     /// Forgets what the step before did.
     pub(super) fn begin_step(&mut self) {
-        self.seen = Seen::default();
+        self.seen.set(Seen::default());
     }
 
     /// Whether the last step did this.
@@ -77,15 +84,24 @@ impl History {
     /// Notes what a step did. `message` is the message of a Receive.
     pub(super) fn note(
         &mut self,
-        last: &State<u8>,
-        next: &State<u8>,
+        last: &State,
+        next: &State,
         outputs: &[Output<u8>],
         message: impl Fn(CallId) -> Option<u8>,
     ) {
-        self.note_mutex(last, next, &message);
+        for (call, before, after) in last.changed_calls(next) {
+            if holds(after)
+                && !holds(before)
+                && let Some(message) = message(call)
+            {
+                self.became(message, Fate::Held);
+            }
+            if is_parked(before) && !is_parked(after) {
+                self.note_woken(last, next);
+            }
+        }
         self.note_queue(last, next);
         self.note_rejected(last, next);
-        self.note_woken(last, next);
         for output in outputs {
             self.note_output(last, next, output, &message);
         }
@@ -95,37 +111,20 @@ impl History {
         self.events.push(Event { message, fate });
     }
 
-    /// The mutex was taken by a Receive.
-    fn note_mutex(
-        &mut self,
-        last: &State<u8>,
-        next: &State<u8>,
-        message: impl Fn(CallId) -> Option<u8>,
-    ) {
-        for (call, _) in next.calls() {
-            if holds(next, call)
-                && !holds(last, call)
-                && let Some(message) = message(call)
-            {
-                self.became(message, Fate::Held);
-            }
-        }
-    }
-
-    fn note_queue(&mut self, last: &State<u8>, next: &State<u8>) {
+    fn note_queue(&mut self, last: &State, next: &State) {
         let was_closed = last.channel().is_closed();
         let grew = pending(next) > pending(last);
         let removal = |call: &Call<u8>| matches!(call, Call::Receive(receive) if receive.at() == ReceiveStep::Remove);
         let close =
             |call: &Call<u8>| matches!(call, Call::Next(next, _) if next.at() == NextStep::Close);
-        let seen = &mut self.seen;
+        let seen = &mut *self.seen;
         seen.add(Fact::AppendedAfterClose, was_closed && grew);
         seen.add(Fact::Reopened, was_closed && !next.channel().is_closed());
         seen.add(Fact::ClosedAgain, was_closed && left(last, next, close));
         seen.add(Fact::AppendRetried, grew && left(last, next, removal));
     }
 
-    fn note_rejected(&mut self, last: &State<u8>, next: &State<u8>) {
+    fn note_rejected(&mut self, last: &State, next: &State) {
         if next.channel().counts().rejected == last.channel().counts().rejected {
             return;
         }
@@ -137,7 +136,7 @@ impl History {
             )
         };
         let is_open = !last.channel().is_closed();
-        let seen = &mut self.seen;
+        let seen = &mut *self.seen;
         seen.add(Fact::RejectedByClosed, at(ReceiveStep::TestClosed));
         seen.add(
             Fact::RejectedByCancellation,
@@ -145,11 +144,7 @@ impl History {
         );
     }
 
-    fn note_woken(&mut self, last: &State<u8>, next: &State<u8>) {
-        let parked = |call: &Call<u8>| matches!(call, Call::Next(next, _) if next.is_parked());
-        if !left(last, next, parked) {
-            return;
-        }
+    fn note_woken(&mut self, last: &State, next: &State) {
         let message = pending(next) > pending(last);
         let cancel = next.channel().is_cancelled() && !last.channel().is_cancelled();
         self.seen.add(Fact::WokenByMessage, message);
@@ -159,8 +154,8 @@ impl History {
 
     fn note_output(
         &mut self,
-        last: &State<u8>,
-        next: &State<u8>,
+        last: &State,
+        next: &State,
         output: &Output<u8>,
         message: impl Fn(CallId) -> Option<u8>,
     ) {
@@ -183,7 +178,7 @@ impl History {
         }
     }
 
-    fn note_received(&mut self, next: &State<u8>, message: u8, receipt: Receipt) {
+    fn note_received(&mut self, next: &State, message: u8, receipt: Receipt) {
         match receipt {
             Receipt::Rejected => self.became(message, Fate::Rejected),
             Receipt::DroppedNewest => self.became(message, Fate::Dropped),
@@ -196,30 +191,34 @@ impl History {
         self.seen.add(Fact::NewestLost, !is_over && !is_kept);
     }
 
-    fn note_taken(&mut self, next: &State<u8>, taken: Taken<u8>) {
+    fn note_taken(&mut self, next: &State, taken: Taken<u8>) {
         let Some(message) = taken.message else {
             self.seen.add(Fact::Phantom, true);
             return;
         };
         let is_told = taken.missed == oracle::missed(&self.events);
         self.became(message, Fate::Taken);
-        let seen = &mut self.seen;
+        let seen = &mut *self.seen;
         seen.add(Fact::Mistold, !is_told);
         seen.add(Fact::ToldOfLosses, taken.missed > 0);
         seen.add(Fact::DeliveredAfterCancel, next.channel().is_cancelled());
     }
 }
 
-fn pending(state: &State<u8>) -> u64 {
+fn pending(state: &State) -> u64 {
     state.channel().pending().len() as u64
 }
 
-fn holds(state: &State<u8>, call: CallId) -> bool {
-    matches!(state.call(call), Some(Call::Receive(receive)) if receive.holds_mutex())
+fn holds(call: Option<&Call<u8>>) -> bool {
+    matches!(call, Some(Call::Receive(receive)) if receive.holds_mutex())
+}
+
+fn is_parked(call: Option<&Call<u8>>) -> bool {
+    matches!(call, Some(Call::Next(next, _)) if next.is_parked())
 }
 
 /// Whether a call that was like this is not any more.
-fn left(last: &State<u8>, next: &State<u8>, is: impl Fn(&Call<u8>) -> bool) -> bool {
-    let mut calls = last.calls();
-    calls.any(|(call, state)| is(state) && !next.call(call).is_some_and(&is))
+fn left(last: &State, next: &State, is: impl Fn(&Call<u8>) -> bool) -> bool {
+    let mut calls = last.changed_calls(next);
+    calls.any(|(_, before, after)| before.is_some_and(&is) && !after.is_some_and(&is))
 }

@@ -4,6 +4,7 @@ pub mod cases;
 mod history;
 mod oracle;
 mod properties;
+mod state;
 mod steps;
 mod text;
 mod threads;
@@ -50,7 +51,11 @@ pub const SYSTEM: System = System {
 
 fn models() -> Vec<Box<dyn Subject>> {
     let model = |name, build: fn(Budget) -> Threads, variants| {
-        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        let check = move |budget| {
+            Check::declared(build(budget))
+                .memoize()
+                .documented(properties)
+        };
         model_with(name, check, variants)
     };
     let models = [

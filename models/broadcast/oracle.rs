@@ -42,12 +42,14 @@ fn all(events: &[Event], fate: Fate) -> Vec<u8> {
 
 /// Whether a Next returned this message.
 pub(super) fn was_taken(events: &[Event], message: u8) -> bool {
-    all(events, Fate::Taken).contains(&message)
+    let fate = Fate::Taken;
+    events.contains(&Event { message, fate })
 }
 
 /// Whether the Receive of this message has taken the mutex.
 pub(super) fn was_held(events: &[Event], message: u8) -> bool {
-    all(events, Fate::Held).contains(&message)
+    let fate = Fate::Held;
+    events.contains(&Event { message, fate })
 }
 
 /// Whether messages were returned in the order in which their Receives held the mutex, with gaps.
@@ -61,11 +63,9 @@ pub(super) fn in_order(events: &[Event]) -> bool {
 
 /// Whether each message was returned at most once, and only what was received.
 pub(super) fn once(events: &[Event]) -> bool {
-    let (held, taken) = (all(events, Fate::Held), all(events, Fate::Taken));
-    let times = |message: &u8| taken.iter().filter(|other| *other == message).count();
-    taken
-        .iter()
-        .all(|message| held.contains(message) && times(message) == 1)
+    let times = |event| events.iter().filter(|other| *other == event).count();
+    let mut taken = events.iter().filter(|event| event.fate == Fate::Taken);
+    taken.all(|event| was_held(events, event.message) && times(event) == 1)
 }
 
 /// How many messages were dropped since one was last returned.

@@ -2,7 +2,9 @@
 
 use std::num::NonZeroU64;
 
-use concord_systems::broadcast::{Call, CallId, Next, NextStep, ReceiveStep, Stop};
+use concord_systems::broadcast::{
+    Call, CallId, Next, NextStep, ReceiveStep, StateLayout as _, Stop,
+};
 
 use crate::checker::{Fairness, Stated};
 
@@ -242,13 +244,12 @@ fn bounded(_: &Threads, process: &Process) -> bool {
 }
 
 fn accounting(threads: &Threads, process: &Process) -> bool {
-    let mut calls = process.core.calls();
-    let begun = |(call, state): (CallId, &Call<u8>)| {
-        let message = threads.message(process, call);
+    let begun = |call| {
         let is_held = |message| oracle::was_held(&process.history.events, message);
-        matches!(state, Call::Receive(_)) && message.is_some_and(is_held)
+        matches!(process.core.call(call), Some(Call::Receive(_)))
+            && threads.message(process, call).is_some_and(is_held)
     };
-    if calls.any(begun) {
+    if threads.senders().any(begun) {
         return true;
     }
     let channel = process.core.channel();

@@ -5,15 +5,16 @@ use std::num::NonZeroU64;
 
 use concord_systems::broadcast::{
     Broadcast, Call as InCall, CallId, Choice, Choices, Input, NextStep, Output, Reason, Receipt,
-    ReceiveStep, State, Stop, Strategies, Taken,
+    ReceiveStep, StateLayout as _, Stop, Strategies, Taken,
 };
-use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
 use crate::checker::{self, Checkable as _};
+use crate::processes::{Part, Parts, Processes};
 
 use super::history::History;
+use super::state::State;
 
 /// Threads and the broadcaster that they share.
 #[derive(Clone, Debug)]
@@ -88,8 +89,8 @@ pub enum Returned {
 /// The broadcaster, where its threads are, and what properties remember.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Process {
-    pub(super) core: State<u8>,
-    pub(super) threads: Vec<Thread>,
+    pub(super) core: State,
+    pub(super) threads: Vec<Part<Thread>>,
     pub(super) history: History,
 }
 
@@ -134,8 +135,8 @@ pub enum Action {
     Stuck(u8),
 }
 
-/// Under which messages are received before.
-const SETUP: CallId = CallId::MAX;
+/// The call that receives the initial messages. It ends before any thread starts.
+const SETUP: CallId = 0;
 
 impl Threads {
     /// The call that a thread makes, or makes next.
@@ -152,6 +153,13 @@ impl Threads {
     pub(super) fn has_signals(&self) -> bool {
         let mut calls = self.programs.iter().flat_map(|program| &program.calls);
         calls.any(|call| matches!(call, Call::Signal(_)))
+    }
+
+    /// Returns the threads that ever call Receive.
+    pub(super) fn senders(&self) -> impl Iterator<Item = CallId> {
+        let programs = (0..).zip(&self.programs);
+        let receives = |call: &Call| matches!(call, Call::Receive(_));
+        programs.filter_map(move |(thread, it)| it.calls.iter().any(receives).then_some(thread))
     }
 
     /// The message of a Receive.
@@ -211,7 +219,7 @@ impl Threads {
         }
     }
 
-    fn begin(&self, last: &State<u8>, process: &mut Process, thread: u8) -> Option<()> {
+    fn begin(&self, last: &State, process: &mut Process, thread: u8) -> Option<()> {
         let call = CallId::from(thread);
         match self.call(process, thread)? {
             Call::Receive(message) => self.step(last, process, Input::Receive { call, message }),
@@ -242,7 +250,7 @@ impl Threads {
     /// Takes a step of a thread's call if it is at that step.
     fn advance(
         &self,
-        last: &State<u8>,
+        last: &State,
         process: &mut Process,
         thread: u8,
         choice: Option<Choice>,
@@ -261,9 +269,9 @@ impl Threads {
         Some(())
     }
 
-    fn step(&self, last: &State<u8>, process: &mut Process, input: Input<u8>) {
+    fn step(&self, last: &State, process: &mut Process, input: Input<u8>) {
         let mut outputs = Vec::new();
-        process.core.step(input, &mut outputs);
+        process.core.apply(input, &mut outputs);
         let mut history = std::mem::take(&mut process.history);
         let message = |call| self.message(process, call);
         history.note(last, &process.core, &outputs, message);
@@ -281,7 +289,7 @@ impl Threads {
 
     fn returned(&self, process: &mut Process, thread: u8, returned: Returned) {
         let program = &self.programs[usize::from(thread)];
-        let thread = &mut process.threads[usize::from(thread)];
+        let thread = &mut *process.threads[usize::from(thread)];
         if self.keeps_returns {
             thread.returns.push(returned);
         }
@@ -309,12 +317,12 @@ impl Model for Threads {
             signal: None,
             returns: Vec::new(),
         };
-        let mut core = State::new(self.capacity, self.strategies);
+        let mut core = State::new(self.capacity, self.strategies, &self.programs);
         let mut history = History::default();
         let mut drive = |input, message| {
             let last = core.clone();
             let mut outputs = Vec::new();
-            core.step(input, &mut outputs);
+            core.apply(input, &mut outputs);
             history.note(&last, &core, &outputs, |_| message);
             core.call(SETUP).is_some()
         };
@@ -331,15 +339,13 @@ impl Model for Threads {
         }
         vec![Process {
             core,
-            threads: vec![thread; self.programs.len()],
+            threads: vec![Part::new(thread); self.programs.len()],
             history,
         }]
     }
 
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
-        if process.core.aborted().is_none() {
-            (0..self.programs.len() as u8).for_each(|thread| self.steps(process, thread, actions));
-        }
+        self.all_actions(process, actions);
     }
 
     fn next_state(&self, last: &Process, action: Action) -> Option<Process> {
@@ -384,6 +390,24 @@ impl Model for Threads {
 
     fn properties(&self) -> Vec<Peer<Self>> {
         checker::safety(&self.claims())
+    }
+}
+
+impl Processes for Threads {
+    fn processes(&self) -> usize {
+        self.programs.len()
+    }
+
+    fn process_actions(&self, process: &Process, thread: usize, actions: &mut Vec<Action>) {
+        if process.core.aborted().is_none() {
+            self.steps(process, thread as u8, actions);
+        }
+    }
+
+    fn parts(process: &mut Process, parts: &mut Parts<'_>) {
+        process.core.parts(parts);
+        parts.add_all(&mut process.threads);
+        process.history.parts(parts);
     }
 }
 

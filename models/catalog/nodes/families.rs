@@ -12,7 +12,11 @@ use super::{Nodes, variants};
 /// The models.
 pub(crate) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Nodes, variants| {
-        let check = move |budget| Check::declared(build(budget)).documented(properties);
+        let check = move |budget| {
+            Check::declared(build(budget))
+                .memoize()
+                .documented(properties)
+        };
         model_with(name, check, variants)
     };
     vec![

@@ -4,12 +4,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::catalog::{
-    Change, Engine, KeyRange, Level, Memory, Route, State, Store as _, codec, keys,
+    Change, Engine, KeyRange, Level, Memory, Route, StateLayout as _, Store as _, codec, keys,
 };
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
+use crate::processes::{Part, Parts};
+
 use super::oracle::{self, Op, Raw, Ret, Sequential};
+use super::state::State;
 
 /// Keys whose owners are compared.
 pub(super) const PROBES: [&[u8]; 3] = [b"", b"a", b"b"];
@@ -83,19 +86,19 @@ pub(super) enum Met {
 /// What properties remember. Sets are bits.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    wrong: u32,
+    wrong: Part<u32>,
     /// By the last step.
-    met: u32,
+    met: Part<u32>,
     /// The tables committed, by version - 1.
-    pub(super) tables: Vec<Arc<Vec<Route>>>,
+    pub(super) tables: Part<Arc<Vec<Arc<Vec<Route>>>>>,
     /// Ids ever stored.
-    ids: u64,
+    ids: Part<u64>,
     /// The newest commit.
-    pub(super) last: Arc<Raw>,
-    last_ts: u64,
+    pub(super) last: Part<Arc<Raw>>,
+    last_ts: Part<u64>,
     /// Versions of the engines, 0 for a node that is down.
-    engines: Vec<u64>,
-    tester: Option<Arc<LinearizabilityTester<u8, Sequential>>>,
+    engines: Part<Arc<Vec<u64>>>,
+    tester: Part<Option<Arc<LinearizabilityTester<u8, Sequential>>>>,
 }
 
 /// What a client meant a commit to be.
@@ -111,9 +114,16 @@ pub(super) struct Intent<'a> {
 impl History {
     pub(super) fn new(nodes: usize) -> Self {
         Self {
-            engines: vec![0; nodes],
+            engines: Part::new(Arc::new(vec![0; nodes])),
             ..Self::default()
         }
+    }
+
+    pub(super) fn parts(&mut self, parts: &mut Parts<'_>) {
+        parts.add(&mut self.wrong).add(&mut self.met);
+        parts.add(&mut self.tables).add(&mut self.ids);
+        parts.add(&mut self.last).add(&mut self.last_ts);
+        parts.add(&mut self.engines).add(&mut self.tester);
     }
 
     /// Keeps calls and returns from now on, for the consistency tester.
@@ -122,31 +132,31 @@ impl History {
             version: self.last.version,
             routes: self.last.routes.clone().unwrap_or_default(),
         };
-        self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
+        *self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
     }
 
     /// What is met is kept for one step, as all that is kept makes more states.
-    pub(super) const fn begin_step(&mut self) {
-        self.met = 0;
+    pub(super) fn begin_step(&mut self) {
+        self.met.set(0);
     }
 
-    pub(super) const fn is_wrong(&self, what: Wrong) -> bool {
-        self.wrong & (1 << what as u32) != 0
+    pub(super) fn is_wrong(&self, what: Wrong) -> bool {
+        *self.wrong & (1 << what as u32) != 0
     }
 
-    pub(super) const fn has_met(&self, what: Met) -> bool {
-        self.met & (1 << what as u32) != 0
+    pub(super) fn has_met(&self, what: Met) -> bool {
+        *self.met & (1 << what as u32) != 0
     }
 
-    pub(super) const fn note_wrong(&mut self, what: Wrong, is_wrong: bool) {
+    pub(super) fn note_wrong(&mut self, what: Wrong, is_wrong: bool) {
         if is_wrong {
-            self.wrong |= 1 << what as u32;
+            *self.wrong |= 1 << what as u32;
         }
     }
 
-    pub(super) const fn note_met(&mut self, what: Met, is_met: bool) {
+    pub(super) fn note_met(&mut self, what: Met, is_met: bool) {
         if is_met {
-            self.met |= 1 << what as u32;
+            *self.met |= 1 << what as u32;
         }
     }
 
@@ -164,8 +174,8 @@ impl History {
         let (before, after) = (Arc::clone(&self.last), raw(store));
         let ts = ts.unwrap_or(0);
         self.note_wrong(Wrong::VersionStep, after.version != before.version + 1);
-        self.note_wrong(Wrong::CommitTs, ts <= self.last_ts);
-        self.last_ts = self.last_ts.max(ts);
+        self.note_wrong(Wrong::CommitTs, ts <= *self.last_ts);
+        *self.last_ts = ts.max(*self.last_ts);
         let none = Vec::new();
         let (old, new) = (
             before.routes.as_ref().unwrap_or(&none),
@@ -189,9 +199,10 @@ impl History {
             self.note_deltas(next, old, &after, new);
         }
         let at = after.version.saturating_sub(1) as usize;
-        self.tables.resize_with(at, Arc::default);
-        self.tables.push(Arc::new(new.clone()));
-        self.last = Arc::new(after);
+        let tables = Arc::make_mut(&mut self.tables);
+        tables.resize_with(at, Arc::default);
+        tables.push(Arc::new(new.clone()));
+        *self.last = Arc::new(after);
     }
 
     fn note_ids(&mut self, before: &Raw, after: &Raw, old: &[Route], new: &[Route]) {
@@ -200,8 +211,8 @@ impl History {
             .iter()
             .filter(|route| old.iter().all(|known| known.id != route.id));
         let came = came.fold(0, |ids, route| ids | bit(route));
-        self.note_wrong(Wrong::ReusedId, came & self.ids != 0);
-        self.ids |= came;
+        self.note_wrong(Wrong::ReusedId, came & *self.ids != 0);
+        *self.ids |= came;
         let largest = 64 - u64::from(self.ids.leading_zeros());
         let counter = after.next_id.unwrap_or(0);
         let fell = counter < before.next_id.unwrap_or(0);
@@ -248,40 +259,36 @@ impl History {
         self.tables.get(at).map(|table| &**table)
     }
 
-    /// Notes versions of the engines after a step.
-    pub(super) fn engines(&mut self, next: &State) {
-        let now: Vec<u64> = (0..self.engines.len() as u8)
-            .map(|node| next.node(node).map_or(0, |node| node.engine.version()))
-            .collect();
-        let mut both = self.engines.iter().zip(&now).enumerate();
-        let fell = both.any(|(node, (was, is))| is < was && next.node(node as u8).is_some());
-        self.note_wrong(Wrong::EngineVersion, fell);
-        self.engines = now;
+    /// Notes the new version of a node's engine, or `None` if the node went down.
+    pub(super) fn engine(&mut self, node: u8, version: Option<u64>) {
+        let engines = Arc::make_mut(&mut self.engines);
+        let was = std::mem::replace(&mut engines[usize::from(node)], version.unwrap_or(0));
+        self.note_wrong(Wrong::EngineVersion, version.is_some_and(|is| is < was));
     }
 
     /// Takes in what somebody else wrote, whose timestamp counts as committed.
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
-        self.last_ts = self.last_ts.max(ts);
-        self.last = Arc::new(raw(next.store()));
+        *self.last_ts = ts.max(*self.last_ts);
+        *self.last = Arc::new(raw(next.store()));
     }
 
     /// The store went back; what was committed since never was.
     pub(super) fn rolled_back(&mut self, next: &State) {
-        self.last = Arc::new(raw(next.store()));
-        self.tables.truncate(self.last.version as usize);
-        self.last_ts = next.store().last_commit_ts().unwrap_or(0);
+        *self.last = Arc::new(raw(next.store()));
+        Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
+        *self.last_ts = next.store().last_commit_ts().unwrap_or(0);
     }
 
     pub(super) fn invoked(&mut self, client: u8, op: Op) {
-        if let Some(tester) = &mut self.tester {
+        if let Some(tester) = &mut *self.tester {
             // A client makes one call at a time, so this cannot fail.
             let _ = Arc::make_mut(tester).on_invoke(client, op);
         }
     }
 
     pub(super) fn returned(&mut self, client: u8, ret: Ret) {
-        if let Some(tester) = &mut self.tester {
+        if let Some(tester) = &mut *self.tester {
             let _ = Arc::make_mut(tester).on_return(client, ret);
         }
     }

@@ -5,6 +5,7 @@ mod families;
 mod history;
 mod oracle;
 mod properties;
+mod state;
 mod text;
 mod variants;
 mod workload;
@@ -13,17 +14,18 @@ use std::sync::Arc;
 
 use concord_systems::catalog::strategy::Watermark;
 use concord_systems::catalog::{
-    Call, Error, Input, Node, Output, Returned, Settings, Snapshot, State, Store as _, StoreCall,
-    Task,
+    Call, Error, Input, Node, Output, Returned, Settings, Snapshot, StateLayout as _, Store as _,
+    StoreCall, Task,
 };
-use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::processes::{Part, Parts, Processes};
 
 use history::{History, Intent, Met, Wrong};
 use oracle::{Op, Ret};
+use state::State;
 use workload::{Client, Edit, Write};
 
 pub(super) use families::models;
@@ -59,16 +61,16 @@ pub struct Nodes {
 /// The store with its nodes, and where their clients are.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Cluster {
-    pub(super) core: State,
-    clients: Vec<Progress>,
+    core: State,
+    clients: Vec<Part<Progress>>,
     /// The durable version when the bootstrap of each node began; none once it is done.
-    booting: Vec<Option<u64>>,
+    booting: Part<Arc<Vec<Option<u64>>>>,
     /// Nodes whose last sync failed, as bits.
-    failing: u8,
-    written: u8,
-    crashes: u8,
-    rollbacks: u8,
-    registrations: u8,
+    failing: Part<u8>,
+    written: Part<u8>,
+    crashes: Part<u8>,
+    rollbacks: Part<u8>,
+    registrations: Part<u8>,
     history: History,
 }
 
@@ -155,7 +157,8 @@ impl Nodes {
             Action::Bootstrap(node) => {
                 let is_due = next.booting.get(usize::from(node))?.is_some();
                 (is_due || self.rebootstraps).then_some(())?;
-                next.booting[usize::from(node)] = Some(next.history.last.version);
+                Arc::make_mut(&mut next.booting)[usize::from(node)] =
+                    Some(next.history.last.version);
                 self.begin(last, next, node, BOOTSTRAP, Call::Bootstrap)?;
             }
             Action::Tick(node) => {
@@ -181,9 +184,9 @@ impl Nodes {
                 self.advance(last, next, node, task)?;
             }
             Action::Write(at) => {
-                (at == next.written).then_some(())?;
+                (at == *next.written).then_some(())?;
                 let write = *self.writes.get(usize::from(at))?;
-                next.written += 1;
+                *next.written += 1;
                 let ts = next.core.store().last_commit_ts().ok()?;
                 let call = write.call(ts, &self.settings);
                 let within = |node: &Node| node.tasks.values().any(is_prepared);
@@ -200,13 +203,13 @@ impl Nodes {
             }
             Action::Rollback => {
                 next.core.checkpoint()?;
-                next.rollbacks = next.rollbacks.checked_sub(1)?;
+                *next.rollbacks = next.rollbacks.checked_sub(1)?;
                 feed(next, Input::Store(StoreCall::Rollback));
                 next.history.rolled_back(&next.core);
             }
             Action::Register => {
+                *next.registrations = next.registrations.checked_sub(1)?;
                 self.has_booted(last, 0).then_some(())?;
-                next.registrations = next.registrations.checked_sub(1)?;
                 let (start, end) = ("a".into(), Some("z".into()));
                 let group = 9;
                 feed(
@@ -220,7 +223,6 @@ impl Nodes {
                 );
             }
         }
-        next.history.engines(&next.core);
         Some(())
     }
 
@@ -249,7 +251,7 @@ impl Nodes {
     fn start(&self, next: &mut Cluster, node: u8) -> Option<()> {
         let default_route = *self.defaults.get(usize::from(node))?;
         next.core.node(node).is_none().then_some(())?;
-        next.booting[usize::from(node)] = Some(0);
+        Arc::make_mut(&mut next.booting)[usize::from(node)] = Some(0);
         feed(
             next,
             Input::Start {
@@ -264,13 +266,14 @@ impl Nodes {
     fn crash(&self, next: &mut Cluster, node: u8) -> Option<()> {
         let tasks = &next.core.node(node)?.tasks;
         let is_within = tasks.values().any(is_prepared);
-        next.crashes = next.crashes.checked_sub(1)?;
+        *next.crashes = next.crashes.checked_sub(1)?;
         next.history.note_met(Met::CrashWithin, is_within);
         feed(next, Input::Crash { node });
+        next.history.engine(node, None);
         if self.settings.strategies.watermark == Watermark::BeforeWrite {
             feed(next, Input::Store(StoreCall::LoseWatermark { to: 1 }));
         }
-        next.failing &= !(1 << node);
+        *next.failing &= !(1 << node);
         for (spec, client) in self.clients.iter().zip(&mut next.clients) {
             // Whoever called gives the call up.
             if spec.node == node
@@ -302,6 +305,10 @@ impl Nodes {
         let before = next.core.node(node)?.tasks.get(&task)?.clone();
         let engine = next.core.node(node)?.engine.version();
         let output = feed(next, Input::Advance { node, task });
+        let version = next.core.node(node)?.engine.version();
+        if version != engine {
+            next.history.engine(node, Some(version));
+        }
         let client = task.checked_sub(CLIENTS);
         let seen = client.and_then(|client| last.clients[usize::from(client)].seen.clone());
         let intent = seen.as_ref().map(|seen| Intent {
@@ -336,7 +343,7 @@ impl Nodes {
         result: Result<Returned, Error>,
     ) {
         let edit = self.edit(next, client);
-        let progress = &mut next.clients[usize::from(client)];
+        let progress = &mut *next.clients[usize::from(client)];
         if let Ok(Returned::Snapshot(snapshot)) = result {
             history.read(snapshot.version, &snapshot.routes);
             history.returned(
@@ -412,7 +419,7 @@ fn operation(call: &Call) -> Op {
 /// Hands an input to the core; each has one output at most.
 fn feed(next: &mut Cluster, input: Input) -> Option<Output> {
     let mut outputs = Vec::new();
-    next.core.step(input, &mut outputs);
+    next.core.apply(input, &mut outputs);
     outputs.pop()
 }
 
@@ -431,7 +438,7 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
         Ok(Returned::Bootstrapped(Snapshot {
             version, routes, ..
         })) => {
-            next.booting[usize::from(node)] = None;
+            Arc::make_mut(&mut next.booting)[usize::from(node)] = None;
             history.note_met(
                 Met::RoutesWithoutVersion,
                 version == 0 && !routes.is_empty(),
@@ -467,10 +474,10 @@ fn synced(
         history.note_met(Met::StaleSync, is_stale);
     }
     match result {
-        Ok(_) => next.failing &= !bit,
+        Ok(_) => *next.failing &= !bit,
         Err(error) => {
-            history.note_met(Met::SyncFails, next.failing & bit != 0);
-            next.failing |= bit;
+            history.note_met(Met::SyncFails, *next.failing & bit != 0);
+            *next.failing |= bit;
             unreadable(history, &error);
         }
     }
@@ -483,14 +490,14 @@ impl Model for Nodes {
     fn init_states(&self) -> Vec<Cluster> {
         let nodes = self.defaults.len();
         let mut state = Cluster {
-            core: State::new(self.settings, nodes as u8),
-            clients: vec![Progress::default(); self.clients.len()],
-            booting: vec![Some(0); nodes],
-            failing: 0,
-            written: 0,
-            crashes: self.crashes,
-            rollbacks: self.rollbacks,
-            registrations: self.registrations,
+            core: State::new(self.settings, nodes),
+            clients: vec![Part::default(); self.clients.len()],
+            booting: Part::new(Arc::new(vec![Some(0); nodes])),
+            failing: Part::new(0),
+            written: Part::new(0),
+            crashes: Part::new(self.crashes),
+            rollbacks: Part::new(self.rollbacks),
+            registrations: Part::new(self.registrations),
             history: History::new(nodes),
         };
         if self.seeded {
@@ -506,23 +513,7 @@ impl Model for Nodes {
     }
 
     fn actions(&self, state: &Cluster, actions: &mut Vec<Action>) {
-        for node in 0..self.defaults.len() as u8 {
-            actions.extend([
-                Action::Start(node),
-                Action::Bootstrap(node),
-                Action::Tick(node),
-            ]);
-            if let Some(running) = state.core.node(node) {
-                let tasks = running.tasks.iter();
-                actions.extend(tasks.map(|(task, at)| Action::Step(node, *task, stage_of(at))));
-                actions.push(Action::Crash(node));
-            }
-        }
-        for (client, progress) in (0..).zip(&state.clients) {
-            actions.extend([Action::Read(client), Action::Edit(client, progress.at)]);
-        }
-        actions.push(Action::Write(state.written));
-        actions.extend([Action::Checkpoint, Action::Rollback, Action::Register]);
+        self.all_actions(state, actions);
     }
 
     fn next_state(&self, last: &Cluster, action: Action) -> Option<Cluster> {
@@ -534,6 +525,49 @@ impl Model for Nodes {
 
     fn properties(&self) -> Vec<Peer<Self>> {
         checker::safety(&self.claims())
+    }
+}
+
+/// A node is three processes, which read different parts: its triggers, its tasks and its crash. The clients and the
+/// environment follow.
+impl Processes for Nodes {
+    fn processes(&self) -> usize {
+        3 * self.defaults.len() + self.clients.len() + 1
+    }
+
+    fn process_actions(&self, state: &Cluster, process: usize, actions: &mut Vec<Action>) {
+        let node = (process / 3) as u8;
+        match (process.checked_sub(3 * self.defaults.len()), process % 3) {
+            (None, 0) => actions.extend([
+                Action::Start(node),
+                Action::Bootstrap(node),
+                Action::Tick(node),
+            ]),
+            (None, 1) => {
+                if let Some(running) = state.core.node(node) {
+                    let tasks = running.tasks.iter();
+                    actions.extend(tasks.map(|(task, at)| Action::Step(node, *task, stage_of(at))));
+                }
+            }
+            (None, _) => actions.extend(state.core.node(node).map(|_| Action::Crash(node))),
+            (Some(client), _) if client < self.clients.len() => {
+                let (at, client) = (state.clients[client].at, client as u8);
+                actions.extend([Action::Read(client), Action::Edit(client, at)]);
+            }
+            (Some(_), _) => {
+                actions.push(Action::Write(*state.written));
+                actions.extend([Action::Checkpoint, Action::Rollback, Action::Register]);
+            }
+        }
+    }
+
+    fn parts(state: &mut Cluster, parts: &mut Parts<'_>) {
+        state.core.parts(parts);
+        state.history.parts(parts);
+        parts.add_all(&mut state.clients).add(&mut state.booting);
+        parts.add(&mut state.failing).add(&mut state.written);
+        parts.add(&mut state.crashes).add(&mut state.rollbacks);
+        parts.add(&mut state.registrations);
     }
 }
 

@@ -1,6 +1,6 @@
 //! What is claimed of nodes on one store.
 
-use concord_systems::catalog::{Error, Level, Settings, Task, durable};
+use concord_systems::catalog::{Error, Level, Settings, StateLayout as _, Task, durable};
 
 use crate::checker::{Fairness, Stated};
 
@@ -287,7 +287,7 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         .stated("H19: a registered route survives deltas, and syncs fail again and again."),
         Claim::sometimes("engine_ahead_of_the_catalog", |_, state| {
             let durable = state.history.last.version;
-            state.failing != 0 && engines(state).any(|engine| engine.version() > durable)
+            *state.failing != 0 && engines(state).any(|engine| engine.version() > durable)
         })
         .stated("H20: after a rollback an engine is ahead of the catalog, and its sync fails."),
         Claim::sometimes("hole_in_the_log", |_, state| {
@@ -316,7 +316,7 @@ fn converges(model: &Nodes) -> Claim {
 fn has_settled(model: &Nodes, state: &Cluster) -> bool {
     let mut clients = model.clients.iter().zip(&state.clients);
     let done = clients.all(|(client, progress)| usize::from(progress.at) == client.edits.len());
-    done && usize::from(state.written) == model.writes.len()
+    done && usize::from(*state.written) == model.writes.len()
 }
 
 fn has_converged(model: &Nodes, state: &Cluster) -> bool {
