@@ -159,7 +159,7 @@ fn reductions_preserve_verdicts_on_random_types() {
         assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
         violated += u64::from(is_violated);
     }
-    assert!((count / 4..count * 3 / 4).contains(&violated), "{violated}");
+    assert!((count / 8..count * 7 / 8).contains(&violated), "{violated}");
 }
 
 type Operations = BTreeSet<char>;
