@@ -7,7 +7,7 @@
 //! - `NAME` measures the spaces that have `NAME` in their name, and saves nothing.
 //! - `tenfold`, or a name such as `tenfold/plain`, measures much larger spaces once, in memory and on disk.
 //! - `--search SPACE ENGINE [THREADS [MIB]]` makes one search in this process, as a profiler needs it. `SPACE` is the
-//!   start of a name. `ENGINE` is `concord`, `declared`, `depth-first`, `checkpoint`, `disk`, `bfs`, `dfs` or `spin`.
+//!   start of a name. `ENGINE` is `concord`, `declared`, `depthfirst`, `checkpoint`, `disk`, `bfs`, `dfs` or `spin`.
 //!   `MIB` is the memory limit of `disk`.
 
 #[path = "common/mod.rs"]

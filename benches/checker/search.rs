@@ -22,7 +22,6 @@ pub(crate) enum Engine {
     /// Concord in memory, with declared reads. Only for actor models.
     Declared,
     /// Concord in memory, with `Check::depth_first`. Only for plain models.
-    #[serde(rename = "depth-first")]
     DepthFirst,
     /// Concord with a checkpoint in a temporary directory.
     Checkpoint,

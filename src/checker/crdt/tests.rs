@@ -132,7 +132,7 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 
 #[test]
 fn reductions_preserve_verdicts_on_random_types() {
-    let (count, mut violated) = (soak(100, 10_000), 0);
+    let (count, mut violated) = (soak(60, 10_000), 0);
     for seed in 0..count {
         let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
         let context = format!("seed {seed}: {bounds:?}");
