@@ -12,7 +12,7 @@ use stateright::Checker;
 use tempfile::TempDir;
 
 /// The default memory limit of [`Engine::Disk`].
-const DISK_MEBIBYTES: usize = 128;
+const DISK_MEBIBYTES: usize = 512;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
