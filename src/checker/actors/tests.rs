@@ -266,8 +266,11 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
         let plain = with_properties(Check::new(system(seed)), is_live).run();
         let mut all = vec![check().threads(1 + seed as usize % 2).run()];
         let spilling = Disk::temporary().spill_at(50);
+        // Liveness across a boundary takes a second, unmemoized search, in which stateright's timers can collide.
+        let is_cut = plain.assurance().unwrap().cut_transitions > Some(0);
+        let may_share = is_regular(seed) && !(is_live && is_cut);
         match draw((seed, 5), 3) {
-            0 if is_regular(seed) => {
+            0 if may_share => {
                 let folder = tempfile::tempdir().unwrap();
                 let disk = Disk::checkpoint(folder.path()).spill_at(50);
                 check()
@@ -276,7 +279,7 @@ fn random_systems_agree_with_a_search_by_equality_on_every_backend() {
                     .unwrap();
                 all.push(check().run_on_disk(&disk).unwrap());
             }
-            1 if is_regular(seed) => all.extend(together(&Process::workers(2), |_, process| {
+            1 if may_share => all.extend(together(&Process::workers(2), |_, process| {
                 check().run_distributed(process).unwrap()
             })),
             _ => all.push(check().run_on_disk(&spilling).unwrap()),
