@@ -163,7 +163,7 @@ fn cpu_of_machine() -> Duration {
 
 /// The sum of these fields, each a number of ticks of the kernel's accounts.
 fn ticks(fields: &str, which: &[usize]) -> Duration {
-    /// What Linux shows programs as a hundredth of a second, whatever its own clock is.
+    /// The length of a tick in `/proc` (`USER_HZ` is 100), independent of the kernel's timer frequency.
     const MILLISECONDS: u64 = 10;
     let fields: Vec<&str> = fields.split_whitespace().collect();
     let ticks = which.iter().map(|field| fields[*field].parse::<u64>());
