@@ -126,6 +126,34 @@ impl Numbers {
     }
 }
 
+/// The number of tables of [`Shards`].
+pub(crate) const SHARDS: usize = 64;
+
+/// [`Numbers`] divided by the low bits of the keys. Each shard grows by itself, so the whole never exists twice.
+pub(crate) struct Shards(pub(crate) Box<[Numbers; SHARDS]>);
+
+impl Default for Shards {
+    fn default() -> Self {
+        Shards(Box::new(std::array::from_fn(|_| Numbers::default())))
+    }
+}
+
+impl Shards {
+    #[inline(always)]
+    pub(crate) fn of(&self, key: u64) -> &Numbers {
+        &self.0[key as usize % SHARDS]
+    }
+
+    #[inline(always)]
+    pub(crate) fn of_mut(&mut self, key: u64) -> &mut Numbers {
+        &mut self.0[key as usize % SHARDS]
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.iter().map(|it| size_of_val(&*it.buckets)).sum()
+    }
+}
+
 /// Performs independent loads, so that their cache misses overlap and the code that needs the values finds them cached.
 #[inline(always)]
 pub(crate) fn prefetch(loads: impl Iterator<Item = u32>) {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::fingerprint::Fingerprint;
-use super::numbers::{NONE, Numbers, prefetch};
+use super::numbers::{NONE, SHARDS, Shards, prefetch};
 use super::pool::ThreadPool;
 
 /// Ids are `u32` with one value to spare.
@@ -14,35 +14,20 @@ pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;
 pub(crate) const UNKNOWN: u32 = NONE;
 
 /// Ids of states in the order in which they were found, by fingerprint. The states are not kept.
-///
-/// The set is divided by the low bits of the fingerprints, so that it grows part by part: what it
-/// takes is never much more than what it holds.
+#[derive(Default)]
 pub(crate) struct Visited {
-    parts: Box<[Numbers; PARTS]>,
+    shards: Shards,
     len: usize,
     /// For 128-bit fingerprints: the high half by id, and the ids of states whose low half was already taken.
     high: Vec<u64>,
     overflow: HashMap<Fingerprint, u32>,
 }
 
-const PARTS: usize = 64;
-
 /// Of a hundred slots so many are taken at most.
 pub(super) const FULL: usize = 85;
 
 /// States that are looked for together: their loads do not wait for each other.
 const AT_ONCE: usize = 128;
-
-impl Default for Visited {
-    fn default() -> Self {
-        Visited {
-            parts: Box::new(std::array::from_fn(|_| Numbers::default())),
-            len: 0,
-            high: Vec::new(),
-            overflow: HashMap::new(),
-        }
-    }
-}
 
 impl Visited {
     pub(crate) fn len(&self) -> usize {
@@ -59,7 +44,11 @@ impl Visited {
 
     /// Loads the buckets of these states into the cache.
     pub(crate) fn fetch(&self, fingerprints: &[Fingerprint]) {
-        prefetch(fingerprints.iter().map(|it| self.part(*it).touch(it.low)));
+        prefetch(
+            fingerprints
+                .iter()
+                .map(|it| self.shards.of(it.low).touch(it.low)),
+        );
     }
 
     /// The id of a state, and whether it is new: then it has the next one.
@@ -67,8 +56,8 @@ impl Visited {
     pub(crate) fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
         debug_assert!(self.len <= MAX_STATES);
         let next = self.len as u32;
-        let part = &mut self.parts[fingerprint.low as usize % PARTS];
-        let mut id = part.get_or_insert(fingerprint.low, next, FULL);
+        let shard = self.shards.of_mut(fingerprint.low);
+        let mut id = shard.get_or_insert(fingerprint.low, next, FULL);
         if fingerprint.high != 0 {
             if self.differs(id, fingerprint) {
                 id = *self.overflow.entry(fingerprint).or_insert(next);
@@ -88,12 +77,12 @@ impl Visited {
     ) -> Vec<Vec<bool>> {
         let news = |list: &&[Fingerprint]| list.iter().map(|_| AtomicBool::new(false)).collect();
         let news: Vec<Vec<AtomicBool>> = lists.iter().map(news).collect();
-        let each = PARTS.div_ceil(pool.threads());
+        let each = SHARDS.div_ceil(pool.threads());
         let first = self.len as u32;
-        let shares: Vec<_> = self.parts.chunks_mut(each).enumerate().collect();
+        let shares: Vec<_> = self.shards.0.chunks_mut(each).enumerate().collect();
         let inserted = pool.each(shares, |(share, parts)| {
             // The part among those of this thread, or a number beyond them.
-            let part = |key: u64| (key as usize % PARTS).wrapping_sub(share * each);
+            let part = |key: u64| (key as usize % SHARDS).wrapping_sub(share * each);
             let mut next = first;
             let mut own = Vec::new();
             for (list, news) in lists.iter().zip(&news) {
@@ -126,7 +115,7 @@ impl Visited {
     /// The id of a state, or [`UNKNOWN`].
     #[inline]
     pub(crate) fn find(&self, fingerprint: Fingerprint) -> u32 {
-        let id = self.part(fingerprint).get(fingerprint.low);
+        let id = self.shards.of(fingerprint.low).get(fingerprint.low);
         match fingerprint.high != 0 && self.differs(id, fingerprint) {
             true => self.overflow.get(&fingerprint).copied().unwrap_or(UNKNOWN),
             false => id,
@@ -136,10 +125,6 @@ impl Visited {
     fn differs(&self, id: u32, fingerprint: Fingerprint) -> bool {
         let high = self.high.get(id as usize);
         high.is_some_and(|high| *high != fingerprint.high)
-    }
-
-    fn part(&self, fingerprint: Fingerprint) -> &Numbers {
-        &self.parts[fingerprint.low as usize % PARTS]
     }
 }
 

@@ -6,11 +6,10 @@ use std::sync::{Mutex, PoisonError};
 
 use foldhash::HashMap;
 
-use crate::search::numbers::{NONE, Numbers, prefetch};
+use crate::search::numbers::{NONE, SHARDS, Shards, prefetch};
 use crate::search::pool::ThreadPool;
 use crate::search::visited::FULL;
 
-const SHARDS: usize = 64;
 /// The nodes that a thread reserves at once.
 const RESERVED: u32 = 1024;
 
@@ -18,7 +17,7 @@ const RESERVED: u32 = 1024;
 ///
 /// The large tables change only between turns, so threads read them without a lock, and their cache misses overlap.
 pub(super) struct Nodes {
-    settled: Box<[Numbers; SHARDS]>,
+    settled: Shards,
     added: Box<[Added; SHARDS]>,
     unreserved: AtomicU32,
 }
@@ -31,21 +30,20 @@ struct Added(Mutex<HashMap<u64, u32>>);
 impl Nodes {
     pub(super) fn new() -> Self {
         Nodes {
-            settled: Box::new(std::array::from_fn(|_| Numbers::default())),
+            settled: Shards::default(),
             added: Box::new(std::array::from_fn(|_| Added::default())),
             unreserved: AtomicU32::new(0),
         }
     }
 
     pub(super) fn fetch(&self, fingerprints: impl Iterator<Item = u64>) {
-        prefetch(fingerprints.map(|key| self.settled[key as usize % SHARDS].touch(key)));
+        prefetch(fingerprints.map(|key| self.settled.of(key).touch(key)));
     }
 
     /// Returns the node of a fingerprint, and whether it is new. A new one comes from `reserved`.
     #[inline]
     pub(super) fn insert(&self, fingerprint: u64, reserved: &mut Range<u32>) -> (u32, bool) {
-        let shard = fingerprint as usize % SHARDS;
-        let node = self.settled[shard].get(fingerprint);
+        let node = self.settled.of(fingerprint).get(fingerprint);
         if node != NONE {
             return (node, false);
         }
@@ -54,7 +52,7 @@ impl Nodes {
             let end = first.checked_add(RESERVED);
             *reserved = first..end.expect("a search in memory has fewer than 2^32 states");
         }
-        let mut added = self.added[shard]
+        let mut added = self.added[fingerprint as usize % SHARDS]
             .0
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
@@ -74,6 +72,7 @@ impl Nodes {
         let share = SHARDS.div_ceil(pool.threads());
         let shares = self
             .settled
+            .0
             .chunks_mut(share)
             .zip(self.added.chunks_mut(share));
         pool.each(shares.collect(), |(settled, added)| {

@@ -5,7 +5,7 @@
 //! answer was computed.
 
 use crate::search::defects::{Defect, has};
-use crate::search::numbers::{NONE, Numbers, prefetch};
+use crate::search::numbers::{NONE, Shards, prefetch};
 
 /// The index of a decision tree.
 pub(crate) type Question = u32;
@@ -37,7 +37,7 @@ pub(crate) struct Tables {
     /// The children of the first branches, by value.
     arrays: Vec<Vec<u32>>,
     /// The children of all other branches, by branch and value.
-    children: Numbers,
+    children: Shards,
 }
 
 const BRANCH: u32 = 1 << 31;
@@ -166,10 +166,14 @@ impl Tables {
                     len += 1;
                 }
             }
-            prefetch(active[..len].iter().map(|it| self.children.touch(it.key)));
+            prefetch(
+                active[..len]
+                    .iter()
+                    .map(|it| self.children.of(it.key).touch(it.key)),
+            );
             let mut left = 0;
             for at in 0..len {
-                let node = self.children.get(active[at].key);
+                let node = self.hashed_child(active[at].key);
                 answers[active[at].lookup as usize] = node;
                 active[left] = active[at];
                 left += usize::from((BRANCH..OPEN).contains(&node));
@@ -249,8 +253,19 @@ impl Tables {
     fn child(&self, branch: u32, value: u32) -> u32 {
         match self.arrays.get(branch as usize) {
             Some(array) if value < MAX_INDEX => array.get(value as usize).copied().unwrap_or(OPEN),
-            _ => self.children.get(key(branch, value)),
+            _ => self.hashed_child(key(branch, value)),
         }
+    }
+
+    #[inline(always)]
+    fn hashed_child(&self, key: u64) -> u32 {
+        self.children.of(key).get(key)
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let arrays = self.arrays.iter().chain(&self.classes);
+        let words = arrays.map(Vec::len).sum::<usize>() + self.roots.len();
+        words * size_of::<u32>() + self.tests.len() + self.children.bytes()
     }
 
     #[inline(always)]
@@ -320,7 +335,10 @@ impl Tables {
                     array.resize(array.len().max(value as usize + 1), OPEN);
                     &mut array[value as usize]
                 }
-                _ => return self.children.get_or_insert(key(branch, value), node, FULL),
+                _ => {
+                    let key = key(branch, value);
+                    return self.children.of_mut(key).get_or_insert(key, node, FULL);
+                }
             },
         };
         if *slot == OPEN {
