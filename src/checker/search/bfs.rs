@@ -242,6 +242,7 @@ impl Search<'_> {
                 state += 1;
             }
         }
+        frontier.narrow(self.setting.compiled.open(&self.explored.found));
         self.explored.ahead = frontier.ahead();
         if let Some(stop) = stop.or_else(|| self.setting.clock.memory().stop()) {
             return Err(stop);

@@ -72,6 +72,9 @@ pub(crate) trait Frontier {
     /// nothing is asked any more.
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
 
+    /// Reports the predicates that are still open, before further states are expanded.
+    fn narrow(&mut self, _open: u64) {}
+
     fn ahead(&self) -> Ahead {
         Ahead::default()
     }

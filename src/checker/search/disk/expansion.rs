@@ -67,7 +67,7 @@ impl Expansion {
         compiled: &CompiledProperties,
     ) -> Option<u64> {
         let end = self.expanded() + states;
-        model.narrow(compiled.open(&self.found));
+        model.frontier().narrow(compiled.open(&self.found));
         let sum = model.load(self.expanded()..end, tree)?;
         // A checkpoint is made between whole loads.
         let unlimited = Limits::default();
@@ -94,6 +94,7 @@ impl Expansion {
         let fresh: Vec<_> = block.into_iter().map(|steps| self.take(steps)).collect();
         let bits = frontier.keep(&fresh, compiled.open(&self.found));
         self.judge(compiled, &bits.concat());
+        frontier.narrow(compiled.open(&self.found));
     }
 
     /// Takes the steps of the next states, and says of each unknown successor whether it is a candidate.

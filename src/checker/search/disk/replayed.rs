@@ -25,9 +25,6 @@ pub(crate) trait Reloading {
     /// start there.
     fn enter(&mut self, first: u32, is_kept: bool);
 
-    /// Reports the predicates that are still open, before states are loaded for expansion.
-    fn narrow(&mut self, _open: u64) {}
-
     /// Makes the next states of the layer those that the frontier expands. Returns the sum of their fingerprints, or
     /// `None` if a step no longer exists.
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64>;

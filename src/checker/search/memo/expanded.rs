@@ -28,6 +28,8 @@ pub(super) struct Expanded {
     pub(super) targets: Vec<u32>,
     /// The steps that may lead to new states, each with its source. An initial state has none.
     pub(super) unknown: Vec<(u32, u32)>,
+    /// The values of the opaque predicates in the targets of some steps, if they are known already.
+    pub(super) evaluated: Vec<(u32, u64)>,
     /// The states whose moves are not known yet, and the progress of the last one.
     unlisted: Vec<usize>,
     listing: Listing,

@@ -43,6 +43,8 @@ pub(super) struct MemoizedModel<'a> {
     inspector: Box<dyn Inspector + 'a>,
     identifier: &'a Identifier,
     digests: Option<Digests>,
+    /// The bits of the open predicates that are not memoized.
+    opaque: u64,
     pub(super) width: usize,
 }
 
@@ -78,6 +80,7 @@ impl MemoizedModel<'_> {
             identifier: self.identifier,
             digests: self.digests.as_ref(),
             checks_boundary: self.machine.is_bounded,
+            opaque: self.opaque,
             width: self.width,
         }
     }
@@ -102,6 +105,7 @@ impl<'a> Memoized<'a> {
             learner,
             inspector,
             identifier,
+            opaque: 0,
             width,
         };
         Memoized {
@@ -115,15 +119,6 @@ impl<'a> Memoized<'a> {
             block: Vec::new(),
             open: 0,
             calls: is_audited.then_some(0),
-        }
-    }
-
-    /// Restricts the predicates to those that a search must still evaluate.
-    pub(super) fn narrow(&mut self, open: u64) {
-        let model = &mut self.model;
-        let open = open & !model.machine.opaque;
-        if std::mem::replace(&mut self.open, open) != open {
-            model.learner.narrow(open, &mut model.machine);
         }
     }
 
@@ -155,7 +150,7 @@ impl<'a> Memoized<'a> {
 
     /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
     pub(super) fn fingerprints(&mut self, rows: &[u32]) -> &[Option<Fingerprint>] {
-        self.workers[0].identify(rows, self.model.context())
+        self.workers[0].identify(rows, None, self.model.context())
     }
 
     /// Returns the sum of the fingerprints of the current layer.
@@ -167,7 +162,7 @@ impl<'a> Memoized<'a> {
             &mut self.workers,
             self.layer.iter(),
             |worker, piece| {
-                let all = worker.identify(&piece.rows, context).iter().flatten();
+                let all = worker.identify(&piece.rows, None, context).iter().flatten();
                 all.fold(0_u64, |sum, it| sum.wrapping_add(it.low))
             },
         );
@@ -285,14 +280,14 @@ impl Frontier for Memoized<'_> {
     }
 
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
-        let (width, opaque) = (self.model.width, open & self.model.machine.opaque);
+        let width = self.model.width;
         self.narrow(open);
         let (context, pieces) = (self.model.context(), self.block.iter().zip(fresh));
         let kept = in_runs(
             self.pool,
             &mut self.workers,
             pieces,
-            |worker, (from, fresh)| worker.keep(from, fresh, opaque, context),
+            |worker, (from, fresh)| worker.keep(from, fresh, context),
         );
         let mut bits = Vec::with_capacity(kept.len());
         for (mut piece, missed) in kept {
@@ -306,6 +301,15 @@ impl Frontier for Memoized<'_> {
             bits.push(piece.bits);
         }
         bits
+    }
+
+    fn narrow(&mut self, open: u64) {
+        let model = &mut self.model;
+        model.opaque = open & model.machine.opaque;
+        let open = open & !model.machine.opaque;
+        if std::mem::replace(&mut self.open, open) != open {
+            model.learner.narrow(open, &mut model.machine);
+        }
     }
 
     fn instances(&mut self) -> Vec<Option<Instance>> {

@@ -59,6 +59,11 @@ pub(crate) trait Decoder: Sync {
     /// Returns the model's state for a row. Only the parts that differ from the last row need to be replaced.
     fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any;
 
+    /// Like [`Decoder::decode`], but parts that the boundary cannot read may be those of another row.
+    fn decode_for_boundary<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
+        self.decode(row, scratch)
+    }
+
     /// Calls `visit` with the contents of a part's value, if it exists. Each part numbers its values from zero.
     fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents));
 }

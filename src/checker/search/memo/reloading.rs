@@ -77,10 +77,6 @@ impl Reloading for ReloadedRows<'_> {
         self.replay.enter(first, is_kept);
     }
 
-    fn narrow(&mut self, open: u64) {
-        self.frontier.narrow(open);
-    }
-
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
         if self.frontier.room == usize::MAX {
             // Nobody calls `retain`.

@@ -3,6 +3,7 @@
 use super::expanded::Expanded;
 use super::frontier::Memoized;
 use crate::search::fingerprint::Fingerprint;
+use crate::search::frontier::Frontier as _;
 use crate::search::signature::{Sampled, Transition};
 
 impl Sampled for Memoized<'_> {
@@ -38,7 +39,6 @@ impl Sampled for Memoized<'_> {
     fn predicates(&mut self, row: &Self::State, open: u64) -> u64 {
         self.narrow(open);
         let memoized = self.model.learn(|machine| machine.evaluate(row));
-        let opaque = open & self.model.machine.opaque;
-        memoized | self.workers[0].evaluate_opaque(row, opaque, self.model.context())
+        memoized | self.workers[0].evaluate_opaque(row, self.model.context())
     }
 }

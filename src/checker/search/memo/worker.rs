@@ -24,6 +24,8 @@ pub(super) struct Context<'a> {
     pub(super) identifier: &'a Identifier,
     pub(super) digests: Option<&'a Digests>,
     pub(super) checks_boundary: bool,
+    /// The bits of the open predicates that are not memoized.
+    pub(super) opaque: u64,
     pub(super) width: usize,
 }
 
@@ -40,21 +42,34 @@ pub(super) struct Worker {
     bytes: Vec<u8>,
     hashes: Vec<Fingerprint>,
     fingerprints: Vec<Option<Fingerprint>>,
+    /// The values of opaque predicates that [`Worker::identify`] evaluated, each with the index of its row.
+    evaluated: Vec<(u32, u64)>,
 }
 
-fn decode<'s>(
-    scratch: &'s mut Option<Box<dyn Any + Send>>,
-    row: &[u32],
-    decoder: &dyn Decoder,
-) -> &'s dyn Any {
-    decoder.decode(row, &mut **scratch.get_or_insert_with(|| decoder.scratch()))
+impl Context<'_> {
+    fn scratch<'s>(self, scratch: &'s mut Option<Box<dyn Any + Send>>) -> &'s mut dyn Any {
+        &mut **scratch.get_or_insert_with(|| self.decoder.scratch())
+    }
+
+    fn is_within_boundary(self, row: &[u32], scratch: &mut dyn Any) -> bool {
+        let state = self.decoder.decode_for_boundary(row, scratch);
+        self.inspector.is_within_boundary(state)
+    }
+
+    fn evaluate_opaque(self, row: &[u32], scratch: &mut dyn Any) -> u64 {
+        let state = self.decoder.decode(row, scratch);
+        self.inspector.predicates(state, self.opaque)
+    }
 }
 
 impl Worker {
     /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
+    ///
+    /// A state that is assembled for the boundary, and that `visited` lacks, has its opaque predicates evaluated at once.
     pub(super) fn identify(
         &mut self,
         rows: &[u32],
+        visited: Option<&Visited>,
         context: Context<'_>,
     ) -> &[Option<Fingerprint>] {
         let (identifier, inspector, width) = (context.identifier, context.inspector, context.width);
@@ -85,16 +100,28 @@ impl Worker {
                 self.cached_rows[slot * width] ^ u32::from(self.cached[slot].is_some())
             }),
         );
-        for (row, (hash, bytes)) in rows.chunks_exact(width).zip(hashed) {
+        let visited = visited.filter(|_| context.opaque != 0 && !is_symmetric);
+        visited.inspect(|visited| visited.fetch(&self.hashes));
+        let scratch = context.scratch(&mut self.scratch);
+        for (at, (row, (hash, bytes))) in (0..).zip(rows.chunks_exact(width).zip(hashed)) {
             let cached_row = &mut self.cached_rows[slot(&hash) * width..][..width];
             let cached = &mut self.cached[slot(&hash)];
             if cached_row != row {
-                let state = decode(&mut self.scratch, row, context.decoder);
-                let is_within = !context.checks_boundary || inspector.is_within_boundary(state);
+                let is_within =
+                    !context.checks_boundary || context.is_within_boundary(row, scratch);
                 *cached = is_within.then(|| match is_symmetric {
-                    true => inspector.representative_fingerprint(state),
+                    true => {
+                        inspector.representative_fingerprint(context.decoder.decode(row, scratch))
+                    }
                     false => identifier.identify_hashed(hash, bytes),
                 });
+                if visited
+                    .zip(*cached)
+                    .is_some_and(|(visited, it)| visited.find(it) == UNKNOWN)
+                {
+                    self.evaluated
+                        .push((at, context.evaluate_opaque(row, scratch)));
+                }
                 cached_row.copy_from_slice(row);
             }
             self.fingerprints.push(*cached);
@@ -110,7 +137,7 @@ impl Worker {
         detail: Detail,
         context: Context<'_>,
     ) -> Steps {
-        let fingerprints = self.identify(&expanded.targets, context);
+        let fingerprints = self.identify(&expanded.targets, Some(visited), context);
         let mut steps = Steps::with_capacity(expanded.spans.len(), fingerprints.len());
         expanded.unknown.clear();
         for (state, span) in (0..).zip(&expanded.spans) {
@@ -126,6 +153,7 @@ impl Worker {
             }
             steps.counts.push((steps.kinds.len() - first) as u32);
         }
+        expanded.evaluated = std::mem::take(&mut self.evaluated);
         steps.places.extend(0..steps.unknown.len() as u32);
         let mut may_be_new = Vec::new();
         if detail == Detail::Graph {
@@ -147,13 +175,12 @@ impl Worker {
         steps.tally()
     }
 
-    /// Evaluates predicates on the whole state.
+    /// Evaluates the open predicates that need the whole state.
     #[inline]
-    pub(super) fn evaluate_opaque(&mut self, row: &[u32], bits: u64, context: Context<'_>) -> u64 {
-        match bits {
+    pub(super) fn evaluate_opaque(&mut self, row: &[u32], context: Context<'_>) -> u64 {
+        match context.opaque {
             0 => 0,
-            _ => (context.inspector)
-                .predicates(decode(&mut self.scratch, row, context.decoder), bits),
+            _ => context.evaluate_opaque(row, context.scratch(&mut self.scratch)),
         }
     }
 
@@ -162,7 +189,6 @@ impl Worker {
         &mut self,
         expanded: &Expanded,
         fresh: &[bool],
-        opaque: u64,
         context: Context<'_>,
     ) -> (Piece, Vec<usize>) {
         let (machine, width) = (context.machine, context.width);
@@ -173,9 +199,14 @@ impl Worker {
             bits: Vec::with_capacity(new.len()),
         };
         let mut lookups = Vec::with_capacity(new.len() * machine.groups().len());
+        let mut evaluated = expanded.evaluated.iter().peekable();
         for (state, (step, source)) in (0..).zip(new) {
             let row = expanded.target(step as usize, width);
-            let mut bits = self.evaluate_opaque(row, opaque, context);
+            while evaluated.next_if(|(other, _)| *other < step).is_some() {}
+            let mut bits = match evaluated.next_if(|(other, _)| *other == step) {
+                Some((_, bits)) => *bits,
+                None => self.evaluate_opaque(row, context),
+            };
             piece.rows.extend_from_slice(row);
             // A predicate keeps its value unless a part that it reads has changed.
             let known = expanded.from.bits.get(source as usize);
