@@ -169,10 +169,7 @@ pub(crate) fn system(nodes: usize, max_entries: usize, max_restarts: u32) -> Sys
             _ => None,
         })
         // Stateright limits only simultaneous crashes.
-        .within_boundary(|max_restarts, state| {
-            let nodes = state.actor_states.iter();
-            nodes.map(|node| node.saved.incarnation).sum::<u32>() <= *max_restarts
-        })
+        .within_boundary(|max_restarts, state| restarts(&state.actor_states) <= *max_restarts)
 }
 
 /// Adds the properties as ordinary ones.
@@ -192,6 +189,7 @@ pub(crate) fn with_properties(system: System) -> System {
 /// Adds the properties with declared reads.
 pub(crate) fn with_declared_reads(system: System) -> Check<System> {
     Check::actors(system)
+        .actors_boundary(|system, nodes, _| restarts(nodes) <= system.cfg)
         .actors_property(Always, "logs_agree", |_, nodes| logs_agree(nodes))
         .actors_and_history_property(Always, "commits_are_durable", |_, nodes, committed| {
             is_durable(nodes, *committed)
@@ -199,6 +197,10 @@ pub(crate) fn with_declared_reads(system: System) -> Check<System> {
         .history_property(Sometimes, "all_committed", |system, committed| {
             is_all_committed(system, *committed)
         })
+}
+
+fn restarts(nodes: &[Arc<NodeState>]) -> u32 {
+    nodes.iter().map(|node| node.saved.incarnation).sum()
 }
 
 fn logs_agree(nodes: &[Arc<NodeState>]) -> bool {

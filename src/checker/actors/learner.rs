@@ -75,7 +75,7 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
     wanted: Wanted<'a, ActorModel<A, C, H>>,
     is_bounded: bool,
 ) -> Option<Tabling<'a>> {
-    let mut parts = Parts::new(model.init_states().pop()?);
+    let mut parts = Parts::new(model.init_states().pop()?, wanted.boundary.is_some());
     let sources = parts.initial.network.iter_deliverable().map(|it| it.src);
     let mut senders = Vec::from_iter(sources.chain((0..parts.actors()).map(Id::from)));
     senders.sort();

@@ -19,6 +19,7 @@ use crate::engine::check::Check;
 use crate::model::{Condition, PropertyInfo};
 
 /// The components that a [`Condition::Partial`] can read.
+const NOTHING: u8 = 0;
 const STATES: u8 = 1;
 const HISTORY: u8 = 2;
 
@@ -103,8 +104,11 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
         let mut check = Check::new(model);
         check.definition.diagram = Some(diagram::diagram);
         check.definition.memoizer = Some(Box::new(move |model, wanted| {
-            // Equal addresses imply equal code. Unequal ones only cost time.
-            let is_bounded = !std::ptr::fn_addr_eq(model.within_boundary, unbounded);
+            let is_bounded = match wanted.boundary {
+                Some(boundary) => !matches!(boundary, Condition::Partial(_, NOTHING)),
+                // Equal addresses imply equal code. Unequal ones only cost time.
+                None => !std::ptr::fn_addr_eq(model.within_boundary, unbounded),
+            };
             learner::memoize(model, wanted, is_bounded)
         }));
         check
@@ -149,6 +153,31 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
         self.partial_property(expectation, name, STATES | HISTORY, move |model, state| {
             p(model, &state.actor_states, &state.history)
         })
+    }
+
+    /// Replaces the model's `within_boundary` by a function of the actors' states and the history. After
+    /// [`Check::actors`], the search then need not assemble the network of each new state.
+    #[must_use]
+    pub fn actors_boundary(
+        mut self,
+        is_within: impl Fn(&ActorModel<A, C, H>, &[Arc<A::State>], &H) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.definition.boundary = Some(Condition::Partial(
+            Arc::new(move |model, state: &ActorModelState<A, H>| {
+                is_within(model, &state.actor_states, &state.history)
+            }),
+            STATES | HISTORY,
+        ));
+        self
+    }
+
+    /// Removes the model's `within_boundary`, so that the search need not assemble states for it.
+    ///
+    /// [`Check::actors`] recognizes a model without a boundary by itself, unless another crate built the model.
+    #[must_use]
+    pub fn unbounded(mut self) -> Self {
+        self.definition.boundary = Some(Condition::Partial(Arc::new(|_, _| true), NOTHING));
+        self
     }
 
     fn partial_property(

@@ -39,10 +39,12 @@ pub(super) struct Parts<A: SearchableActor, H> {
     pub(super) history_part: Option<usize>,
     pub(super) delivery_part: Option<usize>,
     pub(super) width: usize,
+    /// Whether the boundary reads only the actors' states and the history.
+    has_partial_boundary: bool,
 }
 
 impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
-    pub(super) fn new(initial: ActorModelState<A, H>) -> Self {
+    pub(super) fn new(initial: ActorModelState<A, H>, has_partial_boundary: bool) -> Self {
         let actors = initial.actor_states.len();
         let mut width = actors + 1;
         let mut add_part = |is_needed: bool| {
@@ -53,6 +55,7 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
             history_part: add_part(size_of::<H>() > 0),
             delivery_part: add_part(matches!(initial.network, Network::UnorderedDuplicating(..))),
             width,
+            has_partial_boundary,
             initial,
             nodes: (0..=actors).map(|_| Interner::default()).collect(),
             states: (0..actors).map(|_| Interner::default()).collect(),
@@ -159,8 +162,14 @@ impl<A: SearchableActor, H: SearchableHistory> Decoder for Parts<A, H> {
     }
 
     fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
-        let scratch: &mut Scratch<A, H> = scratch.downcast_mut().expect("it comes from `scratch`");
-        scratch.load(self, row)
+        Scratch::of(scratch).load(self, row)
+    }
+
+    fn decode_for_boundary<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
+        match self.has_partial_boundary {
+            true => Scratch::of(scratch).load_states_and_history(self, row),
+            false => self.decode(row, scratch),
+        }
     }
 
     fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents)) {

@@ -1,5 +1,6 @@
 //! An `ActorModelState` that is patched from one row to the next.
 
+use std::any::Any;
 use std::hash::Hash;
 use std::sync::Arc;
 
@@ -65,6 +66,12 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
             timers: parts.states.iter().map(|_| Copies::new()).collect(),
             histories: Copies::new(),
         }
+    }
+
+    pub(super) fn of(scratch: &mut dyn Any) -> &mut Self {
+        scratch
+            .downcast_mut()
+            .expect("it comes from `Decoder::scratch`")
     }
 
     /// Returns the state of a row.

@@ -42,7 +42,7 @@ impl<M: Model + 'static> Check<M> {
     ///
     /// A [`Cluster`](crate::cluster::Cluster) also keeps its liveness properties, fairness, memoization, bounds, action
     /// kinds, lanes and symmetry. For any other [`Checkable`] model, use [`Check::declared`]. For an `ActorModel`,
-    /// [`Check::actors`] is several times as fast.
+    /// [`Check::actors`] is usually faster.
     #[must_use]
     pub fn new(model: M) -> Self {
         Self::with(Definition::of(&model), model)
@@ -548,7 +548,8 @@ impl<M: Model + 'static> Check<M> {
         M::Action: Clone,
     {
         let max_states = self.limits.max_states.unwrap_or(usize::MAX);
-        crate::graph::reachable::reached(&self.model, max_states, |_, _| true).graph
+        let boundary = self.definition.boundary.as_ref();
+        crate::graph::reachable::reached(&self.model, boundary, max_states, |_, _| true).graph
     }
 }
 

@@ -45,7 +45,7 @@ pub struct Edge {
 
 /// Draws the first `max_states` states of `model`, breadth first, and all steps between them.
 pub(crate) fn draw(model: &Description<'_>, max_states: usize) -> Drawing {
-    let reached = reached(model, max_states, PartialEq::eq);
+    let reached = reached(model, None, max_states, PartialEq::eq);
     let states = reached.graph.node_weights().enumerate();
     let nodes = states.map(|(number, state)| Node {
         digest: model.digest(state),

@@ -41,7 +41,7 @@ const LENGTH: usize = 48;
 
 /// See [`crate::checker::picture`].
 pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
-    let mut reached_states = reached(model, max_states.max(MOST), PartialEq::eq);
+    let mut reached_states = reached(model, None, max_states.max(MOST), PartialEq::eq);
     let is_large = reached_states.graph.node_count() > max_states;
     if components || is_large && !reached_states.is_cut {
         let groups = kosaraju_scc(&reached_states.graph);
@@ -50,7 +50,7 @@ pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bo
         }
     }
     if is_large {
-        reached_states = reached(model, max_states, PartialEq::eq);
+        reached_states = reached(model, None, max_states, PartialEq::eq);
     }
     if components {
         let groups = kosaraju_scc(&reached_states.graph);

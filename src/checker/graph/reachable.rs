@@ -6,7 +6,7 @@ use std::hash::Hash;
 use petgraph::graph::{DiGraph, NodeIndex};
 use stateright::Model;
 
-use crate::model::{Action, Description, State};
+use crate::model::{Action, Condition, Description, State, is_within};
 use crate::search::fingerprint::hash;
 
 /// The reachable states of a model, or the nearest of them.
@@ -23,6 +23,7 @@ pub(crate) struct Reached<S = State, A = Action> {
 /// `is_equal` compares states with one hash.
 pub(crate) fn reached<M>(
     model: &M,
+    boundary: Option<&Condition<M>>,
     max_states: usize,
     is_equal: fn(&M::State, &M::State) -> bool,
 ) -> Reached<M::State, M::Action>
@@ -50,7 +51,7 @@ where
         alike.push(reached.graph.add_node(state));
         alike.last().copied()
     };
-    let is_within = |state: &M::State| model.within_boundary(state);
+    let is_within = |state: &M::State| is_within(boundary, model, state);
     for state in model.init_states().into_iter().filter(is_within) {
         number(&mut reached, state);
     }

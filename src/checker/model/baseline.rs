@@ -9,6 +9,7 @@ use stateright::{Checker, Model, Path, Property};
 
 use super::{
     Checkable, Condition, Definition, Kind, Predicate, PropertyInfo, Searchable, Settings, Verdict,
+    is_within,
 };
 
 /// What stateright's own search found of a model.
@@ -59,6 +60,7 @@ pub(crate) enum Traversal {
 pub(crate) struct Baseline<M: Model> {
     model: Arc<M>,
     properties: Vec<(PropertyInfo, Condition<M>)>,
+    boundary: Option<Condition<M>>,
     describe: fn(&M, &M::Action) -> String,
 }
 
@@ -72,6 +74,7 @@ impl<M: Searchable> Baseline<M> {
         Baseline {
             model,
             properties,
+            boundary: definition.boundary.clone(),
             describe: M::format_action,
         }
     }
@@ -138,7 +141,7 @@ impl<M: Searchable> Model for Baseline<M> {
     }
 
     fn within_boundary(&self, state: &M::State) -> bool {
-        self.model.within_boundary(state)
+        is_within(self.boundary.as_ref(), &*self.model, state)
     }
 
     fn format_action(&self, action: &M::Action) -> String {

@@ -20,6 +20,7 @@ pub(crate) type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 #[doc(hidden)]
 pub struct Wanted<'a, M: Model> {
     pub(crate) conditions: &'a [Condition<M>],
+    pub(crate) boundary: Option<&'a Condition<M>>,
     pub(crate) classify: Classifier<'a, M::Action>,
 }
 

@@ -60,6 +60,19 @@ impl<M: Model> Condition<M> {
     }
 }
 
+/// Returns whether a state is within a boundary or, without one, within the model's own.
+#[inline]
+pub(crate) fn is_within<M: Model>(
+    boundary: Option<&Condition<M>>,
+    model: &M,
+    state: &M::State,
+) -> bool {
+    match boundary {
+        Some(boundary) => boundary.holds(model, state),
+        None => model.within_boundary(state),
+    }
+}
+
 /// A number in a model that `--bound` can change.
 pub(crate) struct Parameter<M> {
     pub(crate) name: &'static str,
@@ -100,6 +113,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) label: Option<StateFn<M, String>>,
     pub(crate) representative: Option<Representative<M::State>>,
     pub(crate) parameters: Vec<Parameter<M>>,
+    /// Replaces [`Model::within_boundary`].
+    pub(crate) boundary: Option<Condition<M>>,
     /// Replaces [`Checkable::tabling`].
     pub(crate) memoizer: Option<Memoizer<M>>,
     /// Replaces [`Checkable::lanes`] and [`Checkable::marks`].
@@ -139,6 +154,7 @@ impl<M: Model + 'static> Definition<M> {
             label: None,
             representative: None,
             parameters: Vec::new(),
+            boundary: None,
             memoizer: None,
             diagram: None,
         }

@@ -15,6 +15,7 @@ use super::schema::Schema;
 use super::{
     Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_DEADLOCK,
     NO_SYMMETRY, Restore, SYMMETRY_WITH_LIVENESS, Searchable, Settings, State, Tabling, Wanted,
+    is_within,
 };
 use crate::search::disk::{Reloading, Replayed};
 use crate::search::fairness::{Constraint, Instance, Scope, Strength, UNDECLARED};
@@ -118,6 +119,17 @@ impl<'a, M: Searchable> Typed<'a, M> {
         }
     }
 
+    fn is_within(&self, state: &M::State) -> bool {
+        is_within(self.definition.boundary.as_ref(), self.model.get(), state)
+    }
+
+    /// Returns the initial states within the boundary.
+    fn initial_typed(&self) -> Vec<M::State> {
+        let mut states = self.model.get().init_states();
+        states.retain(|state| self.is_within(state));
+        states
+    }
+
     fn evaluate_typed(&self, state: &M::State, mut open: u64) -> u64 {
         let (model, mut bits) = (self.model.get(), 0);
         let of_transitions = self
@@ -149,7 +161,7 @@ impl<'a, M: Searchable> Typed<'a, M> {
         model.actions(state, &mut actions);
         for action in &actions {
             let next = model.next_state(state, action.clone());
-            let Some(next) = next.filter(|next| model.within_boundary(next)) else {
+            let Some(next) = next.filter(|next| self.is_within(next)) else {
                 continue;
             };
             for (bit, allows) in &self.transitions {
@@ -215,10 +227,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     }
 
     fn initial(&self) -> Vec<State> {
-        initial(self.model.get())
-            .into_iter()
-            .map(State::new)
-            .collect()
+        self.initial_typed().into_iter().map(State::new).collect()
     }
 
     fn actions(&self, of: &Description<'_>, state: &dyn AnyValue) -> Vec<Action> {
@@ -235,7 +244,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     fn successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<State> {
         let model = self.model.get();
         let next = model.next_state(state.get(), action.get::<M::Action>().clone())?;
-        Some(match model.within_boundary(&next) {
+        Some(match self.is_within(&next) {
             true => State::new(next),
             false => State::Beyond,
         })
@@ -370,6 +379,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         let (typed, of) = (self.typed, self.of);
         let wanted = Wanted {
             conditions: &typed.conditions,
+            boundary: typed.definition.boundary.as_ref(),
             classify: Box::new(move |action| self.kind_and_instance(None, action, 0)),
         };
         let mut tabling = match (&typed.definition.memoizer, &typed.definition.hooks) {
@@ -395,8 +405,14 @@ impl<'a, M: Searchable> Space<'a, M> {
         Some(tabling)
     }
 
+    #[inline]
+    fn is_within(self, state: &M::State) -> bool {
+        is_within(self.typed.definition.boundary.as_ref(), self.model, state)
+    }
+
     fn is_symmetric(self) -> bool {
-        initial(self.model)
+        self.typed
+            .initial_typed()
             .iter()
             .any(|it| self.representative(it).is_some())
     }
@@ -498,7 +514,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
     type Action = M::Action;
 
     fn initial(self) -> Vec<M::State> {
-        initial(self.model)
+        self.typed.initial_typed()
     }
 
     #[inline]
@@ -519,7 +535,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
                 None => Some(state.clone()),
             };
             match next {
-                Some(next) if self.model.within_boundary(&next) => {
+                Some(next) if self.is_within(&next) => {
                     each(action.map(|action| (action, position as u32)), next);
                     continue;
                 }
@@ -565,7 +581,7 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
 
 impl<M: Searchable> Inspector for Space<'_, M> {
     fn is_within_boundary(&self, state: &dyn Any) -> bool {
-        self.model.within_boundary(decoded(state))
+        self.is_within(decoded(state))
     }
 
     fn predicates(&self, state: &dyn Any, open: u64) -> u64 {
@@ -580,11 +596,4 @@ impl<M: Searchable> Inspector for Space<'_, M> {
 fn decoded<S: 'static>(state: &dyn Any) -> &S {
     let state = state.downcast_ref();
     state.expect("a decoder returns the states of its model")
-}
-
-/// Returns the initial states within the boundary.
-fn initial<M: Model>(model: &M) -> Vec<M::State> {
-    let mut states = model.init_states();
-    states.retain(|state| model.within_boundary(state));
-    states
 }
