@@ -235,6 +235,11 @@ impl StateSpace for &Description<'_> {
         cut
     }
 
+    fn successor(self, state: &State, position: u32) -> Option<State> {
+        let mut actions = self.listed(state).into_iter();
+        self.target(state, &actions.find(|it| it.position() == position)?)
+    }
+
     fn classify(self, state: &State, action: Listed<'_, Action>) -> (u16, Option<Instance>) {
         let action = action.map_or(&Action::Stutter, |(action, _)| action);
         (self.kind(action), self.instance(state, action))

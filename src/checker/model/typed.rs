@@ -549,6 +549,12 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         cut
     }
 
+    fn successor(self, state: &M::State, position: u32) -> Option<M::State> {
+        let mut actions = Vec::new();
+        self.model.actions(state, &mut actions);
+        (self.model).next_state(state, actions.into_iter().nth(position as usize)?)
+    }
+
     #[inline(always)]
     fn classify(self, state: &M::State, action: Listed<'_, M::Action>) -> (u16, Option<Instance>) {
         match action {

@@ -13,6 +13,9 @@ pub(crate) const PIECE: usize = 256;
 /// An action with its position among those that its state lists. A stuttering step may be `None`.
 pub(crate) type Listed<'a, A> = Option<(&'a A, u32)>;
 
+/// Stands for a position that is unknown, or too large for a byte.
+pub(crate) const NO_POSITION: u8 = u8::MAX;
+
 /// A model whose states the search keeps as values.
 pub(crate) trait StateSpace: Copy + Send + Sync {
     type State: Clone + Debug + Send + Sync;
@@ -28,6 +31,9 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
         buffer: &mut Vec<Self::Action>,
         each: impl FnMut(Listed<'_, Self::Action>, Self::State),
     ) -> u64;
+
+    /// Returns the successor for the action that is [listed](Listed) at a position.
+    fn successor(self, state: &Self::State, position: u32) -> Option<Self::State>;
 
     /// Returns the action's kind, and its instance if a fairness constraint applies to it.
     fn classify(
@@ -109,6 +115,8 @@ pub(crate) struct Steps {
     pub(crate) unknown: Vec<Fingerprint>,
     /// Which steps lead to these.
     pub(crate) places: Vec<u32>,
+    /// The [position](Listed) of each step's action, or [`NO_POSITION`]. Empty unless the frontier replays by position.
+    pub(crate) positions: Vec<u8>,
     /// Whether `places` are exactly the steps to new states. The frontier has its own visited set then, and `kinds` and
     /// `unknown` are empty.
     pub(crate) are_new: bool,

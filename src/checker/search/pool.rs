@@ -64,6 +64,21 @@ impl ThreadPool {
         self.hand_out(items, work, to_each_thread)
     }
 
+    /// Divides the items into consecutive runs, one for each worker, and calls `work` on that worker's thread.
+    pub(crate) fn in_runs<W: Send, T: Send, R: Send>(
+        self,
+        workers: &mut [W],
+        mut items: impl ExactSizeIterator<Item = T>,
+        work: impl Fn(&mut W, Vec<T>) -> R + Sync + Send,
+    ) -> Vec<R> {
+        let runs = (1..=workers.len()).rev().map(|left| {
+            let count = items.len().div_ceil(left);
+            Vec::from_iter(items.by_ref().take(count))
+        });
+        let runs = workers.iter_mut().zip(runs).collect();
+        self.each(runs, |(worker, run)| work(worker, run))
+    }
+
     /// Does `work` on every item, where `schedule` wants it.
     fn hand_out<T: Send, R: Send>(
         self,

@@ -6,10 +6,10 @@ use super::audit;
 use super::defects::{Defect, has};
 use super::fairness::{Instance, Labels};
 use super::fingerprint::Fingerprint;
-use super::frontier::{Detail, Frontier, StateSpace, Steps};
+use super::frontier::{Detail, Frontier, NO_POSITION, StateSpace, Steps};
 use super::limits::Clock;
 use super::pool::ThreadPool;
-use super::visited::{UNKNOWN, Visited};
+use super::visited::{Recent, UNKNOWN, Visited};
 
 /// States that each thread expands before their successors are numbered, if they are small. Large ones
 /// own memory, which is cheapest for the thread that wrote it: most of a layer at once lets each keep to
@@ -25,8 +25,6 @@ const PIECE: usize = 64;
 /// than to wait for the memory where it is looked up.
 const BATCH: usize = 256;
 pub(crate) const SMALL: usize = 64;
-/// Successors that are remembered: as many as stay at hand. Most steps lead where others just led.
-const RECENT: usize = 1 << 15;
 /// States between two looks at the clock.
 const TURNS: usize = 16;
 
@@ -47,9 +45,9 @@ pub(crate) struct Values<M: StateSpace> {
 /// The state that one thread keeps between pieces.
 #[derive(Clone, Default)]
 struct Worker {
-    /// A cache of recent successors' 64-bit fingerprints. Empty for small states when every target is needed, since looking
-    /// up the target costs no more.
-    recent: Vec<u64>,
+    /// `None` for small states when every target is needed, since looking up the target costs no more.
+    recent: Option<Recent>,
+    reports_positions: bool,
     expanded: usize,
     calls: usize,
 }
@@ -58,13 +56,8 @@ impl<M: StateSpace> Values<M> {
     pub(crate) fn new(space: M, pool: ThreadPool, detail: Detail) -> Self {
         let needs_targets = detail == Detail::Graph;
         let is_large = size_of::<M::State>() > SMALL;
-        let recent = if needs_targets && !is_large {
-            0
-        } else {
-            RECENT
-        };
         let worker = Worker {
-            recent: vec![0; recent],
+            recent: (is_large || !needs_targets).then(Recent::default),
             ..Worker::default()
         };
         Values {
@@ -79,8 +72,9 @@ impl<M: StateSpace> Values<M> {
         }
     }
 
-    /// Makes these states the current layer, and forgets the next one.
+    /// Makes these states the current layer, and forgets the next one. Their steps come with [`Steps::positions`].
     pub(crate) fn replace(&mut self, states: Vec<M::State>) {
+        (self.workers.iter_mut()).for_each(|worker| worker.reports_positions = true);
         self.next.clear();
         for state in states {
             push(&mut self.next, state);
@@ -90,9 +84,8 @@ impl<M: StateSpace> Values<M> {
 
     /// For a search that no longer knows the successors that were met.
     pub(crate) fn forget_recent(&mut self) {
-        for worker in &mut self.workers {
-            worker.recent.fill(0);
-        }
+        let caches = self.workers.iter_mut().flat_map(|it| &mut it.recent);
+        caches.for_each(Recent::clear);
     }
 }
 
@@ -121,19 +114,11 @@ impl<M: StateSpace> Frontier for Values<M> {
             _ => threads * TURN / piece_of::<M::State>(),
         };
         let (space, needs_targets) = (self.space, self.needs_targets);
-        let mut pieces = self.layer.by_ref().take(pieces);
-        // Each thread has states in a row, so that it meets successors in their order.
-        let each = pieces.len().div_ceil(threads);
-        let shares = self.workers.iter_mut();
-        let shares = shares.map(|worker| (pieces.by_ref().take(each).collect(), worker));
-        let expanded = self.pool.each(
-            shares.collect(),
-            |(pieces, worker): (Vec<_>, &mut Worker)| {
-                let pieces = pieces.into_iter();
-                let expand = |states| expand(space, visited, clock, states, worker, needs_targets);
-                pieces.map(expand).collect::<Vec<_>>()
-            },
-        );
+        let pieces = self.layer.by_ref().take(pieces);
+        let expanded = self.pool.in_runs(&mut self.workers, pieces, |worker, run| {
+            let expand = |states| expand(space, visited, clock, states, worker, needs_targets);
+            Vec::from_iter(run.into_iter().map(expand))
+        });
         let mut block = Vec::new();
         for share in expanded {
             let mut unknown = Vec::with_capacity(share.len());
@@ -200,7 +185,7 @@ fn expand<M: StateSpace>(
     let mut unknown = Vec::new();
     let mut labels = Labels::default();
     let mut actions = Vec::new();
-    let (calls, expanded, recent) = (worker.calls, worker.expanded, &mut *worker.recent);
+    let (calls, expanded, recent) = (worker.calls, worker.expanded, &mut worker.recent);
     let mut batch = Batch::default();
     for (at, state) in states.into_iter().enumerate() {
         if at % TURNS == 0 {
@@ -224,10 +209,11 @@ fn expand<M: StateSpace>(
             }
             let place = steps.kinds.len() - 1;
             let fingerprint = space.fingerprint(&next);
-            let Fingerprint { low, high } = fingerprint;
-            let last = recent.get_mut((low >> 20) as usize % RECENT);
-            let is_recent =
-                high == 0 && last.is_some_and(|last| std::mem::replace(last, low) == low);
+            if worker.reports_positions {
+                let position = action.and_then(|(_, position)| position.try_into().ok());
+                steps.positions.push(position.unwrap_or(NO_POSITION));
+            }
+            let is_recent = recent.as_mut().is_some_and(|it| !it.insert(fingerprint));
             if is_recent && !needs_targets {
                 return;
             }

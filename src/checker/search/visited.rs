@@ -128,6 +128,31 @@ impl Visited {
     }
 }
 
+/// A direct-mapped cache of the 64-bit fingerprints that one thread has reported. Most steps lead where others just led.
+#[derive(Clone)]
+pub(crate) struct Recent(Box<[u64; Recent::SLOTS]>);
+
+impl Default for Recent {
+    fn default() -> Self {
+        Recent(vec![0; Self::SLOTS].try_into().expect("the lengths agree"))
+    }
+}
+
+impl Recent {
+    const SLOTS: usize = 1 << 15;
+
+    /// Returns false only if the fingerprint was inserted before.
+    #[inline(always)]
+    pub(crate) fn insert(&mut self, Fingerprint { low, high }: Fingerprint) -> bool {
+        let last = std::mem::replace(&mut self.0[(low >> 32) as usize % Self::SLOTS], low);
+        (last != low) | (high != 0) | (last == 0)
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.0.fill(0);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@ use super::replayed::{Reloading, Tree};
 use crate::search::bfs::Explored;
 use crate::search::edges::Edges;
 use crate::search::fingerprint::Fingerprint;
-use crate::search::frontier::{Frontier, Steps};
+use crate::search::frontier::{Frontier, NO_POSITION, Steps};
 use crate::search::limits::{Clock, Limits};
 use crate::search::properties::CompiledProperties;
 use crate::search::visited::Visited;
@@ -15,6 +15,8 @@ pub(crate) struct Expansion {
     pub(crate) table: Visited,
     /// The latest states of the table, in its order.
     pub(crate) candidates: Vec<Candidate>,
+    /// The [position](Steps::positions) of the action that led to each candidate.
+    pub(crate) positions: Vec<u8>,
     /// Families that have ended, with those of this round.
     pub(crate) families: u32,
     pub(crate) actions: Vec<u64>,
@@ -39,6 +41,7 @@ impl Expansion {
         Expansion {
             table: Visited::default(),
             candidates: Vec::new(),
+            positions: Vec::new(),
             families: explored.ancestry.families(),
             actions: explored.actions.clone(),
             cut: explored.cut,
@@ -112,6 +115,9 @@ impl Expansion {
                 }
                 fresh.push(is_candidate);
                 if is_candidate {
+                    let position = steps.positions.get(at as usize);
+                    self.positions
+                        .push(position.copied().unwrap_or(NO_POSITION));
                     self.candidates.push(Candidate {
                         fingerprint,
                         place: self.families,

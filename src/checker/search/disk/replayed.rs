@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::search::ancestry::Ancestry;
 use crate::search::fairness::Instance;
-use crate::search::frontier::{Detail, Frontier, StateSpace};
+use crate::search::frontier::{Detail, Frontier, NO_POSITION, StateSpace};
 use crate::search::pool::ThreadPool;
 use crate::search::values::Values;
 
@@ -33,6 +33,7 @@ pub(crate) trait Reloading {
     /// use `bytes` to retain states until they are loaded.
     fn retain(&mut self, _first: u32, _are_new: &[bool], _bytes: usize) {}
 
+    /// Returns the size of the retained states and of any tables, as far as it is known.
     fn retained_bytes(&self) -> usize {
         0
     }
@@ -48,6 +49,9 @@ pub(crate) trait Reloading {
 pub(crate) struct Tree<'a> {
     pub(crate) ancestry: &'a Ancestry,
     pub(crate) index: &'a [u32],
+    /// By id, the position of the action that led to a state, as far as it is known. With it, a replay need not compute
+    /// the state's siblings.
+    pub(crate) positions: &'a [u8],
 }
 
 /// The states from which others are computed again.
@@ -76,9 +80,11 @@ pub(crate) struct Way<S> {
 struct Ancestor<S> {
     /// `None` for the parent of the initial states.
     id: Option<u32>,
-    /// The number of its step on the way.
-    step: u32,
-    /// Each is taken once at most, since ids ascend.
+    /// Its child on the way.
+    child: u32,
+    /// `None` also for a state of [`Replay::base`].
+    state: Option<S>,
+    /// Empty until a child needs them. Each is taken once at most, since ids ascend.
     successors: Vec<Option<S>>,
 }
 
@@ -134,62 +140,62 @@ impl<S> Replay<S> {
 }
 
 impl<S> Way<S> {
-    /// Returns the state with this id, which comes after the last one in the same layer. `expand` lists the successors
-    /// of a state or, without one, the initial states.
+    /// Returns the state with this id, which comes after the last one in the same layer.
+    ///
+    /// `expand` lists the successors of a state or, without one, the initial states. `successor` takes the action at a
+    /// position.
     pub(crate) fn to(
         &mut self,
         id: u32,
         tree: &Tree<'_>,
         base: Option<&Layer<S>>,
         mut expand: impl FnMut(Option<&S>, &mut Vec<Option<S>>),
+        successor: impl Fn(&S, u32) -> Option<S>,
     ) -> Option<S> {
-        let mut expand = |ancestor: &mut Ancestor<S>, state: Option<&S>| {
-            self.expansions += 1;
-            ancestor.successors.clear();
-            expand(state, &mut ancestor.successors);
-        };
-        // Up to an ancestor whose successors are at hand.
+        let in_base = |id: u32| base.and_then(|base| base.states.get((id - base.first) as usize));
+        // Up to an ancestor that is at hand.
         let (mut child, mut height) = (id, 0);
         loop {
             let id = tree.ancestry.parent(tree.index, child);
-            let step = tree.ancestry.step(child);
-            let is_expanded = self.ancestors.get(height).is_some_and(|last| last.id == id);
-            if height == self.ancestors.len() {
-                let successors = Vec::new();
-                self.ancestors.push(Ancestor {
-                    id,
-                    step,
-                    successors,
-                });
-            }
-            let ancestor = &mut self.ancestors[height];
-            (ancestor.id, ancestor.step) = (id, step);
-            if is_expanded {
+            if let Some(ancestor) = self.ancestors.get_mut(height).filter(|it| it.id == id) {
+                ancestor.child = child;
                 break;
             }
-            let Some(parent) = id else {
-                expand(ancestor, None);
-                break;
+            self.expansions += 1;
+            let ancestor = Ancestor {
+                id,
+                child,
+                state: None,
+                successors: Vec::new(),
             };
-            if let Some(state) =
-                base.and_then(|base| base.states.get((parent - base.first) as usize))
-            {
-                expand(ancestor, Some(state));
-                break;
+            match self.ancestors.get_mut(height) {
+                Some(last) => *last = ancestor,
+                None => self.ancestors.push(ancestor),
             }
-            (child, height) = (parent, height + 1);
+            match id.filter(|id| in_base(*id).is_none()) {
+                Some(parent) => (child, height) = (parent, height + 1),
+                None => break,
+            }
         }
         loop {
             let ancestor = &mut self.ancestors[height];
-            let state = ancestor
-                .successors
-                .get_mut(ancestor.step as usize)?
-                .take()?;
+            let parent = (ancestor.state.as_ref()).or_else(|| in_base(ancestor.id?));
+            let position = tree.positions.get(ancestor.child as usize).copied();
+            let state = match parent.zip(position.filter(|it| *it != NO_POSITION)) {
+                Some((parent, position)) => successor(parent, position.into())?,
+                None => {
+                    if ancestor.successors.is_empty() {
+                        expand(parent, &mut ancestor.successors);
+                    }
+                    let step = tree.ancestry.step(ancestor.child) as usize;
+                    ancestor.successors.get_mut(step)?.take()?
+                }
+            };
             if height == 0 {
                 return Some(state);
             }
             height -= 1;
-            expand(&mut self.ancestors[height], Some(&state));
+            self.ancestors[height].state = Some(state);
         }
     }
 }
@@ -249,7 +255,9 @@ impl<M: StateSpace> Reloading for Replayed<M> {
         let loaded = self.pool.each(shares.collect(), |(first, way)| {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
             for id in (first..ids.end).take(share) {
-                let state = way.to(id, tree, base, expand)?;
+                let state = way.to(id, tree, base, expand, |state, at| {
+                    space.successor(state, at)
+                })?;
                 sum = sum.wrapping_add(space.fingerprint(&state).low);
                 states.push(state);
             }

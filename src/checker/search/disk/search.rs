@@ -9,6 +9,7 @@ use super::round::Round;
 use super::store::{SAVE_EVERY, Store};
 use super::{Disk, SearchError};
 use crate::search::bfs::{Explored, Setting};
+use crate::search::frontier::NO_POSITION;
 use crate::search::limits::{Clock, Notice, Stop};
 use crate::search::liveness;
 use crate::search::progress::Reports;
@@ -21,6 +22,9 @@ const FOR_KEPT: usize = 1 << 17;
 
 /// Retained states take at most this fraction of the room.
 const RETAINED: usize = 4;
+
+/// The positions of actions take at most this fraction of the room.
+const POSITIONS: usize = 8;
 
 /// Bytes that a program may well have before it has searched anything.
 const PROGRAM: usize = 64 << 20;
@@ -52,6 +56,7 @@ pub(crate) fn explore(
         reports: Reports::after(&explored),
         explored,
         index: Vec::new(),
+        positions: Vec::new(),
         sums: Sums::default(),
         memory,
         room,
@@ -102,6 +107,8 @@ struct Search<'a> {
     explored: Explored,
     /// Of its spanning tree.
     index: Vec<u32>,
+    /// See [`Tree::positions`].
+    positions: Vec<u8>,
     sums: Sums,
     /// Bytes that the process may have, and of these the bytes for what is explored and for the round.
     memory: usize,
@@ -191,6 +198,7 @@ impl Search<'_> {
         let tree = Tree {
             ancestry: &self.explored.ancestry,
             index: &self.index,
+            positions: &self.positions,
         };
         let sum = self
             .round
@@ -215,6 +223,7 @@ impl Search<'_> {
         }
         let first = self.explored.states() as u32;
         self.model.retain(first, &are_new, self.room / RETAINED);
+        self.record_positions(&are_new);
         let sum = self.round.commit(&mut self.store, &mut self.explored, pool);
         self.setting.clock.memory().look();
         self.store.written()?;
@@ -226,6 +235,19 @@ impl Search<'_> {
             self.save()?;
         }
         Ok(())
+    }
+
+    /// Appends the positions of the new candidates, while they take a small part of the room.
+    fn record_positions(&mut self, are_new: &[bool]) {
+        let (first, all) = (self.explored.states(), &mut self.round.expansion.positions);
+        if first > self.room / POSITIONS {
+            self.positions = Vec::new();
+        } else if all.iter().any(|position| *position != NO_POSITION) {
+            self.positions.resize(first, NO_POSITION);
+            let new = all.iter().zip(are_new).filter(|(_, is_new)| **is_new);
+            self.positions.extend(new.map(|(position, _)| position));
+        }
+        all.clear();
     }
 
     /// Between two rounds.
@@ -282,7 +304,7 @@ impl Search<'_> {
     }
 
     fn room_for_round(&self) -> usize {
-        let tree = self.explored.states() / 2 * 3;
+        let tree = self.explored.states() / 2 * 3 + self.positions.capacity();
         // A graph that grows is there twice for a moment, and in the end it is searched for cycles.
         let cycles = self.explored.states() * liveness::BYTES;
         let graph = self

@@ -308,6 +308,7 @@ impl Search<'_> {
         let tree = Tree {
             ancestry: &self.explored.ancestry,
             index: &self.index,
+            positions: &[],
         };
         if is_kept {
             self.model.load(states.start..own.start, &tree)?;
@@ -405,6 +406,7 @@ impl Search<'_> {
             self.send_home(&rows)?;
         }
         self.expansion.candidates.clear();
+        self.expansion.positions.clear();
         if ends_layer {
             if self.sums.current != 0 {
                 return Err(SearchError::Unstable.into());

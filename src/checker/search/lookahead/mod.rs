@@ -86,7 +86,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
     }
 
     /// Expands these states, and `budget` others for each. Returns the counts and any limit, without steps.
-    fn explore(&mut self, mut roots: Stack<M::State>, budget: usize, clock: &Clock<'_>) -> Steps {
+    fn explore(&mut self, roots: Stack<M::State>, budget: usize, clock: &Clock<'_>) -> Steps {
         if budget > 0 {
             self.speculation.begin();
         }
@@ -103,15 +103,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         // A few expansions are not worth sharing.
         let is_few = roots.len() * (budget + 1) < 8 * self.pool.threads();
         let pool = if is_few { ThreadPool::ALONE } else { self.pool };
-        let share = roots.len().div_ceil(pool.threads());
-        let shares = self.recorders[..pool.threads()].iter_mut();
-        let shares = shares.map(|recorder| {
-            (
-                Vec::from_iter(roots.drain(..share.min(roots.len()))),
-                recorder,
-            )
-        });
-        let results = pool.each(shares.collect(), |(roots, recorder)| {
+        let recorders = &mut self.recorders[..pool.threads()];
+        let results = pool.in_runs(recorders, roots.into_iter(), |recorder, roots| {
             turn.run(roots, recorder)
         });
         self.nodes.settle(pool);

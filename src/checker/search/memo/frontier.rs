@@ -26,8 +26,8 @@ pub(crate) struct Memoized<'a> {
     pub(super) workers: Vec<Worker>,
     pub(super) layer: VecDeque<Piece>,
     pub(super) next: VecDeque<Piece>,
-    /// The number of states that `next` may still take. Later ones are dropped.
-    pub(super) room: usize,
+    /// The number of states that `next` may still take, if it is limited. Later ones are dropped.
+    pub(super) room: Option<usize>,
     /// The pieces of the last expansion, followed by spare buffers.
     block: Vec<Expanded>,
     /// The bits of the predicates that are memoized.
@@ -115,7 +115,7 @@ impl<'a> Memoized<'a> {
             workers: (0..pool.threads()).map(|_| Worker::default()).collect(),
             layer: VecDeque::new(),
             next: VecDeque::new(),
-            room: usize::MAX,
+            room: None,
             block: Vec::new(),
             open: 0,
             calls: is_audited.then_some(0),
@@ -157,7 +157,7 @@ impl<'a> Memoized<'a> {
     pub(super) fn checksum(&mut self) -> u64 {
         let mut context = self.model.context();
         context.checks_boundary = false;
-        let sums = in_runs(
+        let sums = for_each_piece(
             self.pool,
             &mut self.workers,
             self.layer.iter(),
@@ -207,19 +207,15 @@ pub(super) fn push(pieces: &mut VecDeque<Piece>, mut rows: &[u32], mut bits: &[u
     }
 }
 
-/// Has each thread work on a run of the items, the same run in every phase of a block.
-fn in_runs<T: Send, R: Send>(
+/// Has each thread work on a run of the pieces, the same run in every phase of a block.
+fn for_each_piece<T: Send, R: Send>(
     pool: ThreadPool,
     workers: &mut [Worker],
     items: impl ExactSizeIterator<Item = T>,
     work: impl Fn(&mut Worker, T) -> R + Send + Sync,
 ) -> Vec<R> {
-    let (mut items, mut runs) = (items, Vec::new());
-    for (left, worker) in (1..=workers.len()).rev().zip(workers) {
-        let count = items.len().div_ceil(left);
-        runs.extend((count > 0).then(|| (worker, Vec::from_iter(items.by_ref().take(count)))));
-    }
-    let results = pool.each(runs, |(worker, run)| {
+    let busy = items.len().min(workers.len());
+    let results = pool.in_runs(&mut workers[..busy], items, |worker, run| {
         Vec::from_iter(run.into_iter().map(|item| work(worker, item)))
     });
     results.into_iter().flatten().collect()
@@ -260,7 +256,7 @@ impl Frontier for Memoized<'_> {
         self.block.resize_with(spare, Expanded::default);
         let (machine, width) = (&self.model.machine, self.model.width);
         let pieces = self.block.iter_mut().zip(self.layer.drain(..count));
-        in_runs(
+        for_each_piece(
             self.pool,
             &mut self.workers,
             pieces,
@@ -274,7 +270,7 @@ impl Frontier for Memoized<'_> {
         }
         let (context, detail) = (self.model.context(), self.detail);
         let pieces = self.block[..count].iter_mut();
-        in_runs(self.pool, &mut self.workers, pieces, |worker, expanded| {
+        for_each_piece(self.pool, &mut self.workers, pieces, |worker, expanded| {
             worker.steps(expanded, visited, detail, context)
         })
     }
@@ -283,7 +279,7 @@ impl Frontier for Memoized<'_> {
         let width = self.model.width;
         self.narrow(open);
         let (context, pieces) = (self.model.context(), self.block.iter().zip(fresh));
-        let kept = in_runs(
+        let kept = for_each_piece(
             self.pool,
             &mut self.workers,
             pieces,
@@ -295,8 +291,8 @@ impl Frontier for Memoized<'_> {
                 let row = &piece.rows[state * width..][..width];
                 piece.bits[state] |= self.model.learn(|machine| machine.evaluate(row));
             }
-            let count = piece.bits.len().min(self.room);
-            self.room -= count;
+            let count = piece.bits.len().min(self.room.unwrap_or(usize::MAX));
+            self.room = self.room.map(|room| room - count);
             push(&mut self.next, &piece.rows, &piece.bits[..count], width);
             bits.push(piece.bits);
         }

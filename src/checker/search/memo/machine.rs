@@ -286,6 +286,10 @@ impl Machine {
         }
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        size_of_val(&*self.code) + self.tables.bytes()
+    }
+
     pub(super) fn groups(&self) -> &[Group] {
         &self.groups
     }

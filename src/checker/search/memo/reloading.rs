@@ -54,10 +54,12 @@ impl<'a> ReloadedRows<'a> {
     fn recompute(&mut self, id: u32, tree: &Tree<'_>) -> Option<()> {
         let (width, frontier) = (self.frontier.model.width, &mut self.frontier);
         let (ways, base) = self.replay.ways();
-        let row = ways[0].to(id, tree, base, |row, successors| {
+        let expand = |row: Option<&Box<[u32]>>, successors: &mut Vec<_>| {
             let rows = frontier.successors(row.map(|row| &**row));
             successors.extend(rows.chunks_exact(width).map(|row| Some(row.into())));
-        })?;
+        };
+        // Rows are reported without positions.
+        let row = ways[0].to(id, tree, base, expand, |_, _| None)?;
         let bits = (frontier.model).learn(|machine| machine.evaluate(&row));
         push(&mut frontier.layer, &row, &[bits], width);
         Some(())
@@ -78,8 +80,8 @@ impl Reloading for ReloadedRows<'_> {
     }
 
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64> {
-        if self.frontier.room == usize::MAX {
-            // Nobody calls `retain`.
+        if self.frontier.room.is_none() {
+            // A distributed search retains nothing.
             self.frontier.next.clear();
         }
         self.frontier.layer.clear();
@@ -117,12 +119,12 @@ impl Reloading for ReloadedRows<'_> {
             }
             are_new = &are_new[start..];
         }
-        self.frontier.room = (bytes / self.bytes_per_state()).saturating_sub(self.ids.len());
+        self.frontier.room = Some((bytes / self.bytes_per_state()).saturating_sub(self.ids.len()));
     }
 
     fn retained_bytes(&self) -> usize {
         let candidates = self.frontier.next.len() * PIECE;
-        (self.ids.len() + candidates) * self.bytes_per_state()
+        (self.ids.len() + candidates) * self.bytes_per_state() + self.frontier.model.machine.bytes()
     }
 
     fn spilled(&mut self) {

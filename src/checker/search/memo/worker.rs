@@ -10,9 +10,9 @@ use crate::search::fingerprint::Fingerprint;
 use crate::search::frontier::{Detail, Steps};
 use crate::search::identifier::Identifier;
 use crate::search::numbers::prefetch;
-use crate::search::visited::{UNKNOWN, Visited};
+use crate::search::visited::{Recent, UNKNOWN, Visited};
 
-/// The number of slots in each cache of a thread.
+/// The number of slots in a thread's cache of rows.
 const REMEMBERED: usize = 1 << 15;
 
 /// Everything that the threads share.
@@ -37,8 +37,7 @@ pub(super) struct Worker {
     /// A direct-mapped cache of rows that were decoded, with the results of [`Worker::identify`].
     cached_rows: Vec<u32>,
     cached: Vec<Option<Fingerprint>>,
-    /// A direct-mapped cache of 64-bit fingerprints that this thread has reported. Most steps lead where others just led.
-    pub(super) recent: Vec<u64>,
+    pub(super) recent: Recent,
     bytes: Vec<u8>,
     hashes: Vec<Fingerprint>,
     fingerprints: Vec<Option<Fingerprint>>,
@@ -163,11 +162,7 @@ impl Worker {
             may_be_new.extend(steps.targets.iter().map(|id| *id == UNKNOWN));
         } else {
             // Inserting the others looks them up as well.
-            self.recent.resize(REMEMBERED, 0);
-            may_be_new.extend(steps.unknown.iter().map(|it| {
-                let last = std::mem::replace(&mut self.recent[slot(it)], it.low);
-                (last != it.low) | (it.high != 0) | (last == 0)
-            }));
+            may_be_new.extend(steps.unknown.iter().map(|it| self.recent.insert(*it)));
         }
         retain(&mut steps.unknown, &may_be_new);
         retain(&mut steps.places, &may_be_new);
