@@ -2,6 +2,7 @@
 
 pub(crate) mod check;
 pub(crate) mod checked;
+mod exploration;
 pub(crate) mod findings;
 pub(crate) mod report;
 pub(crate) mod run;

@@ -2,25 +2,23 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
+use super::exploration::explore;
 use super::findings::{Finding, Findings, Job, Outcome};
 use super::report::Run;
 use super::{symmetry, vacuity};
 use crate::counterexample::path::Path;
-use crate::digest::digest;
 use crate::model::{Beyond, Description, Kind, Mode, PropertyInfo, State, Verdict};
 use crate::readable;
 use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
 use crate::search::bfs::{Explored, Setting};
-use crate::search::disk::{Disk, Identity};
-use crate::search::frontier::Detail;
+use crate::search::disk::Disk;
 use crate::search::identifier::{SMALL_SPACE, restarting};
 use crate::search::invalid::{panic_message, refusal};
 use crate::search::limits::{Clock, Limits, Notice, Observer, Stop};
 use crate::search::liveness::{Answer, Lasso};
 use crate::search::lookahead::Speculation;
 use crate::search::pool::ThreadPool;
-use crate::search::{bfs, disk, liveness};
 
 /// Why a liveness violation is withdrawn.
 const STARVES_CUT_ACTION: &str =
@@ -30,7 +28,7 @@ const STARVES_CUT_ACTION: &str =
 pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
 
 const USE_ACTORS: &str =
-    "`Check::actors(model)` searches an `ActorModel` several times as fast as `Check::new(model)`";
+    "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";
 
 /// The parameters of a check, apart from the model and the backend.
 pub(crate) struct Search<'a> {
@@ -422,83 +420,5 @@ fn announce(model: &Description<'_>, explored: &Explored, index: usize, observer
             property.doc.name,
             &Vec::from_iter(path.actions.iter().map(text)),
         );
-    }
-}
-
-/// Explores the space on a backend, and answers the liveness properties in order.
-fn explore(
-    model: &Description<'_>,
-    job: Job<'_>,
-    backend: &Backend,
-    setting: &Setting<'_>,
-    speculation: &Speculation,
-) -> Result<(Vec<Answer>, Explored), SearchError> {
-    if let Backend::Memory = backend
-        && speculation.suits(setting)
-        && let Some(mut frontier) = model.lookahead(setting.pool, speculation)
-    {
-        return Ok((Vec::new(), bfs::explore(&mut *frontier, setting, None)));
-    }
-    let is_liveness = |at: &usize| model.properties[*at].kind.is_liveness();
-    let questions = (0..model.properties.len()).filter(is_liveness);
-    let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
-    let detail = match model.has_liveness {
-        true => Detail::Graph,
-        false => Detail::NewStates,
-    };
-    let mut states = model.frontier(setting.pool, detail);
-    let explored = match backend {
-        Backend::Memory => bfs::explore(states.frontier(), setting, None),
-        Backend::Disk(disk) => disk::explore(
-            &mut *states,
-            &mut *model.signer(),
-            setting,
-            disk,
-            &identity(model, job),
-        )?,
-        #[cfg(feature = "distributed")]
-        Backend::Distributed(process) => {
-            use crate::search::distributed::search;
-            let identity = identity(model, job);
-            return search(
-                &mut *states,
-                &mut *model.signer(),
-                setting,
-                &questions,
-                process,
-                identity,
-            );
-        }
-    };
-    drop(states);
-    // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
-    let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
-    let answers = match explored.edges.is_some() && is_reproducible {
-        true => liveness::violations(&explored, &questions, setting.clock, setting.pool),
-        false => Vec::new(),
-    };
-    Ok((answers, explored))
-}
-
-/// Returns the identity that a checkpoint or another process must share with this search.
-fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
-    let (mut first, reduced) = (Vec::new(), |state| {
-        model.representative(&state).unwrap_or(state)
-    });
-    for state in model.initial() {
-        let successors = model.enabled(&state).map(|(_, next)| reduced(next));
-        first.extend(successors.map(|next| next.cached_hash()));
-        first.extend([state.cached_hash(), reduced(state).cached_hash()]);
-    }
-    let properties = model.properties.iter();
-    let properties = properties.map(|p| (p.doc.name, p.kind, p.is_stable, model.fair_kinds(p)));
-    Identity {
-        model: format!("{}@{}", job.model, job.origin().variant),
-        bounds: model.schema().bounds.clone().into(),
-        digest: digest(&(Vec::from_iter(properties), &model.kinds.declared, first)),
-        name: model.schema().name.clone(),
-        hashing: model.options.hashing,
-        is_exact: model.options.is_exact,
-        process: None,
     }
 }

@@ -5,7 +5,7 @@ use sha2::{Digest as _, Sha256};
 use crate::digest::first_digits;
 use crate::model::Description;
 use crate::search::bfs::{Setting, explore};
-use crate::search::frontier::{Detail, Steps};
+use crate::search::frontier::{Detail, Frontier, Steps};
 use crate::search::identifier::restarting;
 use crate::search::limits::{Clock, Limits};
 use crate::search::pool::ThreadPool;
@@ -33,8 +33,11 @@ fn search(model: &Description<'_>) -> String {
         pool: ThreadPool::ALONE,
     };
     let mut note = |steps: &Steps, row| sum.add(steps, row);
-    let mut states = model.frontier(setting.pool, Detail::Graph);
-    let explored = explore(states.frontier(), &setting, Some(&mut note));
+    let mut run = |frontier: &mut dyn Frontier| explore(frontier, &setting, Some(&mut note));
+    let explored = match model.memoized(setting.pool, Detail::Graph) {
+        Some(mut rows) => run(&mut rows),
+        None => run(model.values(setting.pool, Detail::Graph).frontier()),
+    };
     for kind in &model.kinds.declared {
         sum.0.update(kind);
     }

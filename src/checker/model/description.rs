@@ -14,7 +14,7 @@ use crate::search::frontier::{Detail, Frontier};
 use crate::search::identifier::Identifier;
 use crate::search::liveness::Liveness;
 use crate::search::lookahead::Speculation;
-use crate::search::memo::{Memoized, ReloadedRows};
+use crate::search::memo::Memoized;
 use crate::search::notes::SharedNotes;
 use crate::search::pool::ThreadPool;
 use crate::search::properties::{CompiledProperties, Expectation};
@@ -200,41 +200,38 @@ impl<'a> Description<'a> {
         }
     }
 
-    /// Returns a frontier for any backend, memoized if possible.
-    pub(crate) fn frontier(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
-        match self.memoized(pool, detail) {
-            Some(rows) => Box::new(ReloadedRows::new(rows)),
-            None if self.has_pseudo_states() => Box::new(Replayed::new(self, pool, detail)),
-            None => self.model.frontier(self, pool, detail),
+    /// Returns a frontier of rows, if the model has a memoized form.
+    pub(crate) fn memoized(&self, pool: ThreadPool, detail: Detail) -> Option<Memoized<'_>> {
+        (!self.has_pseudo_states()).then(|| self.model.memoized(self, pool, detail))?
+    }
+
+    /// Returns a frontier of whole states.
+    pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
+        match self.has_pseudo_states() {
+            true => Box::new(Replayed::new(self, pool, detail)),
+            false => self.model.values(self, pool, detail),
         }
     }
 
-    /// Returns a depth-first frontier for a search in memory, if that is the fastest one.
+    /// Returns a depth-first frontier for a search in memory, if that is faster than [`Description::values`].
     pub(crate) fn lookahead<'s>(
         &'s self,
         pool: ThreadPool,
         speculation: &'s Speculation,
     ) -> Option<Box<dyn Frontier + 's>> {
-        if self.has_pseudo_states()
-            || self.options.hashing.is_wide
-            || self.memoized(pool, Detail::NewStates).is_some()
-        {
+        if self.has_pseudo_states() || self.options.hashing.is_wide {
             return None;
         }
         self.model.lookahead(self, pool, speculation)
     }
 
-    /// Returns a signer that identifies states as [`Description::frontier`] does.
-    pub(crate) fn signer(&self) -> Box<dyn Signer + '_> {
+    /// Returns a signer that identifies states as the memoized or the other frontiers do.
+    pub(crate) fn signer(&self, is_memoized: bool) -> Box<dyn Signer + '_> {
         let (compiled, is_exact) = (&self.compiled, self.options.is_exact);
-        match self.memoized(ThreadPool::ALONE, Detail::NewStates) {
-            Some(rows) => Box::new(Sampler::new(rows, compiled, is_exact)),
-            None => Box::new(Sampler::new(self, compiled, is_exact)),
+        match is_memoized.then(|| self.memoized(ThreadPool::ALONE, Detail::NewStates)) {
+            Some(Some(rows)) => Box::new(Sampler::new(rows, compiled, is_exact)),
+            _ => Box::new(Sampler::new(self, compiled, is_exact)),
         }
-    }
-
-    fn memoized(&self, pool: ThreadPool, detail: Detail) -> Option<Memoized<'_>> {
-        (!self.has_pseudo_states()).then(|| self.model.memoized(self, pool, detail))?
     }
 
     fn has_pseudo_states(&self) -> bool {

@@ -73,7 +73,7 @@ pub(crate) trait DynModel: Send + Sync {
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram>;
 
     /// Returns a frontier that works on the model's own types.
-    fn frontier<'a>(
+    fn values<'a>(
         &'a self,
         of: &'a Description<'a>,
         pool: ThreadPool,

@@ -311,7 +311,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         ))
     }
 
-    fn frontier<'a>(
+    fn values<'a>(
         &'a self,
         of: &'a Description<'a>,
         pool: ThreadPool,

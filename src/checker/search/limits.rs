@@ -92,6 +92,8 @@ pub enum Notice {
     Reason { property: String, why: String },
     /// Advice on how to make the check faster.
     Hint(String),
+    /// The memoization tables do not fit into memory. The search starts again without them.
+    MemoizationGivenUp,
 }
 
 impl fmt::Display for Notice {
@@ -102,6 +104,9 @@ impl fmt::Display for Notice {
             }
             Notice::LivenessGivenUp => {
                 f.write_str("liveness needs more memory and stays open; safety is still checked")
+            }
+            Notice::MemoizationGivenUp => {
+                f.write_str("memoization needs more memory, so the search starts again without it")
             }
             Notice::DiskFailed(why) => write!(f, "cannot go on on disk: {why}"),
             Notice::Collision(states) => write!(

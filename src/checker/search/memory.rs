@@ -32,6 +32,9 @@ pub(crate) struct Memory {
     bytes: usize,
     /// Most that was lately added between two looks.
     growth: usize,
+    /// Whether part of the limit is held back for another search, and whether the rest was exceeded.
+    has_reserve: bool,
+    needs_reserve: bool,
     /// Most bytes that were seen.
     pub(crate) peak_bytes: usize,
 }
@@ -43,6 +46,8 @@ impl Memory {
             looked: None,
             bytes: 0,
             growth: 0,
+            has_reserve: false,
+            needs_reserve: false,
             peak_bytes: 0,
         }
     }
@@ -53,6 +58,30 @@ impl Memory {
 
     pub(crate) fn is_half_spent(&self) -> bool {
         self.most.is_some_and(|most| self.bytes >= most / 2)
+    }
+
+    /// Holds back an eighth of the limit until [`Memory::release_reserve`].
+    pub(crate) fn hold_reserve(&mut self) {
+        self.has_reserve = true;
+    }
+
+    /// Releases the reserve, and returns whether the search needed it.
+    pub(crate) fn release_reserve(&mut self) -> bool {
+        (self.has_reserve, self.growth) = (false, 0);
+        std::mem::take(&mut self.needs_reserve)
+    }
+
+    /// Returns whether the process has more than it may. For searches that spill, whose tables do not keep growing.
+    pub(crate) fn is_exceeded(&mut self) -> bool {
+        let bytes = self.look();
+        self.exceeds(bytes)
+    }
+
+    fn exceeds(&mut self, bytes: usize) -> bool {
+        let reserve = |max| if self.has_reserve { max / 8 } else { 0 };
+        let exceeds = self.most.is_some_and(|max| bytes > max - reserve(max));
+        self.needs_reserve |= exceeds && self.has_reserve;
+        exceeds
     }
 
     /// What the process has now.
@@ -83,8 +112,7 @@ impl Memory {
         self.bytes = bytes;
         // A table that doubles adds twice what it added before.
         let next = bytes.saturating_add(2 * self.growth).saturating_add(more);
-        let is_over = self.most.is_some_and(|most| next > most);
-        is_over.then_some(Stop::Memory)
+        self.exceeds(next).then_some(Stop::Memory)
     }
 }
 

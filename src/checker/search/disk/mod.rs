@@ -74,6 +74,12 @@ impl Disk {
         self.directory.is_some()
     }
 
+    /// Returns whether this is a checkpoint in which a search has begun.
+    pub(crate) fn has_begun(&self, identity: &Identity) -> bool {
+        let directory = self.directory.as_ref();
+        directory.is_some_and(|it| it.join(identity.directory()).exists())
+    }
+
     /// The same for a further search of one model.
     pub(crate) fn below(&self, name: &str) -> Self {
         Disk {

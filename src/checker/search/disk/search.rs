@@ -292,8 +292,7 @@ impl Search<'_> {
     fn stop(&self) -> Option<Stop> {
         let clock = self.setting.clock;
         // Smaller rounds would do little else than pass over the file.
-        let is_short =
-            self.room_for_round() <= self.room / 16 || clock.memory().look() > self.memory;
+        let is_short = self.room_for_round() <= self.room / 16 || clock.memory().is_exceeded();
         clock.stop().or(is_short.then_some(Stop::Memory))
     }
 

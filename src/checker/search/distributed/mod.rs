@@ -41,7 +41,7 @@ pub struct Process {
     dataflow: Arc<Mutex<Dataflow>>,
     /// How many workers share the memory of this operating system process.
     local_workers: usize,
-    disk: Option<Disk>,
+    pub(super) disk: Option<Disk>,
 }
 
 impl Process {

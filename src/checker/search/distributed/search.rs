@@ -352,12 +352,9 @@ impl Search<'_> {
     /// Returns the limit that this process has reached.
     fn stop(&self) -> Option<Stop> {
         let clock = self.setting.clock;
-        clock.stop().or_else(|| match self.setting.limits.memory {
-            // Tables that spill do not keep growing, so there is no growth to anticipate.
-            Some(max) if self.budget.is_some() => {
-                (clock.memory().look() > max).then_some(Stop::Memory)
-            }
-            _ => clock.memory().stop(),
+        clock.stop().or_else(|| match self.budget {
+            Some(_) => clock.memory().is_exceeded().then_some(Stop::Memory),
+            None => clock.memory().stop(),
         })
     }
 

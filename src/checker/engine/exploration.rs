@@ -1,0 +1,164 @@
+//! Chooses a frontier for a model, and runs it on a backend.
+
+use super::findings::Job;
+use crate::digest::digest;
+use crate::model::Description;
+use crate::search::backend::{Backend, SearchError};
+use crate::search::bfs::{Explored, Setting};
+use crate::search::disk::{Identity, Reloading};
+use crate::search::frontier::Detail;
+use crate::search::limits::{Notice, Stop};
+use crate::search::liveness::Answer;
+use crate::search::lookahead::Speculation;
+use crate::search::memo::ReloadedRows;
+use crate::search::{bfs, disk, liveness};
+
+/// The part of a checkpoint for the search that replaces a memoized one. Their fingerprints differ.
+const UNMEMOIZED: &str = "unmemoized";
+
+/// The answers to the liveness properties in order, and the space.
+type Searched = Result<(Vec<Answer>, Explored), SearchError>;
+
+/// Explores the space on a backend, memoized if possible.
+pub(super) fn explore(
+    model: &Description<'_>,
+    job: Job<'_>,
+    backend: &Backend,
+    setting: &Setting<'_>,
+    speculation: &Speculation,
+) -> Searched {
+    let exploration = Exploration {
+        model,
+        job,
+        setting,
+        detail: match model.has_liveness {
+            true => Detail::Graph,
+            false => Detail::NewStates,
+        },
+    };
+    let rows = model.memoized(setting.pool, exploration.detail);
+    match (rows.map(ReloadedRows::new), backend) {
+        (Some(rows), Backend::Memory) => exploration.run(Box::new(rows), true, backend),
+        (Some(rows), _) => exploration.while_tables_fit(rows, backend),
+        (None, Backend::Memory)
+            if speculation.suits(setting)
+                && let Some(mut frontier) = model.lookahead(setting.pool, speculation) =>
+        {
+            Ok((Vec::new(), bfs::explore(&mut *frontier, setting, None)))
+        }
+        (None, _) => exploration.unmemoized(backend),
+    }
+}
+
+struct Exploration<'a> {
+    model: &'a Description<'a>,
+    job: Job<'a>,
+    setting: &'a Setting<'a>,
+    detail: Detail,
+}
+
+impl Exploration<'_> {
+    fn unmemoized(&self, backend: &Backend) -> Searched {
+        let states = self.model.values(self.setting.pool, self.detail);
+        self.run(states, false, backend)
+    }
+
+    /// Memoization tables cannot spill. If they outgrow the memory, the search starts again without them.
+    fn while_tables_fit(&self, rows: ReloadedRows<'_>, backend: &Backend) -> Searched {
+        let (setting, fallback) = (self.setting, backend.below(UNMEMOIZED));
+        let has_begun = |disk: &disk::Disk| disk.has_begun(&identity(self.model, self.job));
+        if backend.any(fallback.disk().is_some_and(has_begun))? {
+            return self.unmemoized(&fallback);
+        }
+        // The allocator may not return the tables' memory, so the second search needs some room beside them.
+        setting.clock.memory().hold_reserve();
+        let result = self.run(Box::new(rows), true, backend);
+        let needs_reserve = setting.clock.memory().release_reserve();
+        let (answers, mut first) = result?;
+        let stops = answers.iter().filter_map(|it| it.as_ref().err());
+        let is_short = stops.chain(&first.stop).any(|stop| *stop == Stop::Memory);
+        if !(is_short && backend.any(needs_reserve)?) {
+            return Ok((answers, first));
+        }
+        first.edges = None;
+        setting.tell(Notice::MemoizationGivenUp, &mut first);
+        let (answers, mut second) = self.unmemoized(&fallback)?;
+        first.notices.append(&mut second.notices);
+        if second.stop.is_some() && second.states() < first.states() {
+            // The first search may have found violations that the second did not reach.
+            (first.stop, first.complete) = (second.stop, false);
+            return Ok((Vec::new(), first));
+        }
+        second.notices = first.notices;
+        Ok((answers, second))
+    }
+
+    fn run(
+        &self,
+        mut states: Box<dyn Reloading + '_>,
+        is_memoized: bool,
+        backend: &Backend,
+    ) -> Searched {
+        let Exploration {
+            model,
+            job,
+            setting,
+            ..
+        } = *self;
+        let is_liveness = |at: &usize| model.properties[*at].kind.is_liveness();
+        let questions = (0..model.properties.len()).filter(is_liveness);
+        let questions: Vec<_> = questions.map(|at| model.liveness(at)).collect();
+        let signer = || model.signer(is_memoized);
+        let explored = match backend {
+            Backend::Memory => bfs::explore(states.frontier(), setting, None),
+            Backend::Disk(disk) => {
+                let identity = identity(model, job);
+                disk::explore(&mut *states, &mut *signer(), setting, disk, &identity)?
+            }
+            #[cfg(feature = "distributed")]
+            Backend::Distributed(process) => {
+                use crate::search::distributed::search;
+                let (states, identity) = (&mut *states, identity(model, job));
+                return search(
+                    states,
+                    &mut *signer(),
+                    setting,
+                    &questions,
+                    process,
+                    identity,
+                );
+            }
+        };
+        drop(states);
+        // A partial graph may contain a violation too, but only the state limit cuts it reproducibly.
+        let is_reproducible = explored.complete || explored.stop == Some(Stop::States);
+        let answers = match explored.edges.is_some() && is_reproducible {
+            true => liveness::violations(&explored, &questions, setting.clock, setting.pool),
+            false => Vec::new(),
+        };
+        Ok((answers, explored))
+    }
+}
+
+/// Returns the identity that a checkpoint or another process must share with this search.
+fn identity(model: &Description<'_>, job: Job<'_>) -> Identity {
+    let (mut first, reduced) = (Vec::new(), |state| {
+        model.representative(&state).unwrap_or(state)
+    });
+    for state in model.initial() {
+        let successors = model.enabled(&state).map(|(_, next)| reduced(next));
+        first.extend(successors.map(|next| next.cached_hash()));
+        first.extend([state.cached_hash(), reduced(state).cached_hash()]);
+    }
+    let properties = model.properties.iter();
+    let properties = properties.map(|p| (p.doc.name, p.kind, p.is_stable, model.fair_kinds(p)));
+    Identity {
+        model: format!("{}@{}", job.model, job.origin().variant),
+        bounds: model.schema().bounds.clone().into(),
+        digest: digest(&(Vec::from_iter(properties), &model.kinds.declared, first)),
+        name: model.schema().name.clone(),
+        hashing: model.options.hashing,
+        is_exact: model.options.is_exact,
+        process: None,
+    }
+}
