@@ -325,10 +325,10 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             }
             if self.model.lossy_network == LossyNetwork::Yes {
                 let action = ActorModelAction::Drop(self.parts.envelopes[envelope].clone());
-                let (kind, instance) = (self.wanted.classify)(&action);
+                let (kind, label) = self.wanted.kind_and_label(&action, machine);
                 let effect = Effect {
                     kind,
-                    label: machine.labels.label(instance),
+                    label,
                     rank: self.rank(&action),
                     state: node.state,
                     runtime: node.runtime,
@@ -471,27 +471,16 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
         open: u64,
         machine: &mut Machine,
     ) -> Option<String> {
-        if self.evaluate(sample.row, open) != sample.bits & open {
-            return Some("a predicate has another value".to_owned());
-        }
-        let steps = self
-            .model
-            .next_steps(self.scratch.load(&self.parts, sample.row));
-        let mut targets = sample.targets.chunks_exact(self.parts.width).enumerate();
-        for (action, next) in steps {
-            let Some((step, row)) = targets.next() else {
-                return Some(format!("{action:?} is missing"));
-            };
-            let (kind, instance) = (self.wanted.classify)(&action);
-            let is_alike =
-                (kind, machine.labels.label(instance)) == (sample.kinds[step], sample.labels[step]);
-            if !is_alike || *self.scratch.load(&self.parts, row) != next {
-                return Some(format!("{action:?} leads to another state"));
-            }
-        }
-        targets
-            .next()
-            .map(|(step, _)| format!("step {step} is not enabled"))
+        let (model, wanted) = (self.model, &self.wanted);
+        let state = self.scratch.load(&self.parts, sample.row);
+        let difference =
+            sample.predicate_difference(wanted.conditions, open, |it| it.holds(model, state));
+        difference.or(
+            sample.step_difference(model.next_steps(state), |action, next, row| {
+                (*self.scratch.load(&self.parts, row) == next)
+                    .then(|| wanted.kind_and_label(action, machine))
+            }),
+        )
     }
 
     fn decoder(&self) -> &dyn Decoder {

@@ -24,6 +24,14 @@ pub struct Wanted<'a, M: Model> {
     pub(crate) classify: Classifier<'a, M::Action>,
 }
 
+impl<M: Model> Wanted<'_, M> {
+    /// Returns the kind of an action, and its fairness label in a machine.
+    pub(crate) fn kind_and_label(&self, action: &M::Action, machine: &mut Machine) -> (u16, u32) {
+        let (kind, instance) = (self.classify)(action);
+        (kind, machine.labels.label(instance))
+    }
+}
+
 type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
 
 /// A memoized model.

@@ -74,11 +74,6 @@ impl<M: Processes> ProcessLearner<'_, M> {
         }
     }
 
-    fn classify(&self, action: &M::Action, machine: &mut Machine) -> (u16, u32) {
-        let (kind, instance) = (self.wanted.classify)(action);
-        (kind, machine.labels.label(instance))
-    }
-
     /// Lists and executes the actions of a process.
     fn process(&mut self, process: usize, machine: &mut Machine) -> (u32, Reads) {
         let (recording, mut actions, mut steps) = (self.rows.record(), Vec::new(), Vec::new());
@@ -100,7 +95,7 @@ impl<M: Processes> ProcessLearner<'_, M> {
             self.rows.changes(next, &recording, |part, value| {
                 changes.push((part, Becomes::Value(value)));
             });
-            let (kind, label) = self.classify(&action, machine);
+            let (kind, label) = self.wanted.kind_and_label(&action, machine);
             steps.push((kind, label, changes));
         }
         let list = self.lists.entry(steps);
@@ -170,31 +165,18 @@ impl<M: Processes> Learner for ProcessLearner<'_, M> {
     ) -> Option<String> {
         self.rows.load(sample.row);
         let (model, state) = (self.model, self.rows.state().clone());
-        for (bit, condition) in self.wanted.conditions.iter().enumerate() {
-            let known = sample.bits >> bit & 1 == 1;
-            if open >> bit & 1 == 1 && condition.holds(model, &state) != known {
-                return Some(format!("predicate {bit} is not {known}"));
-            }
-        }
+        let wanted = &self.wanted;
+        let difference =
+            sample.predicate_difference(wanted.conditions, open, |it| it.holds(model, &state));
         let mut actions = Vec::new();
         model.actions(&state, &mut actions);
-        let mut targets = sample.targets.chunks_exact(self.width()).enumerate();
-        for action in actions {
-            let Some(next) = model.next_state(&state, action.clone()) else {
-                continue;
-            };
-            let Some((at, target)) = targets.next() else {
-                return Some(format!("no process lists `{action:?}`"));
-            };
-            self.rows.load(target);
-            if (sample.kinds[at], sample.labels[at]) != self.classify(&action, machine)
-                || next != *self.rows.state()
-            {
-                return Some(format!("step {at} is not `{action:?}`"));
-            }
-        }
-        let (at, _) = targets.next()?;
-        Some(format!("step {at} is not enabled"))
+        let steps = actions
+            .into_iter()
+            .filter_map(|it| Some((it.clone(), model.next_state(&state, it)?)));
+        difference.or(sample.step_difference(steps, |action, next, row| {
+            self.rows.load(row);
+            (next == *self.rows.state()).then(|| wanted.kind_and_label(action, machine))
+        }))
     }
 
     fn decoder(&self) -> &dyn Decoder {

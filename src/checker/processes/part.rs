@@ -6,12 +6,10 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::{Deref, DerefMut};
 
-use foldhash::fast::FixedState;
-use indexmap::IndexSet;
 use serde::{Serialize, Serializer};
 
 use super::reads::Tag;
-use crate::search::memo::Contents;
+use crate::search::memo::{Contents, Interner};
 
 /// A field of a state whose accesses the checker records. It compares, hashes, prints and serializes as its value does.
 ///
@@ -148,9 +146,9 @@ pub(super) trait Values: Any + Send + Sync {
     fn contents(&self, number: u32) -> Option<&dyn Contents>;
 }
 
-impl<T: Hash + fmt::Debug + Send + Sync + 'static> Values for IndexSet<T, FixedState> {
+impl<T: Hash + fmt::Debug + Send + Sync + 'static> Values for Interner<T> {
     fn contents(&self, number: u32) -> Option<&dyn Contents> {
-        Some(self.get_index(number as usize)?)
+        Some(self.get(number)?)
     }
 }
 
@@ -171,13 +169,13 @@ impl<T: PartValue> AnyPart for Part<T> {
     }
 
     fn new_values(&self) -> Box<dyn Values> {
-        Box::new(IndexSet::<T, FixedState>::default())
+        Box::new(Interner::<T>::default())
     }
 
     fn intern(&self, values: &mut dyn Any) -> u32 {
-        let values: &mut IndexSet<T, FixedState> = values.downcast_mut().expect(SAME_TYPES);
-        let known = values.get_index_of(&self.value);
-        known.unwrap_or_else(|| values.insert_full(self.value.clone()).0) as u32
+        let values: &mut Interner<T> = values.downcast_mut().expect(SAME_TYPES);
+        let known = values.number(&self.value);
+        known.unwrap_or_else(|| values.intern(self.value.clone()))
     }
 
     fn is(&self, values: &dyn Any, number: u32) -> bool {
@@ -191,6 +189,6 @@ impl<T: PartValue> AnyPart for Part<T> {
 }
 
 fn get<T: 'static>(values: &dyn Any, number: u32) -> &T {
-    let values: &IndexSet<T, FixedState> = values.downcast_ref().expect(SAME_TYPES);
-    &values[number as usize]
+    let values: &Interner<T> = values.downcast_ref().expect(SAME_TYPES);
+    &values[number]
 }

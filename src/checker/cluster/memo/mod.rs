@@ -300,7 +300,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             }));
         }
         self.events.push(event);
-        let (kind, label) = self.kind_and_label(action, machine);
+        let (kind, label) = self.wanted.kind_and_label(action, machine);
         machine.add_move(&Move {
             kind,
             label,
@@ -308,11 +308,6 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             changes: &changes,
             later,
         })
-    }
-
-    fn kind_and_label(&self, action: &Action<P>, machine: &mut Machine) -> (u16, u32) {
-        let (kind, instance) = (self.wanted.classify)(action);
-        (kind, machine.labels.label(instance))
     }
 
     /// The crashes in the midst of the step of a move.
@@ -579,34 +574,18 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         self.loaded.load(&self.parts, sample.row);
         self.loaded.load_network(&self.parts, sample.row);
         let (cluster, state) = (self.cluster, self.loaded.state.clone());
-        for (bit, predicate) in self.wanted.conditions.iter().enumerate() {
-            let known = sample.bits >> bit & 1 == 1;
-            if open >> bit & 1 == 1 && predicate.holds(cluster, &state) != known {
-                return Some(format!("predicate {bit} is not {known}"));
-            }
-        }
+        let wanted = &self.wanted;
+        let difference =
+            sample.predicate_difference(wanted.conditions, open, |it| it.holds(cluster, &state));
         let mut actions = Vec::new();
         cluster.enabled(&state, &mut actions);
-        let mut looked_up = sample.targets.chunks_exact(self.width()).enumerate();
-        for action in actions {
-            let Some(next) = cluster.execute(&state, &action) else {
-                continue;
-            };
-            let row = self.parts.row(&cluster.protocol, &next, machine);
-            let (kind, label) = self.kind_and_label(&action, machine);
-            let text = cluster.text(&action);
-            let Some((at, target)) = looked_up.next() else {
-                return Some(format!("`{text}` is missing"));
-            };
-            if (sample.kinds[at], sample.labels[at]) != (kind, label) {
-                return Some(format!("step {at} is not `{text}`"));
-            }
-            if let Some(part) = row.iter().zip(target).position(|(one, other)| one != other) {
-                return Some(format!("`{text}` changes part {part} in another way"));
-            }
-        }
-        let (at, _) = looked_up.next()?;
-        Some(format!("step {at} is not possible"))
+        let steps = actions
+            .iter()
+            .filter_map(|it| Some((it, cluster.execute(&state, it)?)));
+        difference.or(sample.step_difference(steps, |action, next, row| {
+            (self.parts.row(&cluster.protocol, &next, machine) == row)
+                .then(|| wanted.kind_and_label(action, machine))
+        }))
     }
 
     fn decoder(&self) -> &dyn Decoder {

@@ -1,5 +1,6 @@
 //! Numbers values by `==`.
 
+use std::borrow::Borrow;
 use std::hash::Hash;
 use std::ops::Index;
 
@@ -15,6 +16,12 @@ struct Key<T>(T);
 
 impl<T: PartialEq> Eq for Key<T> {}
 
+impl<T> Borrow<T> for Key<T> {
+    fn borrow(&self) -> &T {
+        &self.0
+    }
+}
+
 impl<T> Default for Interner<T> {
     fn default() -> Self {
         Interner(IndexSet::default())
@@ -26,6 +33,14 @@ impl<T: PartialEq + Hash> Interner<T> {
     pub(crate) fn insert(&mut self, value: T) -> (u32, bool) {
         let (number, is_new) = self.0.insert_full(Key(value));
         (number as u32, is_new)
+    }
+
+    /// Returns the number of a value that is interned.
+    pub(crate) fn number(&self, value: &T) -> Option<u32>
+    where
+        T: Eq,
+    {
+        Some(self.0.get_index_of(value)? as u32)
     }
 
     pub(crate) fn intern(&mut self, value: T) -> u32 {

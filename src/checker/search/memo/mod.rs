@@ -94,9 +94,43 @@ pub(crate) trait Inspector: Sync {
 pub(crate) struct Sample<'a> {
     pub(crate) row: &'a [u32],
     /// The values of its predicates.
-    pub(crate) bits: u64,
+    bits: u64,
     /// The rows of its successors, concatenated.
-    pub(crate) targets: &'a [u32],
-    pub(crate) kinds: &'a [u16],
-    pub(crate) labels: &'a [u32],
+    targets: &'a [u32],
+    kinds: &'a [u16],
+    labels: &'a [u32],
+}
+
+impl Sample<'_> {
+    /// Describes the first `open` predicate that `holds` evaluates differently.
+    pub(crate) fn predicate_difference<P>(
+        &self,
+        predicates: &[P],
+        open: u64,
+        holds: impl Fn(&P) -> bool,
+    ) -> Option<String> {
+        let mut open = (0..predicates.len()).filter(|bit| open >> bit & 1 == 1);
+        let bit = open.find(|bit| holds(&predicates[*bit]) != (self.bits >> bit & 1 == 1))?;
+        Some(format!("predicate {bit} has another value"))
+    }
+
+    /// Describes the first difference from the model's enabled steps. `compare` returns a step's kind and label, if its
+    /// target is that of a row.
+    pub(crate) fn step_difference<A: Debug, S>(
+        &self,
+        steps: impl IntoIterator<Item = (A, S)>,
+        mut compare: impl FnMut(&A, S, &[u32]) -> Option<(u16, u32)>,
+    ) -> Option<String> {
+        let mut targets = self.targets.chunks_exact(self.row.len()).enumerate();
+        for (action, next) in steps {
+            let Some((step, row)) = targets.next() else {
+                return Some(format!("`{action:?}` is missing"));
+            };
+            if compare(&action, next, row) != Some((self.kinds[step], self.labels[step])) {
+                return Some(format!("step {step} is not `{action:?}`"));
+            }
+        }
+        let (step, _) = targets.next()?;
+        Some(format!("step {step} is not enabled"))
+    }
 }
