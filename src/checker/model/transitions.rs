@@ -235,7 +235,7 @@ impl StateSpace for &Description<'_> {
         cut
     }
 
-    fn successor(self, state: &State, position: u32) -> Option<State> {
+    fn successor(self, state: &State, _: &mut Vec<Action>, position: u32) -> Option<State> {
         let mut actions = self.listed(state).into_iter();
         self.target(state, &actions.find(|it| it.position() == position)?)
     }

@@ -549,10 +549,15 @@ impl<M: Searchable> StateSpace for Space<'_, M> {
         cut
     }
 
-    fn successor(self, state: &M::State, position: u32) -> Option<M::State> {
-        let mut actions = Vec::new();
-        self.model.actions(state, &mut actions);
-        (self.model).next_state(state, actions.into_iter().nth(position as usize)?)
+    fn successor(
+        self,
+        state: &M::State,
+        buffer: &mut Vec<M::Action>,
+        position: u32,
+    ) -> Option<M::State> {
+        buffer.clear();
+        self.model.actions(state, buffer);
+        (self.model).next_state(state, buffer.get(position as usize)?.clone())
     }
 
     #[inline(always)]

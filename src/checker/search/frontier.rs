@@ -33,7 +33,12 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
     ) -> u64;
 
     /// Returns the successor for the action that is [listed](Listed) at a position.
-    fn successor(self, state: &Self::State, position: u32) -> Option<Self::State>;
+    fn successor(
+        self,
+        state: &Self::State,
+        buffer: &mut Vec<Self::Action>,
+        position: u32,
+    ) -> Option<Self::State>;
 
     /// Returns the action's kind, and its instance if a fairness constraint applies to it.
     fn classify(

@@ -21,9 +21,8 @@ const TURN_OF_LARGE: usize = 1 << 15;
 const BLOCK: usize = 16 * 1024;
 /// States that are expanded together, at most.
 const PIECE: usize = 64;
-/// Successors that are looked up together, if they are small: it takes longer to put a large one aside
-/// than to wait for the memory where it is looked up.
-const BATCH: usize = 256;
+/// The successors that are looked up together, so that their cache misses overlap.
+const BATCH: usize = 64;
 pub(crate) const SMALL: usize = 64;
 /// States between two looks at the clock.
 const TURNS: usize = 16;
@@ -47,7 +46,8 @@ pub(crate) struct Values<M: StateSpace> {
 struct Worker {
     /// `None` for small states when every target is needed, since looking up the target costs no more.
     recent: Option<Recent>,
-    reports_positions: bool,
+    /// Whether the next layer is computed again instead of being kept.
+    is_replayed: bool,
     expanded: usize,
     calls: usize,
 }
@@ -72,9 +72,9 @@ impl<M: StateSpace> Values<M> {
         }
     }
 
-    /// Makes these states the current layer, and forgets the next one. Their steps come with [`Steps::positions`].
+    /// Makes these states the current layer. From now on, successors are dropped and steps have [`Steps::positions`].
     pub(crate) fn replace(&mut self, states: Vec<M::State>) {
-        (self.workers.iter_mut()).for_each(|worker| worker.reports_positions = true);
+        (self.workers.iter_mut()).for_each(|worker| worker.is_replayed = true);
         self.next.clear();
         for state in states {
             push(&mut self.next, state);
@@ -133,7 +133,7 @@ impl<M: StateSpace> Frontier for Values<M> {
     }
 
     fn keep(&mut self, mut fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
-        let space = self.space;
+        let (space, is_replayed) = (self.space, self.workers[0].is_replayed);
         let shares = self.unknown.drain(..).map(|pieces| {
             let (of_these, rest) = fresh.split_at(pieces.len());
             fresh = rest;
@@ -141,7 +141,15 @@ impl<M: StateSpace> Frontier for Values<M> {
         });
         let kept = self.pool.each(shares.collect(), |share: Vec<_>| {
             let mut next = Vec::new();
-            let keep = |(states, fresh): (_, &Vec<_>)| keep(space, states, fresh, open, &mut next);
+            let keep = |(states, fresh): (_, &Vec<_>)| {
+                keep(
+                    space,
+                    states,
+                    fresh,
+                    open,
+                    (!is_replayed).then_some(&mut next),
+                )
+            };
             let bits: Vec<_> = share.into_iter().map(keep).collect();
             (next, bits)
         });
@@ -209,7 +217,7 @@ fn expand<M: StateSpace>(
             }
             let place = steps.kinds.len() - 1;
             let fingerprint = space.fingerprint(&next);
-            if worker.reports_positions {
+            if worker.is_replayed {
                 let position = action.and_then(|(_, position)| position.try_into().ok());
                 steps.positions.push(position.unwrap_or(NO_POSITION));
             }
@@ -217,26 +225,12 @@ fn expand<M: StateSpace>(
             if is_recent && !needs_targets {
                 return;
             }
-            if size_of::<M::State>() > SMALL {
-                let target = visited.find(fingerprint);
-                if needs_targets {
-                    steps.targets.push(target);
-                }
-                if target == UNKNOWN {
-                    if !is_recent {
-                        unknown.push((steps.unknown.len() as u32, next));
-                    }
-                    steps.unknown.push(fingerprint);
-                    steps.places.push(place as u32);
-                }
-                return;
-            }
             if needs_targets {
                 steps.targets.push(UNKNOWN);
             }
             batch.places.push(place);
             batch.fingerprints.push(fingerprint);
-            batch.states.push(next);
+            batch.states.push((!is_recent).then_some(next));
         });
         steps.counts.push((steps.kinds.len() - before) as u32);
         if batch.states.len() >= BATCH {
@@ -255,12 +249,14 @@ fn keep<M: StateSpace>(
     unknown: Unknown<M::State>,
     fresh: &[bool],
     open: u64,
-    next: &mut Vec<Vec<M::State>>,
+    mut next: Option<&mut Vec<Vec<M::State>>>,
 ) -> Vec<u64> {
     let new = unknown.into_iter().filter_map(|(number, state)| {
         fresh.get(number as usize)?.then(|| {
             let bits = space.evaluate(&state, open);
-            push(next, state);
+            if let Some(next) = &mut next {
+                push(next, state);
+            }
             bits
         })
     });
@@ -284,7 +280,8 @@ struct Batch<S> {
     /// Where the steps to them stand.
     places: Vec<usize>,
     fingerprints: Vec<Fingerprint>,
-    states: Vec<S>,
+    /// `None` for a state that the thread has met before.
+    states: Vec<Option<S>>,
     ids: Vec<u32>,
 }
 
@@ -309,7 +306,7 @@ impl<S> Batch<S> {
                 *target = id;
             }
             if id == UNKNOWN {
-                unknown.push((steps.unknown.len() as u32, state));
+                unknown.extend(state.map(|state| (steps.unknown.len() as u32, state)));
                 steps.unknown.push(fingerprint);
                 steps.places.push(place as u32);
             }

@@ -150,7 +150,7 @@ impl<S> Way<S> {
         tree: &Tree<'_>,
         base: Option<&Layer<S>>,
         mut expand: impl FnMut(Option<&S>, &mut Vec<Option<S>>),
-        successor: impl Fn(&S, u32) -> Option<S>,
+        mut successor: impl FnMut(&S, u32) -> Option<S>,
     ) -> Option<S> {
         let in_base = |id: u32| base.and_then(|base| base.states.get((id - base.first) as usize));
         // Up to an ancestor that is at hand.
@@ -254,9 +254,10 @@ impl<M: StateSpace> Reloading for Replayed<M> {
         let shares = ids.clone().step_by(share).zip(ways);
         let loaded = self.pool.each(shares.collect(), |(first, way)| {
             let (mut states, mut sum) = (Vec::with_capacity(share), 0_u64);
+            let mut actions = Vec::new();
             for id in (first..ids.end).take(share) {
                 let state = way.to(id, tree, base, expand, |state, at| {
-                    space.successor(state, at)
+                    space.successor(state, &mut actions, at)
                 })?;
                 sum = sum.wrapping_add(space.fingerprint(&state).low);
                 states.push(state);

@@ -46,7 +46,7 @@ pub(super) struct Worker {
 }
 
 impl Context<'_> {
-    fn scratch<'s>(self, scratch: &'s mut Option<Box<dyn Any + Send>>) -> &'s mut dyn Any {
+    fn scratch(self, scratch: &mut Option<Box<dyn Any + Send>>) -> &mut dyn Any {
         &mut **scratch.get_or_insert_with(|| self.decoder.scratch())
     }
 
