@@ -4,11 +4,15 @@
 pub(crate) const NONE: u32 = u32::MAX;
 
 const SLOTS: usize = 5;
+/// The number of buckets in a page.
+const PAGE: usize = 64;
 
 /// Numbers by keys that are as good as random. Buckets are probed linearly.
 #[derive(Default)]
 pub(crate) struct Numbers {
-    buckets: Vec<Bucket>,
+    /// Pages have one size, so a table that grows reuses those that others have freed. Only a single page can be smaller.
+    pages: Vec<Box<[Bucket]>>,
+    buckets: usize,
     len: usize,
 }
 
@@ -48,30 +52,35 @@ fn overflow_bit(key: u64) -> u16 {
 impl Numbers {
     #[inline(always)]
     fn home(&self, key: u64) -> usize {
-        ((u128::from(key) * self.buckets.len() as u128) >> 64) as usize
+        ((u128::from(key) * self.buckets as u128) >> 64) as usize
     }
 
     #[inline(always)]
     fn after(&self, bucket: usize) -> usize {
-        if bucket + 1 < self.buckets.len() {
+        if bucket + 1 < self.buckets {
             bucket + 1
         } else {
             0
         }
     }
 
+    #[inline(always)]
+    fn bucket(&self, at: usize) -> Option<&Bucket> {
+        self.pages.get(at / PAGE)?.get(at % PAGE)
+    }
+
     /// Loads the first two buckets of a key. See [`prefetch`].
     #[inline(always)]
     pub(crate) fn touch(&self, key: u64) -> u32 {
         let (home, len) = (self.home(key), |it: &Bucket| it.len.into());
-        self.buckets.get(home).map_or(0, len) ^ self.buckets.get(home + 1).map_or(0, len)
+        self.bucket(home).map_or(0, len) ^ self.bucket(home + 1).map_or(0, len)
     }
 
     /// Returns the number of a key, or [`NONE`].
     #[inline]
     pub(crate) fn get(&self, key: u64) -> u32 {
         let mut at = self.home(key);
-        while let Some(bucket) = self.buckets.get(at) {
+        while let Some(bucket) = self.bucket(at) {
             let number = bucket.get(key);
             if number != NONE || bucket.overflow & overflow_bit(key) == 0 {
                 return number;
@@ -96,7 +105,7 @@ impl Numbers {
     #[inline]
     pub(crate) fn insert(&mut self, key: u64, number: u32, full: usize) {
         self.len += 1;
-        if self.len * 100 > self.buckets.len() * SLOTS * full {
+        if self.len * 100 > self.buckets * SLOTS * full {
             self.grow();
         }
         self.place(key, number);
@@ -105,11 +114,14 @@ impl Numbers {
     #[inline(always)]
     fn place(&mut self, key: u64, number: u32) {
         let mut at = self.home(key);
-        while usize::from(self.buckets[at].len) == SLOTS {
-            self.buckets[at].overflow |= overflow_bit(key);
+        let bucket = loop {
+            let bucket = &mut self.pages[at / PAGE][at % PAGE];
+            if usize::from(bucket.len) < SLOTS {
+                break bucket;
+            }
+            bucket.overflow |= overflow_bit(key);
             at = self.after(at);
-        }
-        let bucket = &mut self.buckets[at];
+        };
         let slot = usize::from(bucket.len);
         (bucket.keys[slot], bucket.numbers[slot]) = (key, number);
         bucket.len += 1;
@@ -117,8 +129,11 @@ impl Numbers {
 
     #[cold]
     fn grow(&mut self) {
-        let size = (self.buckets.len() * 3 / 2).max(4);
-        for bucket in std::mem::replace(&mut self.buckets, vec![Bucket::EMPTY; size]) {
+        let size = (self.buckets * 3 / 2).max(4);
+        let page = size.min(PAGE);
+        self.buckets = size.next_multiple_of(page);
+        let pages = vec![vec![Bucket::EMPTY; page].into(); self.buckets / page];
+        for bucket in std::mem::replace(&mut self.pages, pages).iter().flatten() {
             for slot in 0..usize::from(bucket.len) {
                 self.place(bucket.keys[slot], bucket.numbers[slot]);
             }
@@ -150,7 +165,10 @@ impl Shards {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.0.iter().map(|it| size_of_val(&*it.buckets)).sum()
+        self.0
+            .iter()
+            .map(|it| it.buckets * size_of::<Bucket>())
+            .sum()
     }
 }
 
