@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::worker::{Context, Worker};
-use super::{Inspector, Learner, Machine, Missing};
+use super::{Asked, Inspector, Learner, Machine, Missing};
 use crate::search::audit;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::Fingerprint;
@@ -287,9 +287,11 @@ impl Frontier for Memoized<'_> {
         );
         let mut bits = Vec::with_capacity(kept.len());
         for (mut piece, missed) in kept {
-            for state in missed {
-                let row = &piece.rows[state * width..][..width];
-                piece.bits[state] |= self.model.learn(|machine| machine.evaluate(row));
+            for (question, state) in missed {
+                let row = &piece.rows[state as usize * width..][..width];
+                let answer =
+                    (self.model).learn(|it| it.tables.answer(question, &mut Asked::about(row)));
+                piece.bits[state as usize] |= self.model.machine.values(answer);
             }
             let count = piece.bits.len().min(self.room.unwrap_or(usize::MAX));
             self.room = self.room.map(|room| room - count);

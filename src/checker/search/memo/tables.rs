@@ -69,6 +69,8 @@ pub(super) struct Batch {
     /// Each answer, or [`OPEN`].
     pub(super) answers: Vec<u32>,
     active: Vec<Active>,
+    /// For each row, the last [`View::Answer`] that was tested, and its value.
+    derived: Vec<Option<(u8, u32)>>,
 }
 
 /// A lookup that is at a branch.
@@ -156,12 +158,15 @@ impl Tables {
     /// Follows the active lookups to their leaves, one level of their trees at a time.
     fn finish(&self, batch: &mut Batch, rows: &[u32], width: usize) {
         let (answers, mut active) = (&mut *batch.answers, &mut *batch.active);
+        batch.derived.clear();
+        batch.derived.resize(rows.len() / width, None);
         while !active.is_empty() {
             let mut len = 0;
             for at in 0..active.len() {
                 let Active { lookup, row, .. } = active[at];
                 let state = &rows[row as usize * width..][..width];
-                if let Some(key) = self.descend(&mut answers[lookup as usize], state) {
+                let derived = &mut batch.derived[row as usize];
+                if let Some(key) = self.descend(&mut answers[lookup as usize], state, derived) {
                     active[len] = Active { lookup, row, key };
                     len += 1;
                 }
@@ -184,7 +189,7 @@ impl Tables {
 
     /// Follows a node through the branches that have arrays. Returns the key of the next child, if there is one.
     #[inline(always)]
-    fn descend(&self, node: &mut u32, row: &[u32]) -> Option<u64> {
+    fn descend(&self, node: &mut u32, row: &[u32], last: &mut Option<(u8, u32)>) -> Option<u64> {
         while (BRANCH..OPEN).contains(node) {
             let branch = *node & !BRANCH;
             let value = match self.views[usize::from(self.tests[branch as usize])] {
@@ -192,7 +197,7 @@ impl Tables {
                 View::Class(part, class) => {
                     self.classes[usize::from(class)][row[usize::from(part)] as usize]
                 }
-                _ => self.derived(branch, row),
+                _ => self.derived(branch, row, last),
             };
             *node = match value {
                 OPEN => OPEN,
@@ -205,9 +210,11 @@ impl Tables {
 
     /// Returns the value that a branch tests, or [`OPEN`] after a miss.
     #[inline(never)]
-    fn derived(&self, branch: u32, row: &[u32]) -> u32 {
+    fn derived(&self, branch: u32, row: &[u32], last: &mut Option<(u8, u32)>) -> u32 {
         let view = self.tests[branch as usize];
-        self.view(view, &mut Asked::about(row)).unwrap_or(OPEN)
+        last.take_if(|(other, _)| *other != view);
+        let look_up = || self.view(view, &mut Asked::about(row)).unwrap_or(OPEN);
+        last.get_or_insert_with(|| (view, look_up())).1
     }
 
     /// Answers the same questions about all rows. The answers to one question are adjacent.

@@ -5,7 +5,7 @@ use std::any::Any;
 use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::tables::{Batch, OPEN};
-use super::{Decoder, Inspector, Machine};
+use super::{Decoder, Inspector, Machine, Question};
 use crate::search::fingerprint::Fingerprint;
 use crate::search::frontier::{Detail, Steps};
 use crate::search::identifier::Identifier;
@@ -179,13 +179,13 @@ impl Worker {
         }
     }
 
-    /// Returns the new successors of a piece, and the indices of those whose memoized predicates had a miss.
+    /// Returns the new successors of a piece, and the lookups of their predicates that missed.
     pub(super) fn keep(
         &mut self,
         expanded: &Expanded,
         fresh: &[bool],
         context: Context<'_>,
-    ) -> (Piece, Vec<usize>) {
+    ) -> (Piece, Vec<(Question, u32)>) {
         let (machine, width) = (context.machine, context.width);
         let mut new = expanded.unknown.clone();
         retain(&mut new, fresh);
@@ -226,14 +226,13 @@ impl Worker {
         machine
             .tables
             .answer_all(lookups.iter().copied(), &mut self.batch, &piece.rows, width);
-        let mut missed = Vec::new();
-        for ((_, state), answer) in lookups.iter().zip(&self.batch.answers) {
-            match *answer {
-                OPEN => missed.push(*state as usize),
-                answer => piece.bits[*state as usize] |= machine.values(answer),
-            }
-        }
-        (piece, missed)
+        let mut answers = self.batch.answers.iter();
+        lookups.retain(|(_, state)| {
+            let answer = answers.next().filter(|answer| **answer != OPEN);
+            piece.bits[*state as usize] |= answer.map_or(0, |answer| machine.values(*answer));
+            answer.is_none()
+        });
+        (piece, lookups)
     }
 }
 
