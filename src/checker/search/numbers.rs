@@ -130,7 +130,7 @@ impl Numbers {
     #[cold]
     fn grow(&mut self) {
         let size = (self.buckets * 3 / 2).max(4);
-        let page = size.min(PAGE);
+        let page = if size < PAGE / 4 { size } else { PAGE };
         self.buckets = size.next_multiple_of(page);
         let pages = vec![vec![Bucket::EMPTY; page].into(); self.buckets / page];
         for bucket in std::mem::replace(&mut self.pages, pages).iter().flatten() {
@@ -143,6 +143,9 @@ impl Numbers {
 
 /// The number of tables of [`Shards`].
 pub(crate) const SHARDS: usize = 64;
+
+/// The number of keys that [`Shards::get_all`] looks up together.
+const AT_ONCE: usize = 128;
 
 /// [`Numbers`] divided by the low bits of the keys. Each shard grows by itself, so the whole never exists twice.
 pub(crate) struct Shards(pub(crate) Box<[Numbers; SHARDS]>);
@@ -162,6 +165,34 @@ impl Shards {
     #[inline(always)]
     pub(crate) fn of_mut(&mut self, key: u64) -> &mut Numbers {
         &mut self.0[key as usize % SHARDS]
+    }
+
+    /// Calls `found` with each item and the number of its key, or [`NONE`]. The cache misses of the lookups overlap.
+    #[inline(always)]
+    pub(crate) fn get_all<T>(
+        &self,
+        items: &[T],
+        key: impl Fn(&T) -> u64,
+        mut found: impl FnMut(&T, u32),
+    ) {
+        for items in items.chunks(AT_ONCE) {
+            let mut homes = [&Bucket::EMPTY; AT_ONCE];
+            for (home, key) in homes.iter_mut().zip(items.iter().map(&key)) {
+                let shard = self.of(key);
+                *home = shard.bucket(shard.home(key)).unwrap_or(home);
+            }
+            prefetch(homes[..items.len()].iter().map(|home| home.len.into()));
+            for (item, home) in items.iter().zip(homes) {
+                let key = key(item);
+                found(
+                    item,
+                    match home.get(key) {
+                        NONE if home.overflow & overflow_bit(key) != 0 => self.of(key).get(key),
+                        number => number,
+                    },
+                );
+            }
+        }
     }
 
     pub(crate) fn bytes(&self) -> usize {

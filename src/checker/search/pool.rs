@@ -79,6 +79,25 @@ impl ThreadPool {
         self.each(runs, |(worker, run)| work(worker, run))
     }
 
+    /// Has each worker take the next item whenever it is free, so it meets its items in ascending order. Returns the
+    /// results in the order of the items.
+    pub(crate) fn in_turn<W: Send, T, R: Send>(
+        self,
+        workers: &mut [W],
+        items: impl ExactSizeIterator<Item = T> + Send,
+        work: impl Fn(&mut W, T) -> R + Sync + Send,
+    ) -> Vec<R> {
+        let workers = workers.iter_mut().take(items.len()).collect();
+        let items = Mutex::new(items.enumerate());
+        let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let results = self.each(workers, |worker| {
+            Vec::from_iter(std::iter::from_fn(next).map(|(at, item)| (at, work(worker, item))))
+        });
+        let mut results = Vec::from_iter(results.into_iter().flatten());
+        results.sort_by_key(|(at, _)| *at);
+        results.into_iter().map(|(_, result)| result).collect()
+    }
+
     /// Does `work` on every item, where `schedule` wants it.
     fn hand_out<T: Send, R: Send>(
         self,

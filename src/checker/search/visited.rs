@@ -26,9 +26,6 @@ pub(crate) struct Visited {
 /// Of a hundred slots so many are taken at most.
 pub(super) const FULL: usize = 85;
 
-/// States that are looked for together: their loads do not wait for each other.
-const AT_ONCE: usize = 128;
-
 impl Visited {
     pub(crate) fn len(&self) -> usize {
         self.len
@@ -36,10 +33,8 @@ impl Visited {
 
     /// Writes the id of each state, or [`UNKNOWN`].
     pub(crate) fn find_all(&self, fingerprints: &[Fingerprint], ids: &mut Vec<u32>) {
-        for few in fingerprints.chunks(AT_ONCE) {
-            self.fetch(few);
-            ids.extend(few.iter().map(|fingerprint| self.find(*fingerprint)));
-        }
+        let found = |fingerprint: &_, id| ids.push(self.resolve(*fingerprint, id));
+        self.shards.get_all(fingerprints, |it| it.low, found);
     }
 
     /// Loads the buckets of these states into the cache.
@@ -115,7 +110,15 @@ impl Visited {
     /// The id of a state, or [`UNKNOWN`].
     #[inline]
     pub(crate) fn find(&self, fingerprint: Fingerprint) -> u32 {
-        let id = self.shards.of(fingerprint.low).get(fingerprint.low);
+        self.resolve(
+            fingerprint,
+            self.shards.of(fingerprint.low).get(fingerprint.low),
+        )
+    }
+
+    /// Returns the id of a state, given the one for the low half of its fingerprint.
+    #[inline]
+    fn resolve(&self, fingerprint: Fingerprint, id: u32) -> u32 {
         match fingerprint.high != 0 && self.differs(id, fingerprint) {
             true => self.overflow.get(&fingerprint).copied().unwrap_or(UNKNOWN),
             false => id,

@@ -157,15 +157,12 @@ impl<'a> Memoized<'a> {
     pub(super) fn checksum(&mut self) -> u64 {
         let mut context = self.model.context();
         context.checks_boundary = false;
-        let sums = for_each_piece(
-            self.pool,
-            &mut self.workers,
-            self.layer.iter(),
-            |worker, piece| {
+        let sums = self
+            .pool
+            .in_turn(&mut self.workers, self.layer.iter(), |worker, piece| {
                 let all = worker.identify(&piece.rows, None, context).iter().flatten();
                 all.fold(0_u64, |sum, it| sum.wrapping_add(it.low))
-            },
-        );
+            });
         sums.into_iter().fold(0, u64::wrapping_add)
     }
 
@@ -207,20 +204,6 @@ pub(super) fn push(pieces: &mut VecDeque<Piece>, mut rows: &[u32], mut bits: &[u
     }
 }
 
-/// Has each thread work on a run of the pieces, the same run in every phase of a block.
-fn for_each_piece<T: Send, R: Send>(
-    pool: ThreadPool,
-    workers: &mut [Worker],
-    items: impl ExactSizeIterator<Item = T>,
-    work: impl Fn(&mut Worker, T) -> R + Send + Sync,
-) -> Vec<R> {
-    let busy = items.len().min(workers.len());
-    let results = pool.in_runs(&mut workers[..busy], items, |worker, run| {
-        Vec::from_iter(run.into_iter().map(|item| work(worker, item)))
-    });
-    results.into_iter().flatten().collect()
-}
-
 impl Frontier for Memoized<'_> {
     fn begin(&mut self) -> Steps {
         let mut expanded = Expanded::default();
@@ -256,35 +239,31 @@ impl Frontier for Memoized<'_> {
         self.block.resize_with(spare, Expanded::default);
         let (machine, width) = (&self.model.machine, self.model.width);
         let pieces = self.block.iter_mut().zip(self.layer.drain(..count));
-        for_each_piece(
-            self.pool,
-            &mut self.workers,
-            pieces,
-            |worker, (into, piece)| {
+        self.pool
+            .in_turn(&mut self.workers, pieces, |worker, (into, piece)| {
                 into.expand(piece, machine, width, &mut worker.batch);
-            },
-        );
+            });
         for piece in 0..count {
             self.model.complete(&mut self.block[piece]);
             self.audit(piece);
         }
         let (context, detail) = (self.model.context(), self.detail);
         let pieces = self.block[..count].iter_mut();
-        for_each_piece(self.pool, &mut self.workers, pieces, |worker, expanded| {
-            worker.steps(expanded, visited, detail, context)
-        })
+        self.pool
+            .in_turn(&mut self.workers, pieces, |worker, expanded| {
+                worker.steps(expanded, visited, detail, context)
+            })
     }
 
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>> {
         let width = self.model.width;
         self.narrow(open);
         let (context, pieces) = (self.model.context(), self.block.iter().zip(fresh));
-        let kept = for_each_piece(
-            self.pool,
-            &mut self.workers,
-            pieces,
-            |worker, (from, fresh)| worker.keep(from, fresh, context),
-        );
+        let kept = self
+            .pool
+            .in_turn(&mut self.workers, pieces, |worker, (from, fresh)| {
+                worker.keep(from, fresh, context)
+            });
         let mut bits = Vec::with_capacity(kept.len());
         for (mut piece, missed) in kept {
             for (question, state) in missed {

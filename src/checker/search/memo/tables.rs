@@ -4,8 +4,10 @@
 //! values of others. The answers therefore form a decision tree. Each branch tests the part that was read next when the
 //! answer was computed.
 
+use std::cell::Cell;
+
 use crate::search::defects::{Defect, has};
-use crate::search::numbers::{NONE, Shards, prefetch};
+use crate::search::numbers::{NONE, Shards};
 
 /// The index of a decision tree.
 pub(crate) type Question = u32;
@@ -171,18 +173,16 @@ impl Tables {
                     len += 1;
                 }
             }
-            prefetch(
-                active[..len]
-                    .iter()
-                    .map(|it| self.children.of(it.key).touch(it.key)),
+            let (cells, mut left) = (Cell::from_mut(&mut active[..len]).as_slice_of_cells(), 0);
+            self.children.get_all(
+                cells,
+                |it| it.get().key,
+                |it, node| {
+                    answers[it.get().lookup as usize] = node;
+                    cells[left].set(it.get());
+                    left += usize::from((BRANCH..OPEN).contains(&node));
+                },
             );
-            let mut left = 0;
-            for at in 0..len {
-                let node = self.hashed_child(active[at].key);
-                answers[active[at].lookup as usize] = node;
-                active[left] = active[at];
-                left += usize::from((BRANCH..OPEN).contains(&node));
-            }
             active = &mut active[..left];
         }
     }
@@ -260,13 +260,11 @@ impl Tables {
     fn child(&self, branch: u32, value: u32) -> u32 {
         match self.arrays.get(branch as usize) {
             Some(array) if value < MAX_INDEX => array.get(value as usize).copied().unwrap_or(OPEN),
-            _ => self.hashed_child(key(branch, value)),
+            _ => {
+                let key = key(branch, value);
+                self.children.of(key).get(key)
+            }
         }
-    }
-
-    #[inline(always)]
-    fn hashed_child(&self, key: u64) -> u32 {
-        self.children.of(key).get(key)
     }
 
     pub(super) fn bytes(&self) -> usize {
