@@ -21,31 +21,18 @@ const SENDER_BITS: u32 = 13;
 /// The meaning of a question.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Query {
-    /// The moves of the node in this part.
+    /// The moves of this inbox and of its actor.
     Moves(usize),
     /// The crash of this actor, if it runs and another one may crash.
     Crash(usize),
-    /// The environment with this many more crashed actors.
+    /// The number of crashed actors after this change.
     Crashed(i32),
-    /// The node in this part, with these envelopes added to its inbox.
-    Post(usize, Rc<[u32]>),
+    /// This inbox without a removed envelope, and with some sent ones.
+    Post(usize, Option<u32>, Rc<[u32]>),
     /// The history after a received envelope and some sent ones.
     Record(Option<u32>, Rc<[u32]>),
     /// The values of these predicates, which read the same components.
     Predicates(u64),
-}
-
-/// The effect of an action, whatever else is in flight.
-struct Effect {
-    kind: u16,
-    label: u32,
-    rank: u16,
-    state: u32,
-    runtime: u32,
-    /// The envelopes that the actor sends to itself.
-    echoes: Vec<u32>,
-    /// The changes of other parts.
-    changes: Vec<(u8, Becomes)>,
 }
 
 struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
@@ -57,16 +44,12 @@ struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
     senders: Vec<Id>,
     queries: Vec<Query>,
     questions: HashMap<Query, Question>,
-    /// By the recipient's state and runtime, and the envelope.
-    deliveries: HashMap<(u32, u32, u32), Option<Rc<Effect>>>,
-    /// The effects of timeouts, random choices and recovery, by actor, state and runtime.
-    local: HashMap<(usize, u32, u32), Rc<[Effect]>>,
-    /// By actor, state and runtime.
-    crashes: HashMap<(usize, u32, u32), Option<Rc<Effect>>>,
-    /// Inboxes without the envelope at an index, and with the envelopes of a [`Query::Post`]. Many nodes share one.
-    taken: HashMap<(u32, u32), u32>,
-    posted: HashMap<(u32, Question), u32>,
-    changes: Vec<(u8, Becomes)>,
+    /// By the recipient's node and the envelope.
+    deliveries: HashMap<(u32, u32), Option<Entry>>,
+    /// By envelope.
+    drops: HashMap<u32, Entry>,
+    /// The timeouts, random choices and recovery of each actor and node.
+    local: HashMap<(usize, u32), Rc<[Entry]>>,
 }
 
 /// Returns the memoized form of a model, unless it has too many actors.
@@ -75,7 +58,11 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
     wanted: Wanted<'a, ActorModel<A, C, H>>,
     is_bounded: bool,
 ) -> Option<Tabling<'a>> {
-    let mut parts = Parts::new(model.init_states().pop()?, wanted.boundary.is_some());
+    let mut parts = Parts::new(
+        model.init_states().pop()?,
+        model.max_crashes > 0,
+        wanted.boundary.is_some(),
+    );
     let sources = parts.initial.network.iter_deliverable().map(|it| it.src);
     let mut senders = Vec::from_iter(sources.chain((0..parts.actors()).map(Id::from)));
     senders.sort();
@@ -89,7 +76,7 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
         machine.opaque |= u64::from(!matches!(condition, Condition::Partial(..))) << bit;
     }
     // The view of a node's state alone has the number `width + part`.
-    let states = (0..=parts.actors() as u8).map(|part| View::Class(part, part));
+    let states = (0..parts.actors() as u8).map(|part| View::Class(part, part));
     machine.tables.views = (0..parts.width as u8)
         .map(View::Part)
         .chain(states)
@@ -106,10 +93,7 @@ pub(super) fn memoize<'a, A: SearchableActor, C: 'static, H: SearchableHistory>(
         questions: HashMap::default(),
         deliveries: HashMap::default(),
         local: HashMap::default(),
-        crashes: HashMap::default(),
-        taken: HashMap::default(),
-        posted: HashMap::default(),
-        changes: Vec::new(),
+        drops: HashMap::default(),
     };
     let is_lossy = model.lossy_network == LossyNetwork::Yes;
     let actors = learner.parts.actors();
@@ -132,7 +116,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         })
     }
 
-    /// Returns a rank by which the actions of all nodes merge into the order of `ActorModel::actions`.
+    /// Returns a rank by which the actions of all actors merge into the order of `ActorModel::actions`.
     fn rank(&self, action: &Action<A>) -> u16 {
         let (kind, sender) = match action {
             ActorModelAction::Drop(Envelope { src, .. }) => (0, Some(src)),
@@ -146,15 +130,15 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         kind << SENDER_BITS | sender as u16
     }
 
-    /// Executes an action of an actor. Returns `None` if it is disabled.
-    fn effect(
+    /// Executes an action of an actor, and adds its move. Returns `None` if it is disabled.
+    fn execute(
         &mut self,
         actor: usize,
         node: Node,
         action: &Action<A>,
         received: Option<u32>,
         machine: &mut Machine,
-    ) -> Option<Effect> {
+    ) -> Option<Entry> {
         // This also names the kind of a disabled action, so that reports can say that it was never taken.
         let (kind, instance) = (self.wanted.classify)(action);
         let parts = &mut self.parts;
@@ -173,21 +157,24 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
                 .filter(|it| parts.recipient(*it) == part)
                 .collect::<Vec<_>>()
         };
-        let mut inboxes = Vec::from_iter((0..=parts.actors()).map(sent_to));
-        let mut effect = Effect {
-            kind,
-            label: machine.labels.label(instance),
+        let inboxes = Vec::from_iter((0..=parts.actors()).map(sent_to));
+        let next = Node {
             state: parts.states[actor].intern(reaction.state),
             runtime: parts.runtimes[actor].intern(reaction.runtime),
-            rank: self.rank(action),
-            echoes: std::mem::take(&mut inboxes[actor]),
-            changes: Vec::new(),
         };
-        let mut change = |part: usize, becomes| effect.changes.push((part as u8, becomes));
-        for (part, inbox) in inboxes.into_iter().enumerate() {
-            if !inbox.is_empty() {
-                let query = Query::Post(part, inbox.into());
-                change(part, Becomes::Answer(self.ask(query, machine)));
+        let mut changes = vec![(
+            actor as u8,
+            Becomes::Value(parts.node(actor, next, machine)),
+        )];
+        let mut change = |part: usize, becomes| changes.push((part as u8, becomes));
+        for (owner, inbox) in inboxes.into_iter().enumerate() {
+            let taken = received.filter(|_| owner == actor && self.parts.delivery_part.is_none());
+            if taken.is_some() || !inbox.is_empty() {
+                let query = Query::Post(owner, taken, inbox.into());
+                change(
+                    self.parts.actors() + owner,
+                    Becomes::Answer(self.ask(query, machine)),
+                );
             }
         }
         if let Some(part) = self.parts.history_part
@@ -199,153 +186,121 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         if let Some(part) = self.parts.delivery_part.filter(|_| received.is_some()) {
             change(part, Becomes::Value(self.parts.deliveries.intern(received)));
         }
-        if let ActorModelAction::Crash(_) | ActorModelAction::Recover(_) = action {
-            let more = if let ActorModelAction::Crash(_) = action {
-                1
-            } else {
-                -1
-            };
-            // A recovery may have posted to the environment.
+        let more = match action {
+            ActorModelAction::Crash(_) => Some(1),
+            ActorModelAction::Recover(_) => Some(-1),
+            _ => None,
+        };
+        if let Some((part, more)) = self.parts.crashes_part.zip(more) {
             change(
-                self.parts.actors(),
-                Becomes::Then(self.ask(Query::Crashed(more), machine)),
+                part,
+                Becomes::Answer(self.ask(Query::Crashed(more), machine)),
             );
         }
-        Some(effect)
+        let label = machine.labels.label(instance);
+        Some(self.add_move(action, (kind, label), &changes, machine))
+    }
+
+    fn add_move(
+        &self,
+        action: &Action<A>,
+        (kind, label): (u16, u32),
+        changes: &[(u8, Becomes)],
+        machine: &mut Machine,
+    ) -> Entry {
+        let rank = self.rank(action);
+        Entry::Move(machine.add_move(&Move {
+            kind,
+            label,
+            rank,
+            changes,
+            later: None,
+        }))
     }
 
     fn delivery(
         &mut self,
         actor: usize,
-        node: Node,
+        node: u32,
         envelope: u32,
         machine: &mut Machine,
-    ) -> Option<Rc<Effect>> {
-        let key = (node.state, node.runtime, envelope);
-        if let Some(known) = self.deliveries.get(&key) {
-            return known.clone();
+    ) -> Option<Entry> {
+        if let Some(known) = self.deliveries.get(&(node, envelope)) {
+            return *known;
         }
         let Envelope { src, dst, msg } = self.parts.envelopes[envelope].clone();
         let action = ActorModelAction::Deliver { src, dst, msg };
-        let effect = self.effect(actor, node, &action, Some(envelope), machine);
-        self.deliveries
-            .entry(key)
-            .or_insert(effect.map(Rc::new))
-            .clone()
+        let entry = self.execute(
+            actor,
+            self.parts.nodes[actor][node],
+            &action,
+            Some(envelope),
+            machine,
+        );
+        *self.deliveries.entry((node, envelope)).or_insert(entry)
     }
 
-    /// Returns the effects of an actor's timeouts and random choices, or of its recovery.
-    fn local_effects(&mut self, actor: usize, node: Node, machine: &mut Machine) -> Rc<[Effect]> {
-        let key = (actor, node.state, node.runtime);
-        if let Some(known) = self.local.get(&key) {
+    fn loss(&mut self, owner: usize, envelope: u32, machine: &mut Machine) -> Entry {
+        if let Some(known) = self.drops.get(&envelope) {
+            return *known;
+        }
+        let action = ActorModelAction::Drop(self.parts.envelopes[envelope].clone());
+        let question = self.ask(Query::Post(owner, Some(envelope), Rc::new([])), machine);
+        let change = (
+            (self.parts.actors() + owner) as u8,
+            Becomes::Answer(question),
+        );
+        let class = self.wanted.kind_and_label(&action, machine);
+        let entry = self.add_move(&action, class, &[change], machine);
+        *self.drops.entry(envelope).or_insert(entry)
+    }
+
+    /// Lists an actor's timeouts and random choices, or its recovery.
+    fn local_moves(&mut self, actor: usize, number: u32, machine: &mut Machine) -> Rc<[Entry]> {
+        if let Some(known) = self.local.get(&(actor, number)) {
             return Rc::clone(known);
         }
+        let node = self.parts.nodes[actor][number];
         let (id, runtime) = (Id::from(actor), &self.parts.runtimes[actor][node.runtime]);
         let mut actions = spontaneous_actions::<A>(id, runtime);
         actions.extend(runtime.is_crashed.then_some(ActorModelAction::Recover(id)));
-        let effects = actions
+        let moves = actions
             .iter()
-            .filter_map(|it| self.effect(actor, node, it, None, machine));
-        let effects = effects.collect();
-        Rc::clone(self.local.entry(key).or_insert(effects))
+            .filter_map(|it| self.execute(actor, node, it, None, machine));
+        let moves = moves.collect();
+        Rc::clone(self.local.entry((actor, number)).or_insert(moves))
     }
 
-    /// Lists the crash of a node.
-    fn crash(&mut self, actor: usize, node: Node, machine: &mut Machine) -> Option<Entry> {
-        let key = (actor, node.state, node.runtime);
-        if !self.crashes.contains_key(&key) {
-            let runs = !self.parts.runtimes[actor][node.runtime].is_crashed;
-            let action = runs.then_some(ActorModelAction::Crash(actor.into()));
-            let effect = action.and_then(|action| self.effect(actor, node, &action, None, machine));
-            self.crashes.insert(key, effect.map(Rc::new));
-        }
-        let effect = self.crashes[&key].clone()?;
-        Some(self.add_move(actor, node, &effect, None, machine))
+    /// Lists the crash of an actor.
+    fn crash(&mut self, actor: usize, number: u32, machine: &mut Machine) -> Option<Entry> {
+        let node = self.parts.nodes[actor][number];
+        let runs = !self.parts.runtimes[actor][node.runtime].is_crashed;
+        let action = runs.then_some(ActorModelAction::Crash(actor.into()))?;
+        self.execute(actor, node, &action, None, machine)
     }
 
-    /// Adds the move of an effect on a node, whose envelope at the index `taken` leaves the network.
-    fn add_move(
-        &mut self,
-        part: usize,
-        node: Node,
-        effect: &Effect,
-        taken: Option<usize>,
-        machine: &mut Machine,
-    ) -> Entry {
-        let (parts, mut inbox) = (&mut self.parts, node.inbox);
-        if let Some(index) = taken {
-            inbox = *self.taken.entry((inbox, index as u32)).or_insert_with(|| {
-                let old = &parts.inboxes[inbox];
-                parts
-                    .inboxes
-                    .intern([&old[..index], &old[index + 1..]].concat().into())
-            });
-        }
-        if !effect.echoes.is_empty() {
-            inbox = parts.inbox(parts.inboxes[inbox].to_vec(), &effect.echoes);
-        }
-        let (state, runtime) = (effect.state, effect.runtime);
-        let next = parts.node(
-            part,
-            Node {
-                state,
-                runtime,
-                inbox,
-            },
-            machine,
-        );
-        self.changes.clear();
-        self.changes.push((part as u8, Becomes::Value(next)));
-        self.changes.extend(&effect.changes);
-        Entry::Move(machine.add_move(&Move {
-            kind: effect.kind,
-            label: effect.label,
-            rank: effect.rank,
-            changes: &self.changes,
-            later: None,
-        }))
-    }
-
-    /// Lists the moves of a node.
-    fn moves(&mut self, part: usize, node: Node, machine: &mut Machine) -> Vec<Entry> {
-        let (inbox, mut moves) = (self.parts.inboxes[node.inbox].clone(), Vec::new());
-        let is_actor = part < self.parts.actors();
-        for (index, envelope) in inbox.iter().copied().enumerate() {
-            let link = |number| {
-                (
-                    self.parts.envelopes[number].src,
-                    self.parts.envelopes[number].dst,
-                )
-            };
+    /// Lists the moves of an inbox and of its actor, if it has one.
+    fn moves(&mut self, owner: usize, row: &[u32], machine: &mut Machine) -> Vec<Entry> {
+        let (number, mut moves) = (row[self.parts.actors() + owner], Vec::new());
+        let (is_actor, mut last) = (owner < self.parts.actors(), None);
+        for index in 0..self.parts.inboxes[owner][number].len() {
+            let envelope = self.parts.inboxes[owner][number][index];
+            let link = |it| (self.parts.envelopes[it].src, self.parts.envelopes[it].dst);
             let is_queued = |before| {
                 before == envelope || self.parts.is_ordered() && link(before) == link(envelope)
             };
-            if inbox[..index].last().copied().is_some_and(is_queued) {
+            if last.replace(envelope).is_some_and(is_queued) {
                 continue;
             }
             if self.model.lossy_network == LossyNetwork::Yes {
-                let action = ActorModelAction::Drop(self.parts.envelopes[envelope].clone());
-                let (kind, label) = self.wanted.kind_and_label(&action, machine);
-                let effect = Effect {
-                    kind,
-                    label,
-                    rank: self.rank(&action),
-                    state: node.state,
-                    runtime: node.runtime,
-                    echoes: Vec::new(),
-                    changes: Vec::new(),
-                };
-                moves.push(self.add_move(part, node, &effect, Some(index), machine));
+                moves.push(self.loss(owner, envelope, machine));
             }
-            if is_actor && let Some(effect) = self.delivery(part, node, envelope, machine) {
-                let taken = self.parts.delivery_part.is_none().then_some(index);
-                moves.push(self.add_move(part, node, &effect, taken, machine));
+            if is_actor {
+                moves.extend(self.delivery(owner, row[owner], envelope, machine));
             }
         }
         if is_actor {
-            for effect in self.local_effects(part, node, machine).iter() {
-                moves.push(self.add_move(part, node, effect, None, machine));
-            }
+            moves.extend(&*self.local_moves(owner, row[owner], machine));
         }
         moves
     }
@@ -403,39 +358,41 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
     }
 
     fn learn(&mut self, Missing { question, row }: &Missing, machine: &mut Machine) {
-        let environment = self.parts.actors();
-        let node = |learner: &Self, part: usize| learner.parts.nodes[part][row[part]];
+        let actors = self.parts.actors();
+        let crashes = || self.parts.crashes_part.expect("actors may crash");
         let (answer, part) = match self.queries[*question as usize].clone() {
-            Query::Moves(part) => {
-                let moves = self.moves(part, node(self, part), machine);
-                (machine.add_list(&moves), part)
+            Query::Moves(owner) => {
+                let moves = self.moves(owner, row, machine);
+                let (list, views) = (
+                    machine.add_list(&moves),
+                    [owner as u8, (actors + owner) as u8],
+                );
+                return machine.tables.learn(
+                    *question,
+                    row,
+                    &views[usize::from(owner == actors)..],
+                    list,
+                );
             }
             Query::Crash(actor) => {
-                let may_crash = (node(self, environment).state as usize) < self.model.max_crashes;
-                let crash = may_crash.then(|| self.crash(actor, node(self, actor), machine));
+                let views = [crashes() as u8, actor as u8];
+                let may_crash = (row[crashes()] as usize) < self.model.max_crashes;
+                let crash = may_crash.then(|| self.crash(actor, row[actor], machine));
                 let list = machine.add_list(crash.flatten().as_slice());
-                let views = [self.parts.width + environment, actor].map(|view| view as u8);
-                return (machine.tables).learn(
+                return machine.tables.learn(
                     *question,
                     row,
                     &views[..1 + usize::from(may_crash)],
                     list,
                 );
             }
-            Query::Crashed(more) => {
-                let mut next = node(self, environment);
-                next.state = next.state.wrapping_add_signed(more);
-                (self.parts.node(environment, next, machine), environment)
-            }
-            Query::Post(part, sent) => {
-                let mut next = node(self, part);
-                let parts = &mut self.parts;
-                let post = || parts.inbox(parts.inboxes[next.inbox].to_vec(), &sent);
-                next.inbox = *self
-                    .posted
-                    .entry((next.inbox, *question))
-                    .or_insert_with(post);
-                (self.parts.node(part, next, machine), part)
+            Query::Crashed(more) => (row[crashes()].wrapping_add_signed(more), crashes()),
+            Query::Post(owner, taken, sent) => {
+                let mut inbox = self.parts.inboxes[owner][row[actors + owner]].to_vec();
+                if let Some(index) = inbox.iter().position(|it| Some(*it) == taken) {
+                    inbox.remove(index);
+                }
+                (self.parts.inbox(owner, inbox, &sent), actors + owner)
             }
             Query::Record(received, sent) => {
                 let part = self.parts.history_part.expect("only a history is recorded");

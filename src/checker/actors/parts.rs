@@ -1,7 +1,7 @@
 //! The interned parts of the states of an actor system.
 //!
-//! A row has one [`Node`] for each actor and one for the environment. The history follows unless it is zero-sized, and
-//! then the last delivery if the network duplicates.
+//! A row has one [`Node`] for each actor, and then one inbox for each. A last inbox has the messages to unknown ids. The
+//! number of crashed actors, the history and the last delivery follow if they can change.
 
 use std::any::Any;
 use std::hash::Hash;
@@ -14,14 +14,11 @@ use super::scratch::Scratch;
 use super::{SearchableActor, SearchableHistory};
 use crate::search::memo::{Contents, Decoder, Interner, Machine};
 
-/// An actor with the messages in flight to it.
-///
-/// The environment's `state` is the number of crashed actors, and its inbox has the messages to unknown ids.
+/// An actor without the messages in flight to it.
 #[derive(Clone, Copy, PartialEq, Hash)]
 pub(super) struct Node {
     pub(super) state: u32,
     pub(super) runtime: u32,
-    pub(super) inbox: u32,
 }
 
 pub(super) struct Parts<A: SearchableActor, H> {
@@ -32,10 +29,11 @@ pub(super) struct Parts<A: SearchableActor, H> {
     pub(super) runtimes: Vec<Interner<RuntimeOf<A>>>,
     pub(super) envelopes: Interner<Envelope<A::Msg>>,
     /// Envelopes sorted by link, and within a link by message or, on an ordered network, by age.
-    pub(super) inboxes: Interner<Box<[u32]>>,
+    pub(super) inboxes: Vec<Interner<Box<[u32]>>>,
     pub(super) histories: Interner<H>,
     /// The values of the last delivery.
     pub(super) deliveries: Interner<Option<u32>>,
+    pub(super) crashes_part: Option<usize>,
     pub(super) history_part: Option<usize>,
     pub(super) delivery_part: Option<usize>,
     pub(super) width: usize,
@@ -44,30 +42,35 @@ pub(super) struct Parts<A: SearchableActor, H> {
 }
 
 impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
-    pub(super) fn new(initial: ActorModelState<A, H>, has_partial_boundary: bool) -> Self {
+    pub(super) fn new(
+        initial: ActorModelState<A, H>,
+        may_crash: bool,
+        has_partial_boundary: bool,
+    ) -> Self {
         let actors = initial.actor_states.len();
-        let mut width = actors + 1;
+        let mut width = 2 * actors + 1;
         let mut add_part = |is_needed: bool| {
             width += usize::from(is_needed);
             is_needed.then_some(width - 1)
         };
         Parts {
+            crashes_part: add_part(may_crash),
             history_part: add_part(size_of::<H>() > 0),
             delivery_part: add_part(matches!(initial.network, Network::UnorderedDuplicating(..))),
             width,
             has_partial_boundary,
             initial,
-            nodes: (0..=actors).map(|_| Interner::default()).collect(),
+            nodes: (0..actors).map(|_| Interner::default()).collect(),
             states: (0..actors).map(|_| Interner::default()).collect(),
             runtimes: (0..actors).map(|_| Interner::default()).collect(),
             envelopes: Interner::default(),
-            inboxes: Interner::default(),
+            inboxes: (0..=actors).map(|_| Interner::default()).collect(),
             histories: Interner::default(),
             deliveries: Interner::default(),
         }
     }
 
-    /// Returns the number of actors, which is also the part of the environment.
+    /// Returns the number of actors.
     pub(super) fn actors(&self) -> usize {
         self.states.len()
     }
@@ -76,7 +79,7 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         matches!(self.initial.network, Network::Ordered(_))
     }
 
-    /// Returns the part whose inbox takes an envelope.
+    /// Returns the index of the inbox that takes an envelope.
     pub(super) fn recipient(&self, envelope: u32) -> usize {
         usize::from(self.envelopes[envelope].dst).min(self.actors())
     }
@@ -89,7 +92,7 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
     }
 
     /// Adds envelopes to an inbox, and interns it.
-    pub(super) fn inbox(&mut self, mut inbox: Vec<u32>, sent: &[u32]) -> u32 {
+    pub(super) fn inbox(&mut self, owner: usize, mut inbox: Vec<u32>, sent: &[u32]) -> u32 {
         for number in sent {
             if self.delivery_part.is_some() && inbox.contains(number) {
                 continue;
@@ -104,7 +107,7 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
             });
             inbox.insert(place, *number);
         }
-        self.inboxes.intern(inbox.into())
+        self.inboxes[owner].intern(inbox.into())
     }
 
     /// Interns the initial state. It must come first, so that its row has only zeros.
@@ -119,16 +122,14 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         for part in 0..=self.actors() {
             let mut own = envelopes.clone();
             own.retain(|envelope| self.recipient(*envelope) == part);
-            let mut node = Node {
-                state: 0,
-                runtime: 0,
-                inbox: self.inbox(Vec::new(), &own),
-            };
+            self.inbox(part, Vec::new(), &own);
             if let Some(actor) = state.actor_states.get(part) {
-                node.state = self.states[part].intern(Arc::clone(actor));
-                node.runtime = self.runtimes[part].intern(runtime_of(&state, part));
+                let node = Node {
+                    state: self.states[part].intern(Arc::clone(actor)),
+                    runtime: self.runtimes[part].intern(runtime_of(&state, part)),
+                };
+                self.node(part, node, machine);
             }
-            self.node(part, node, machine);
         }
         self.histories.intern(state.history);
         self.deliveries.intern(last);
@@ -174,14 +175,19 @@ impl<A: SearchableActor, H: SearchableHistory> Decoder for Parts<A, H> {
 
     fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents)) {
         let envelope = |number: &u32| &self.envelopes[*number];
-        if let Some(node) = self.nodes.get(part).and_then(|nodes| nodes.get(value)) {
-            let inbox = Vec::from_iter(self.inboxes[node.inbox].iter().map(envelope));
-            match self.states.get(part).zip(self.runtimes.get(part)) {
-                Some((states, runtimes)) => {
-                    visit(&(&states[node.state], inbox, &runtimes[node.runtime]));
-                }
-                None => visit(&(node.state, inbox)),
+        if let Some(nodes) = self.nodes.get(part) {
+            if let Some(node) = nodes.get(value) {
+                visit(&(
+                    &self.states[part][node.state],
+                    &self.runtimes[part][node.runtime],
+                ));
             }
+        } else if let Some(inboxes) = self.inboxes.get(part - self.actors()) {
+            if let Some(inbox) = inboxes.get(value) {
+                visit(&Vec::from_iter(inbox.iter().map(envelope)));
+            }
+        } else if Some(part) == self.crashes_part && value as usize <= self.actors() {
+            visit(&value);
         } else if Some(part) == self.history_part {
             self.histories.get(value).iter().for_each(|it| visit(it));
         } else if Some(part) == self.delivery_part

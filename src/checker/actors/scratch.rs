@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use stateright::actor::{ActorModelState, Envelope, Network, Timers};
 
-use super::parts::{Node, Parts};
+use super::parts::Parts;
 use super::{SearchableActor, SearchableHistory};
 use crate::search::memo::Interner;
 
@@ -18,9 +18,9 @@ pub(super) struct Scratch<A: SearchableActor, H> {
     state: ActorModelState<A, H>,
     /// The row of the initial state has only zeros.
     row: Vec<u32>,
-    nodes: Vec<Node>,
     states: Vec<Copies<Arc<A::State>>>,
     timers: Vec<Copies<Timers<A::Timer>>>,
+    storages: Vec<Copies<Option<A::Storage>>>,
     histories: Copies<H>,
 }
 
@@ -61,9 +61,9 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
         Scratch {
             state: parts.initial.clone(),
             row: vec![0; parts.width],
-            nodes: parts.nodes.iter().map(|nodes| nodes[0]).collect(),
             states: parts.states.iter().map(|_| Copies::new()).collect(),
             timers: parts.states.iter().map(|_| Copies::new()).collect(),
+            storages: parts.states.iter().map(|_| Copies::new()).collect(),
             histories: Copies::new(),
         }
     }
@@ -77,21 +77,29 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
     /// Returns the state of a row.
     pub(super) fn load(&mut self, parts: &Parts<A, H>, row: &[u32]) -> &ActorModelState<A, H> {
         for (part, nodes) in parts.nodes.iter().enumerate() {
-            if std::mem::replace(&mut self.row[part], row[part]) == row[part] {
-                continue;
-            }
-            let new = nodes[row[part]];
-            let old = std::mem::replace(&mut self.nodes[part], new);
-            if old.inbox != new.inbox {
-                let [old, new] = [old, new].map(|node| &*parts.inboxes[node.inbox]);
-                patch(&mut self.state.network, old, new, &parts.envelopes);
-            }
-            if part < parts.actors() && old.runtime != new.runtime {
+            let [old, new] =
+                [std::mem::replace(&mut self.row[part], row[part]), row[part]].map(|it| nodes[it]);
+            if old.runtime != new.runtime {
                 let (state, runtime) = (&mut self.state, &parts.runtimes[part][new.runtime]);
                 self.timers[part].assign(&mut state.timers_set[part], new.runtime, &runtime.timers);
                 state.crashed[part] = runtime.is_crashed;
                 state.random_choices[part].clone_from(&runtime.choices);
-                state.actor_storages[part].clone_from(&runtime.storage);
+                self.storages[part].assign(
+                    &mut state.actor_storages[part],
+                    new.runtime,
+                    &runtime.storage,
+                );
+            }
+        }
+        for (part, inboxes) in (parts.actors()..).zip(&parts.inboxes) {
+            let (old, new) = (std::mem::replace(&mut self.row[part], row[part]), row[part]);
+            if old != new {
+                patch(
+                    &mut self.state.network,
+                    &inboxes[old],
+                    &inboxes[new],
+                    &parts.envelopes,
+                );
             }
         }
         if let (Network::UnorderedDuplicating(_, last), Some(part)) =
@@ -152,16 +160,21 @@ fn patch<M: Clone + Eq + Hash>(
         Network::Ordered(links) => {
             let link = |number: &u32| (envelopes[*number].src, envelopes[*number].dst);
             let queues = |inbox| <[u32]>::chunk_by(inbox, move |a, b| link(a) == link(b));
-            for queue in
-                queues(old).filter(|queue| !new.iter().any(|it| link(it) == link(&queue[0])))
-            {
-                links.remove(&link(&queue[0]));
+            let mut old = queues(old).peekable();
+            for queue in queues(new) {
+                let own = link(&queue[0]);
+                while let Some(gone) = old.next_if(|it| link(&it[0]) < own) {
+                    links.remove(&link(&gone[0]));
+                }
+                let before = old.next_if(|it| link(&it[0]) == own).unwrap_or_default();
+                let kept = before.iter().zip(queue).take_while(|(a, b)| a == b).count();
+                if kept < before.len().max(queue.len()) {
+                    let messages = links.entry(own).or_default();
+                    messages.truncate(kept);
+                    messages.extend(queue[kept..].iter().map(|it| envelopes[*it].msg.clone()));
+                }
             }
-            for queue in queues(new).filter(|queue| queues(old).all(|other| other != *queue)) {
-                let messages = links.entry(link(&queue[0])).or_default();
-                messages.clear();
-                messages.extend(queue.iter().map(|number| envelopes[*number].msg.clone()));
-            }
+            old.for_each(|gone| _ = links.remove(&link(&gone[0])));
         }
     }
 }

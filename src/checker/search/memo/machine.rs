@@ -105,6 +105,8 @@ pub(crate) struct Machine {
     /// Moves and lists in one arena, so that a list is near the moves that were learned for it. A list is its length and
     /// its entries. A move is its rank and kind, label, later list and number of changes, and two words for each change.
     code: Vec<u32>,
+    /// Most lists are empty, and sharing one keeps it in the cache.
+    empty_list: Option<u32>,
     groups: Vec<Group>,
     values: Vec<u64>,
 }
@@ -128,11 +130,16 @@ impl Machine {
 
     /// Returns the answer that stands for a list.
     pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
+        if let ([], Some(empty)) = (list, self.empty_list) {
+            return empty;
+        }
         let entries = list.iter().map(|entry| match entry {
             Entry::Move(step) => *step,
             Entry::List(question) => LIST | question,
         });
-        self.append([list.len() as u32].into_iter().chain(entries))
+        let answer = self.append([list.len() as u32].into_iter().chain(entries));
+        self.empty_list = self.empty_list.or(list.is_empty().then_some(answer));
+        answer
     }
 
     fn append(&mut self, words: impl Iterator<Item = u32>) -> u32 {
