@@ -93,38 +93,32 @@ impl Numbers {
     /// Returns the number of a key, which is `number` if it had none. `full` is the maximum load in percent.
     #[inline]
     pub(crate) fn get_or_insert(&mut self, key: u64, number: u32, full: usize) -> u32 {
-        let known = self.get(key);
-        if known != NONE {
-            return known;
-        }
-        self.insert(key, number, full);
-        number
-    }
-
-    /// Adds a key that has no number.
-    #[inline]
-    pub(crate) fn insert(&mut self, key: u64, number: u32, full: usize) {
-        self.len += 1;
-        if self.len * 100 > self.buckets * SLOTS * full {
+        if (self.len + 1) * 100 > self.buckets * SLOTS * full {
             self.grow();
         }
-        self.place(key, number);
+        let known = self.place(key, number, |bucket| bucket.get(key));
+        self.len += usize::from(known == NONE);
+        if known == NONE { number } else { known }
     }
 
+    /// Puts a key into the first bucket with room, unless `find` returns its number on the way. Returns that, or [`NONE`].
     #[inline(always)]
-    fn place(&mut self, key: u64, number: u32) {
+    fn place(&mut self, key: u64, number: u32, find: impl Fn(&Bucket) -> u32) -> u32 {
         let mut at = self.home(key);
-        let bucket = loop {
+        loop {
             let bucket = &mut self.pages[at / PAGE][at % PAGE];
-            if usize::from(bucket.len) < SLOTS {
-                break bucket;
+            let (known, slot) = (find(bucket), usize::from(bucket.len));
+            if known != NONE {
+                return known;
+            }
+            if slot < SLOTS {
+                (bucket.keys[slot], bucket.numbers[slot]) = (key, number);
+                bucket.len += 1;
+                return NONE;
             }
             bucket.overflow |= overflow_bit(key);
             at = self.after(at);
-        };
-        let slot = usize::from(bucket.len);
-        (bucket.keys[slot], bucket.numbers[slot]) = (key, number);
-        bucket.len += 1;
+        }
     }
 
     #[cold]
@@ -135,7 +129,7 @@ impl Numbers {
         let pages = vec![vec![Bucket::EMPTY; page].into(); self.buckets / page];
         for bucket in std::mem::replace(&mut self.pages, pages).iter().flatten() {
             for slot in 0..usize::from(bucket.len) {
-                self.place(bucket.keys[slot], bucket.numbers[slot]);
+                self.place(bucket.keys[slot], bucket.numbers[slot], |_| NONE);
             }
         }
     }

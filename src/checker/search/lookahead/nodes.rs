@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use foldhash::HashMap;
 
-use crate::search::numbers::{NONE, SHARDS, Shards, prefetch};
+use crate::search::numbers::{SHARDS, Shards, prefetch};
 use crate::search::pool::ThreadPool;
 use crate::search::visited::FULL;
 
@@ -36,17 +36,14 @@ impl Nodes {
         }
     }
 
-    pub(super) fn fetch(&self, fingerprints: impl Iterator<Item = u64>) {
-        prefetch(fingerprints.map(|key| self.settled.of(key).touch(key)));
+    /// Returns the nodes of earlier turns.
+    pub(super) fn settled(&self) -> &Shards {
+        &self.settled
     }
 
-    /// Returns the node of a fingerprint, and whether it is new. A new one comes from `reserved`.
+    /// Returns the node of a fingerprint that is not settled, and whether it is new. A new one comes from `reserved`.
     #[inline]
     pub(super) fn insert(&self, fingerprint: u64, reserved: &mut Range<u32>) -> (u32, bool) {
-        let node = self.settled.of(fingerprint).get(fingerprint);
-        if node != NONE {
-            return (node, false);
-        }
         if reserved.start == reserved.end {
             let first = self.unreserved.fetch_add(RESERVED, Ordering::Relaxed);
             let end = first.checked_add(RESERVED);
@@ -81,7 +78,7 @@ impl Nodes {
                 prefetch(added.keys().map(|key| settled.touch(*key)));
                 added
                     .drain()
-                    .for_each(|(key, node)| settled.insert(key, node, FULL));
+                    .for_each(|(key, node)| _ = settled.get_or_insert(key, node, FULL));
             }
         });
     }

@@ -72,19 +72,21 @@ impl Recorder {
             self.unknown[count] = step;
             count += usize::from((recent != *fingerprint) | (node == NONE));
         }
-        let unknown = self.unknown[..count]
-            .iter()
-            .map(|step| (*step, self.fingerprints[*step]));
-        nodes.fetch(unknown.clone().map(|(_, fingerprint)| fingerprint));
         new.clear();
         new.resize(self.fingerprints.len(), NONE);
-        for (step, fingerprint) in unknown {
-            let (node, is_new) = nodes.insert(fingerprint, &mut self.reserved);
-            self.recent[slot(fingerprint)] = (fingerprint, node);
-            self.targets[step] = node;
-            self.found += usize::from(is_new);
-            new[step] = if is_new { node } else { NONE };
-        }
+        let fingerprint = |step: &usize| self.fingerprints[*step];
+        nodes
+            .settled()
+            .get_all(&self.unknown[..count], fingerprint, |step, settled| {
+                let (node, is_new) = match settled {
+                    NONE => nodes.insert(fingerprint(step), &mut self.reserved),
+                    node => (node, false),
+                };
+                self.recent[slot(fingerprint(step))] = (fingerprint(step), node);
+                self.targets[*step] = node;
+                self.found += usize::from(is_new);
+                new[*step] = if is_new { node } else { NONE };
+            });
         self.fingerprints.clear();
     }
 
