@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail there")]
 
+mod outgrown;
 mod spin;
 
 use std::fmt::Debug;

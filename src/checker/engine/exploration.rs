@@ -6,6 +6,8 @@ use crate::model::Description;
 use crate::search::backend::{Backend, SearchError};
 use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{Identity, Reloading};
+#[cfg(feature = "distributed")]
+use crate::search::distributed;
 use crate::search::frontier::Detail;
 use crate::search::limits::{Notice, Stop};
 use crate::search::liveness::Answer;
@@ -66,8 +68,7 @@ impl Exploration<'_> {
     /// Memoization tables cannot spill. If they outgrow the memory, the search starts again without them.
     fn while_tables_fit(&self, rows: ReloadedRows<'_>, backend: &Backend) -> Searched {
         let (setting, fallback) = (self.setting, backend.below(UNMEMOIZED));
-        let has_begun = |disk: &disk::Disk| disk.has_begun(&identity(self.model, self.job));
-        if backend.any(fallback.disk().is_some_and(has_begun))? {
+        if self.has_begun(&fallback)? {
             return self.unmemoized(&fallback);
         }
         // The allocator may not return the tables' memory, so the second search needs some room beside them.
@@ -77,7 +78,7 @@ impl Exploration<'_> {
         let (answers, mut first) = result?;
         let stops = answers.iter().filter_map(|it| it.as_ref().err());
         let is_short = stops.chain(&first.stop).any(|stop| *stop == Stop::Memory);
-        if !(is_short && backend.any(needs_reserve)?) {
+        if !backend.any(is_short && needs_reserve)? {
             return Ok((answers, first));
         }
         first.edges = None;
@@ -91,6 +92,19 @@ impl Exploration<'_> {
         }
         second.notices = first.notices;
         Ok((answers, second))
+    }
+
+    /// Returns whether the backend has a checkpoint of this search.
+    fn has_begun(&self, backend: &Backend) -> Result<bool, SearchError> {
+        let identity = identity(self.model, self.job);
+        match backend {
+            Backend::Memory => Ok(false),
+            Backend::Disk(disk) => Ok(disk.has_begun(&identity)),
+            #[cfg(feature = "distributed")]
+            Backend::Distributed(process) => {
+                distributed::has_begun(process, self.setting, &identity)
+            }
+        }
     }
 
     fn run(
@@ -117,9 +131,8 @@ impl Exploration<'_> {
             }
             #[cfg(feature = "distributed")]
             Backend::Distributed(process) => {
-                use crate::search::distributed::search;
                 let (states, identity) = (&mut *states, identity(model, job));
-                return search(
+                return distributed::search(
                     states,
                     &mut *signer(),
                     setting,

@@ -25,15 +25,6 @@ impl Backend {
         Ok(condition)
     }
 
-    pub(crate) fn disk(&self) -> Option<&Disk> {
-        match self {
-            Backend::Memory => None,
-            Backend::Disk(disk) => Some(disk),
-            #[cfg(feature = "distributed")]
-            Backend::Distributed(process) => process.disk.as_ref(),
-        }
-    }
-
     /// Returns whether fingerprints are used outside this search: by other processes, or through a checkpoint.
     pub(crate) fn shares_fingerprints(&self) -> bool {
         match self {

@@ -26,6 +26,14 @@ pub(crate) fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| attribute(part, panic))
 }
 
+/// Returns the result of `call`, or the error behind a panic that the model caused. Other panics continue.
+pub(crate) fn catch_mistake<T>(call: impl FnOnce() -> T) -> Result<T, SearchError> {
+    let error = |panic: Box<dyn Any + Send>| {
+        SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic))
+    };
+    catch_unwind(AssertUnwindSafe(call)).map_err(error)
+}
+
 fn attribute(part: &str, panic: Box<dyn Any + Send>) -> ! {
     resume_unwind(match SearchError::of_panic(&*panic) {
         Some(_) => panic,

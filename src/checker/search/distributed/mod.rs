@@ -41,7 +41,7 @@ pub struct Process {
     dataflow: Arc<Mutex<Dataflow>>,
     /// How many workers share the memory of this operating system process.
     local_workers: usize,
-    pub(super) disk: Option<Disk>,
+    disk: Option<Disk>,
 }
 
 impl Process {
@@ -183,6 +183,22 @@ impl Process {
     fn home(&self, state: u32) -> usize {
         (state % self.count as u32) as usize
     }
+}
+
+/// Returns whether any process has begun this search in its checkpoint.
+pub(crate) fn has_begun(
+    process: &Process,
+    setting: &Setting<'_>,
+    identity: &Identity,
+) -> Result<bool, SearchError> {
+    let Some(disk) = process.disk.as_ref().filter(|disk| disk.is_checkpoint()) else {
+        return Ok(false);
+    };
+    process.attend(|| {
+        // This exchange must come first, so that a process with another search gets a clear error.
+        search::agree_on_search(process, setting, identity)?;
+        process.any(disk.has_begun(identity))
+    })
 }
 
 /// Covers the space, and answers the questions about liveness.

@@ -80,7 +80,7 @@ pub(super) fn explore(
     Ok(search.explored)
 }
 
-fn agree_on_search(
+pub(super) fn agree_on_search(
     process: &Process,
     setting: &Setting<'_>,
     identity: &Identity,
