@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use stateright::actor::{
@@ -149,7 +150,7 @@ fn is_rare(model: &System, state: &SystemState) -> bool {
     draw((model.cfg, state), 600) == 0
 }
 
-fn phases(states: &[std::sync::Arc<Local>]) -> Vec<u8> {
+fn phases(states: &[Arc<Local>]) -> Vec<u8> {
     states.iter().map(|state| state.phase).collect()
 }
 
@@ -345,6 +346,34 @@ fn symmetry_gives_the_counts_of_the_unmemoized_search() {
     assert!(reduced > 0);
 }
 
+#[test]
+fn declared_boundary_replaces_the_models_own() {
+    fn is_within(states: &[Arc<Local>], history: u8) -> bool {
+        draw((phases(states), history), 5) != 0
+    }
+    let mut cut = 0;
+    // Without crashes, the fuel bounds the space.
+    for seed in (0..soak(30, 1200)).filter(|seed| seed / 6 % 2 == 0) {
+        let bounded = system(seed).within_boundary(|_, it| is_within(&it.actor_states, it.history));
+        let unbounded = system(seed).within_boundary(|_, _| true);
+        let [Some(bounded), Some(unbounded)] = [bounded, unbounded].map(|it| reference(&it, 1200))
+        else {
+            continue;
+        };
+        println!("seed {seed}");
+        for check in [Check::new, Check::actors] {
+            let check =
+                || with_properties(check(system(seed).within_boundary(|_, _| false)), false);
+            let declared =
+                || check().actors_boundary(|_, states, history| is_within(states, *history));
+            assert_eq!(counts(&declared().run()), bounded);
+            assert_eq!(counts(&check().unbounded().run()), unbounded);
+        }
+        cut += usize::from(bounded.0 < unbounded.0);
+    }
+    assert!(cut > 0);
+}
+
 /// The first actor sends two equal pings, each on a timeout. The second counts them.
 struct Pinger(&'static AtomicUsize);
 
@@ -403,6 +432,29 @@ fn handlers_and_declared_predicates_are_memoized_on_disk_too() {
             );
         }
     }
+}
+
+#[test]
+fn opaque_property_is_evaluated_about_once_for_each_state_within_the_boundary() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    static EVALUATED: AtomicUsize = AtomicUsize::new(0);
+    let model = pingers(6, &CALLS).within_boundary(|_, it| it.network.len() <= 5);
+    let is_within = |_: &_, state: &ActorModelState<Pinger>| {
+        EVALUATED.fetch_add(1, Ordering::Relaxed);
+        state.network.len() <= 5
+    };
+    let checked = Check::actors(model).always("within", is_within).run();
+    checked.assert_holds();
+    // A row that the cache has just evicted is evaluated again.
+    let (calls, states) = (EVALUATED.load(Ordering::Relaxed), checked.states());
+    assert!((states..states + states / 10).contains(&calls), "{calls}");
+}
+
+#[test]
+fn graph_ends_at_the_declared_boundary() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let check = Check::actors(pingers(1, &CALLS)).actors_boundary(|_, counts, ()| *counts[0] < 2);
+    assert_eq!(check.graph().node_count(), 3);
 }
 
 #[test]

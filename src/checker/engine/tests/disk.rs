@@ -4,11 +4,15 @@ use std::cell::RefCell;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+
+use stateright::Model;
 
 use super::line::Line;
 use super::two_phase::of_managers;
 use super::{gossip, run, run_variant, stable, threads};
+use crate::Check;
 use crate::checker::{
     Checkable, Disk, Job, Judgement, Limits, Notice, Observer, Outcome, Progress, SearchError,
     Stop, check_on_disk,
@@ -51,6 +55,54 @@ fn the_result_is_that_of_memory_however_often_it_spills() {
     assert_same(&of_managers(4));
     assert_same(&gossip::fair());
     assert_same(&Line::to(300));
+}
+
+/// A complete ternary tree. Its steps are the last ones of `.0` actions; the others are disabled.
+struct Sparse(u32, &'static AtomicUsize);
+
+impl Model for Sparse {
+    type State = Vec<u32>;
+    type Action = u32;
+
+    fn init_states(&self) -> Vec<Vec<u32>> {
+        vec![Vec::new()]
+    }
+
+    fn actions(&self, _: &Vec<u32>, actions: &mut Vec<u32>) {
+        actions.extend(0..self.0);
+    }
+
+    fn next_state(&self, path: &Vec<u32>, action: u32) -> Option<Vec<u32>> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        (action + 3 >= self.0 && path.len() < 7).then(|| [&path[..], &[action]].concat())
+    }
+}
+
+#[test]
+fn replay_takes_only_the_actions_that_lead_to_a_state() {
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    // Of the second model's three positions, only the first fits into a byte.
+    for (actions, max_percent) in [(60, 110), (257, 200)] {
+        let check = || {
+            let check = Check::new(Sparse(actions, &CALLS)).memory(usize::MAX >> 24);
+            check.always("short", |_, path| path.len() < 7 || path[0] == path[6])
+        };
+        let expected = check().run();
+        let in_memory = CALLS.swap(0, Ordering::Relaxed);
+        let found = check()
+            .run_on_disk(&Disk::temporary().spill_at(20))
+            .unwrap();
+        let on_disk = CALLS.swap(0, Ordering::Relaxed);
+        assert_eq!(found.states(), 3280);
+        assert_eq!(
+            found.path("short").unwrap().steps,
+            expected.path("short").unwrap().steps
+        );
+        assert!(
+            on_disk * 100 < in_memory * max_percent,
+            "{on_disk} against {in_memory}"
+        );
+    }
 }
 
 #[test]
