@@ -132,12 +132,13 @@ fn random_bounds(random: &mut ChaCha8Rng) -> Bounds {
 
 #[test]
 fn reductions_preserve_verdicts_on_random_types() {
-    let (count, mut violated) = (soak(60, 10_000), 0);
+    let (count, mut violated) = (soak(100, 10_000), 0);
     for seed in 0..count {
         let bounds = random_bounds(&mut ChaCha8Rng::seed_from_u64(seed));
         let context = format!("seed {seed}: {bounds:?}");
         let harmless = model(seed, u64::MAX, bounds);
-        _ = Check::new(harmless.clone()).run();
+        // A limit keeps the search breadth first, so the count does not depend on how far it looks ahead.
+        _ = Check::new(harmless.clone()).max_states(usize::MAX).run();
         let histories = harmless
             .reactions
             .load(std::sync::atomic::Ordering::Relaxed);
@@ -159,7 +160,7 @@ fn reductions_preserve_verdicts_on_random_types() {
         assert_eq!(is_violated, diverges(first, bounds), "{context}\n{reduced}");
         violated += u64::from(is_violated);
     }
-    assert!((count / 8..count * 7 / 8).contains(&violated), "{violated}");
+    assert!((count / 4..count * 3 / 4).contains(&violated), "{violated}");
 }
 
 type Operations = BTreeSet<char>;
