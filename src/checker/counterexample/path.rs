@@ -56,8 +56,7 @@ impl Path {
             .zip(self.states.into_iter().skip(1))
         {
             let declared = model.model.declared().zip(action.value());
-            let mut parts = declared.map_or_else(Vec::new, |(model, value)| model.split(value));
-            parts.retain(|part| !action.value().is_some_and(|whole| whole.equals(&**part)));
+            let parts = declared.map_or_else(Vec::new, |(model, value)| model.split(value));
             if parts.is_empty() {
                 path.push(action, next);
             }

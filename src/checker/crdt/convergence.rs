@@ -1,7 +1,6 @@
 //! The builder for a check of a replicated type.
 
-use std::any::{Any, type_name};
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,8 @@ use super::{Replicated, Violation};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::engine::check::Check;
-use crate::search::backend::SearchError;
+use crate::model::short_type_name;
+use crate::search::invalid::catch_mistake;
 
 /// A check that a [`Replicated`] type converges, does not panic, and satisfies its specifications.
 ///
@@ -34,9 +34,8 @@ impl<R: Replicated + 'static> Convergence<R> {
     /// Creates a check of 3 replicas under causal delivery. `new` constructs the replica with an index from 0.
     #[must_use]
     pub fn new(new: impl Fn(usize) -> R + Send + Sync + 'static) -> Self {
-        let name = type_name::<R>().split('<').next().unwrap_or_default();
         Convergence {
-            name: name.rsplit("::").next().unwrap_or(name).to_owned(),
+            name: short_type_name::<R>(),
             callbacks: Callbacks {
                 new: Arc::new(new),
                 state: None,
@@ -245,10 +244,7 @@ impl<R: Replicated + 'static> Convergence<R> {
     pub fn replay(&self, schedule: &Schedule) -> Result<(), Violation> {
         let mut model = self.model();
         model.bounds.operations = (self.plan.operations).unwrap_or(model.bounds.max_operations());
-        catch_unwind(AssertUnwindSafe(|| replay(&model, schedule))).unwrap_or_else(|panic| {
-            let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
-            panic!("{error}")
-        })
+        catch_mistake(|| replay(&model, schedule)).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Replays a saved counterexample with the bounds and the delivery order that it records.

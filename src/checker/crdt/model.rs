@@ -260,6 +260,9 @@ impl Checkable for ConvergenceModel {
     }
 
     fn split(&self, action: &Action) -> Vec<Action> {
+        if action.followers.is_empty() {
+            return Vec::new();
+        }
         let mut parts = vec![action.clone()];
         let followers = std::mem::take(&mut parts[0].followers);
         parts.extend(followers);

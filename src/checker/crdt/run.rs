@@ -1,7 +1,6 @@
 //! One run: searches with a rising number of operations, then random walks.
 
 use std::cell::RefCell;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -15,7 +14,7 @@ use crate::engine::findings::{self, Job};
 use crate::engine::run::Search;
 use crate::engine::simulation::{Walks, simulate};
 use crate::model::{Description, Verdict};
-use crate::search::backend::SearchError;
+use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 
 pub(super) const DEFAULT_TIME: Duration = Duration::from_secs(10);
@@ -58,10 +57,8 @@ pub(super) fn run(model: &ConvergenceModel, plan: &Plan) -> Report {
         exhaustive: None,
         sampled: None,
     };
-    let result = catch_unwind(AssertUnwindSafe(|| run.run())).unwrap_or_else(|panic| {
-        let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
-        Err(Outcome::Error(error.to_string()))
-    });
+    let result = catch_mistake(|| run.run());
+    let result = result.unwrap_or_else(|error| Err(Outcome::Error(error.to_string())));
     Report {
         name: model.name.clone(),
         bounds: model.bounds,

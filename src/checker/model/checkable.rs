@@ -166,10 +166,10 @@ pub trait Checkable:
         self.actions(state, actions);
     }
 
-    /// Returns the single steps of an action that the reduction lists.
+    /// Returns the single steps of an action that the reduction lists, or none if it is one itself.
     #[doc(hidden)]
-    fn split(&self, action: &Self::Action) -> Vec<Self::Action> {
-        vec![action.clone()]
+    fn split(&self, _action: &Self::Action) -> Vec<Self::Action> {
+        Vec::new()
     }
 
     /// Returns the form that an action takes after shrinking has removed some earlier ones.

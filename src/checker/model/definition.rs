@@ -73,6 +73,13 @@ pub(crate) fn is_within<M: Model>(
     }
 }
 
+/// Returns the name of a type without its path and its parameters.
+pub(crate) fn short_type_name<T>() -> String {
+    let name = std::any::type_name::<T>();
+    let name = name.split('<').next().unwrap_or(name);
+    name.rsplit("::").next().unwrap_or(name).to_owned()
+}
+
 /// A number in a model that `--bound` can change.
 pub(crate) struct Parameter<M> {
     pub(crate) name: &'static str,
@@ -134,10 +141,8 @@ impl<M: Model + 'static> Definition<M> {
     }
 
     fn new(hooks: Option<Hooks<M>>, is_strict: bool) -> Self {
-        let name = std::any::type_name::<M>();
-        let name = name.split('<').next().unwrap_or(name);
         Definition {
-            name: name.rsplit("::").next().unwrap_or(name).to_owned(),
+            name: short_type_name::<M>(),
             hooks,
             is_strict,
             properties: Vec::new(),

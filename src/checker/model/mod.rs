@@ -26,7 +26,9 @@ pub use checkable::Checkable;
 pub(crate) use checkable::NO_SYMMETRY;
 pub(crate) use declared::Restore;
 pub use declared::{Tabling, Wanted};
-pub(crate) use definition::{Condition, Definition, NO_DEADLOCK, Parameter, Settings, is_within};
+pub(crate) use definition::{
+    Condition, Definition, NO_DEADLOCK, Parameter, Settings, is_within, short_type_name,
+};
 pub(crate) use description::{
     Beyond, COMPUTABLE, Description, Mode, Options, SYMMETRY_WITH_LIVENESS,
 };
