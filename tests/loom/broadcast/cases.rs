@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use common::soak;
 use concord::models::broadcast::cases::{
     Case, Outcome, Returned, W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9, outcomes,
 };
@@ -54,6 +55,18 @@ impl Exploration {
         Self {
             preemption_bound: Some(3),
             ..self
+        }
+    }
+
+    /// A case that takes most of a minute. Only the soak explores it without a bound.
+    fn long(self) -> Self {
+        match soak(0, 1) {
+            0 => Self {
+                preemption_bound: Some(5),
+                minima: [1_000; 2],
+                ..self
+            },
+            _ => self,
         }
     }
 
@@ -283,7 +296,9 @@ fn w5_receive_is_done_before_a_close_or_finds_it() {
         }),
         ("taken", |ran| took(ran, Some(2))),
     ];
-    Exploration::of(W5, [86_000, 86_000]).holds_on_both(&sights);
+    Exploration::of(W5, [86_000, 86_000])
+        .long()
+        .holds_on_both(&sights);
 }
 
 #[test]
@@ -304,7 +319,7 @@ fn w5_close_waits_for_a_receive() {
 
 #[test]
 fn w5_task_waits_for_a_receive_to_close() {
-    let tasks = Exploration::of(W5, [193_000, 193_000]).of_tasks();
+    let tasks = Exploration::of(W5, [193_000, 193_000]).of_tasks().long();
     tasks.holds_on_remedied(&[("closed after waiting", |ran| ran.waited && closed(ran) == 1)]);
 }
 
