@@ -124,7 +124,7 @@ impl Sample<'_> {
         let mut targets = self.targets.chunks_exact(self.row.len()).enumerate();
         for (action, next) in steps {
             let Some((step, row)) = targets.next() else {
-                return Some(format!("`{action:?}` is missing"));
+                return Some(format!("no process lists `{action:?}`"));
             };
             if compare(&action, next, row) != Some((self.kinds[step], self.labels[step])) {
                 return Some(format!("step {step} is not `{action:?}`"));
