@@ -64,7 +64,8 @@ impl Context<'_> {
 impl Worker {
     /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
     ///
-    /// A state that is assembled for the boundary, and that `visited` lacks, has its opaque predicates evaluated at once.
+    /// A state that `visited` has is within the boundary. Any other is assembled for the boundary, and has its opaque
+    /// predicates evaluated at once.
     pub(super) fn identify(
         &mut self,
         rows: &[u32],
@@ -99,10 +100,16 @@ impl Worker {
                 self.cached_rows[slot * width] ^ u32::from(self.cached[slot].is_some())
             }),
         );
-        let visited = visited.filter(|_| context.opaque != 0 && !is_symmetric);
+        let visited = visited.filter(|_| !is_symmetric);
         visited.inspect(|visited| visited.fetch(&self.hashes));
         let scratch = context.scratch(&mut self.scratch);
         for (at, (row, (hash, bytes))) in (0..).zip(rows.chunks_exact(width).zip(hashed)) {
+            if visited.is_some_and(|visited| visited.find(hash) != UNKNOWN)
+                && identifier.identify_hashed(hash, bytes) == hash
+            {
+                self.fingerprints.push(Some(hash));
+                continue;
+            }
             let cached_row = &mut self.cached_rows[slot(&hash) * width..][..width];
             let cached = &mut self.cached[slot(&hash)];
             if cached_row != row {
@@ -114,10 +121,7 @@ impl Worker {
                     }
                     false => identifier.identify_hashed(hash, bytes),
                 });
-                if visited
-                    .zip(*cached)
-                    .is_some_and(|(visited, it)| visited.find(it) == UNKNOWN)
-                {
+                if visited.is_some() && cached.is_some() && context.opaque != 0 {
                     self.evaluated
                         .push((at, context.evaluate_opaque(row, scratch)));
                 }
