@@ -105,7 +105,7 @@ pub(crate) struct Machine {
     /// Moves and lists in one arena, so that a list is near the moves that were learned for it. A list is its length and
     /// its entries. A move is its rank and kind, label, later list and number of changes, and two words for each change.
     code: Vec<u32>,
-    /// Most lists are empty, and sharing one keeps it in the cache.
+    /// The offset in `code` of the empty list of moves. All questions share it, so it stays in the CPU cache.
     empty_list: Option<u32>,
     groups: Vec<Group>,
     values: Vec<u64>,

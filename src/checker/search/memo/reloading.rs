@@ -58,7 +58,7 @@ impl<'a> ReloadedRows<'a> {
             let rows = frontier.successors(row.map(|row| &**row));
             successors.extend(rows.chunks_exact(width).map(|row| Some(row.into())));
         };
-        // Rows are reported without positions.
+        // A memoized frontier records no action positions, so the second closure is never called.
         let row = ways[0].to(id, tree, base, expand, |_, _| None)?;
         let bits = (frontier.model).learn(|machine| machine.evaluate(&row));
         push(&mut frontier.layer, &row, &[bits], width);
