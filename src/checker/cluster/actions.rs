@@ -7,9 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::bounds::{Faults, Timers};
+use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
 use super::protocol::Protocol;
-use super::state::State;
-use super::transition::Interruption;
+use super::state::{Host, State};
+use super::transition::{Interruption, Step};
 use crate::search::fingerprint::hash;
 use crate::search::identifier::Identifier;
 
@@ -75,6 +76,14 @@ pub enum ActionOf<C, M, Q, T> {
         kept: u8,
     },
     /// A node crashes in the midst of a step.
+    ///
+    /// Three reserved points stand for the faults that [`Cluster::with_backups`] and its neighbours enable:
+    ///
+    /// | `point` | `action` | meaning |
+    /// |---|---|---|
+    /// | `back_up` | a step, or `Crash` at rest | the node keeps running; the disk that this crash would leave is copied |
+    /// | `die` | `LoseData` | the node never starts again |
+    /// | `cut_link` | `Crash` | the link from node number `effects` to that node fails |
     CrashDuring {
         action: Box<Self>,
         /// How many of its effects are carried out.
@@ -113,7 +122,7 @@ impl<P: Protocol> Cluster<P> {
         for to in 0..state.hosts.len() as u8 {
             self.arrivals(state, pair, to, actions);
         }
-        if state.left().crashes > 0 {
+        if self.may_interrupt(state) {
             self.crashes_during(state, first, actions);
         }
         debug_assert!(
@@ -151,7 +160,9 @@ impl<P: Protocol> Cluster<P> {
         let open = state.node_faults();
         match &host.machine {
             None => {
-                actions.push(ActionOf::Start { node });
+                if self.may_start(state, usize::from(node)) {
+                    actions.push(ActionOf::Start { node });
+                }
                 if open.data_losses > 0
                     && *host.durable(&self.protocol)
                         != host.backup_or_blank(&self.protocol, usize::from(node))
@@ -185,6 +196,7 @@ impl<P: Protocol> Cluster<P> {
         } else if open.partitions > 0 && self.may_isolate(state, node) {
             actions.push(ActionOf::Partition { node });
         }
+        self.outage_actions(state, node, actions);
     }
 
     /// Whether `tick`, for which `node` is ready, may fire now.
@@ -289,13 +301,36 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
+    /// Returns whether a crash or a backup may happen within a step.
+    pub(super) fn may_interrupt(&self, state: &State<P>) -> bool {
+        state.node_faults().crashes > 0 || self.may_back_up(state)
+    }
+
+    /// Returns the crashes and backups within a step, in a state where [`Self::may_interrupt`] holds.
+    pub(super) fn open_interruptions(
+        &self,
+        state: &State<P>,
+        host: &Host<P>,
+        step: &Step<P>,
+    ) -> Vec<Interruption> {
+        let mut open = Vec::new();
+        // Without backups the state is not read, so the result is memoized per step.
+        if self.outages.backups == 0 || state.node_faults().crashes > 0 {
+            open = self.interruptions(host, step);
+        }
+        if self.may_back_up(state) {
+            open.extend(Self::backups_during(host, step));
+        }
+        open
+    }
+
     /// Crashes in the midst of the steps among `actions[first..]`.
     fn crashes_during(&self, state: &State<P>, first: usize, actions: &mut Vec<Action<P>>) {
         for index in first..actions.len() {
             let Some(step) = self.step_of(state, &actions[index]) else {
                 continue;
             };
-            for interruption in self.interruptions(&state.hosts[step.node], &step) {
+            for interruption in self.open_interruptions(state, &state.hosts[step.node], &step) {
                 let action = interruption.of(actions[index].clone());
                 actions.push(action);
             }
@@ -345,6 +380,7 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::CrashDuring { point, .. } => self
                 .crash_points
                 .iter()
+                .chain(&[BACK_UP, DIE, CUT_LINK])
                 .find(|name| **name == *point)
                 .map_or("crash", |name| name),
             ActionOf::LoseData { .. } => "lose_data",
@@ -403,9 +439,21 @@ impl<P: Protocol> Cluster<P> {
                 }
                 text
             }
-            ActionOf::CrashDuring { action, .. } => {
-                format!("{}, cut short: {kind}", self.text(action))
-            }
+            ActionOf::CrashDuring { action: step, .. } => match self.outage(action) {
+                None => format!("{}, cut short: {kind}", self.text(step)),
+                Some(Outage::BackUpDuring(_)) => {
+                    format!("{}, between two writes: {kind}", self.text(step))
+                }
+                Some(Outage::BackUp { node, kept: 0 } | Outage::Die { node }) => {
+                    format!("{kind} {}", letter(node))
+                }
+                Some(Outage::BackUp { node, kept }) => {
+                    format!("{kind} {}, {kept} unsynced kept", letter(node))
+                }
+                Some(Outage::CutLink { from, to }) => {
+                    format!("{kind} {} -> {}", letter(from), letter(to))
+                }
+            },
         }
     }
 

@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::Cluster;
+use super::outage::{BACK_UP, CUT_LINK, DIE};
 use super::protocol::Protocol;
 use super::structural::structural;
 use crate::model::{Bound, Bounds};
@@ -114,13 +115,16 @@ pub struct Faults {
 
 impl<P: Protocol> ClusterBounds<P> {
     /// The numbers that can be changed by name. More calls repeat those of each client in turn.
-    pub(super) fn changeable(&mut self, is_resizable: bool) -> Vec<(&'static str, Bound<'_>)> {
+    pub(super) fn changeable<'a>(&'a mut self, protocol: &'a P) -> Vec<(&'static str, Bound<'a>)> {
         let least = self
             .clients
             .iter()
             .fold(1, |least, client| least.max(client.node as u64 + 1));
         let clients = &mut self.clients;
-        let mut changeable = vec![("calls", Bound::by(|calls| set_calls(clients, calls)))];
+        let mut changeable = vec![(
+            "calls",
+            Bound::by(|calls| set_calls(protocol, clients, calls)),
+        )];
         let faults = &mut self.faults;
         changeable.extend([
             ("crashes", Bound::number(&mut faults.crashes)),
@@ -148,13 +152,21 @@ impl<P: Protocol> ClusterBounds<P> {
             *replicas = count as usize;
             Ok(())
         };
-        changeable.extend(is_resizable.then(|| ("replicas", Bound::by(set_replicas))));
+        changeable.extend(
+            protocol
+                .is_resizable()
+                .then(|| ("replicas", Bound::by(set_replicas))),
+        );
         changeable
     }
 }
 
 /// Gives clients so many calls together: they take turns, and each begins its own anew after the last.
-fn set_calls<P: Protocol>(clients: &mut [ClientProgram<P>], calls: u64) -> Result<(), String> {
+fn set_calls<P: Protocol>(
+    protocol: &P,
+    clients: &mut [ClientProgram<P>],
+    calls: u64,
+) -> Result<(), String> {
     let programs: Vec<Vec<P::Call>> = clients.iter().map(|client| client.calls.clone()).collect();
     let busy: Vec<usize> = (0..clients.len())
         .filter(|at| !programs[*at].is_empty())
@@ -175,8 +187,9 @@ fn set_calls<P: Protocol>(clients: &mut [ClientProgram<P>], calls: u64) -> Resul
             .copied()
             .min_by_key(|at| clients[*at].calls.len());
         let at = shortest.expect("somebody calls");
-        let next = clients[at].calls.len() % programs[at].len();
-        clients[at].calls.push(programs[at][next].clone());
+        let (calls, program) = (&mut clients[at].calls, &programs[at]);
+        let (round, next) = (calls.len() / program.len(), calls.len() % program.len());
+        calls.push(protocol.repeated_call(&program[next], round));
         made += 1;
     }
     Ok(())
@@ -342,6 +355,10 @@ impl<P: Protocol> Cluster<P> {
         for (name, budget) in bounds.faults.named() {
             printed.insert(name.to_owned(), Value::from(budget));
         }
+        let mut outages = self.outages;
+        for (name, budget) in outages.named() {
+            printed.insert(name.to_owned(), Value::from(*budget));
+        }
         for (name, value) in self.protocol.bounds() {
             printed.insert(name.to_owned(), value);
         }
@@ -373,7 +390,10 @@ impl<P: Protocol> Cluster<P> {
                 kinds.push(kind);
             }
         };
-        declare(!self.bounds.started || stops, "start");
+        declare(
+            !self.bounds.started || stops || self.outages.restarts > 0,
+            "start",
+        );
         for call in self.bounds.clients.iter().flat_map(|client| &client.calls) {
             declare(true, self.protocol.call_name(call));
         }
@@ -403,6 +423,9 @@ impl<P: Protocol> Cluster<P> {
         declare(faults.closes > 0, "close");
         declare(peers && faults.partitions > 0, "partition");
         declare(peers && faults.partitions > 0, "heal");
+        declare(faults.data_losses > 0 && self.outages.backups > 0, BACK_UP);
+        declare(stops && self.outages.deaths > 0, DIE);
+        declare(peers && self.outages.one_way_links > 0, CUT_LINK);
         kinds
     }
 }

@@ -25,6 +25,8 @@ pub(super) struct Traffic<M> {
     pub(super) taken: Option<Packet<M>>,
     /// What enters it, in the order of sending.
     pub(super) sent: Vec<Packet<M>>,
+    /// A node, and the senders whose packets to it are dropped, one bit each.
+    pub(super) silenced: Option<(u8, u8)>,
 }
 
 /// What changes in the counts.
@@ -69,6 +71,7 @@ impl<M> Default for Traffic<M> {
         Traffic {
             taken: None,
             sent: Vec::new(),
+            silenced: None,
         }
     }
 }
@@ -80,13 +83,17 @@ impl<M: Clone + Ord> Traffic<M> {
         network: &mut Arc<Network<M>>,
         order: Order,
         stream: impl Fn(&M) -> u64 + Copy,
+        is_dropped: impl Fn(&Packet<M>) -> bool,
     ) {
+        if let Some((to, senders)) = self.silenced {
+            Arc::make_mut(network).silence(to, senders);
+        }
         if let Some(Packet { to, from, message }) = &self.taken
             && let Some(place) = network.find(order, stream, *to, *from, message)
         {
             Arc::make_mut(network).remove(place);
         }
-        for packet in &self.sent {
+        for packet in self.sent.iter().filter(|packet| !is_dropped(packet)) {
             if let Some(place) = network.place(order, stream, packet) {
                 Arc::make_mut(network).insert(place, packet.clone());
             }
@@ -99,8 +106,9 @@ impl<M: Clone + Ord> Traffic<M> {
         let traffic = Traffic {
             taken: self.taken.as_ref().filter(is_to).cloned(),
             sent: self.sent.iter().filter(is_to).cloned().collect(),
+            silenced: self.silenced.filter(|(to, _)| *to == node),
         };
-        (traffic.taken.is_some() || !traffic.sent.is_empty()).then_some(traffic)
+        (traffic != Traffic::default()).then_some(traffic)
     }
 }
 

@@ -13,6 +13,8 @@
 //! - **Clients** make one call at a time, and give up on a call when its node stops.
 //! - **Faults** have budgets, printed with the bounds; starting a node and ending an isolation are
 //!   always possible.
+//! - **Lasting faults** are enabled by [`Cluster::with_backups`], [`Cluster::with_deaths`],
+//!   [`Cluster::with_one_way_links`] and [`Cluster::with_restarts`].
 
 use serde_json::Value;
 use stateright::{Model, Path, Property};
@@ -29,6 +31,7 @@ mod bounds;
 mod change;
 mod memo;
 mod network;
+mod outage;
 mod predicates;
 mod protocol;
 mod reads;
@@ -53,6 +56,7 @@ pub use state::{Client, Counts, Host, Running, State};
 pub type Past<P> = State<P>;
 
 use memo::Memoized;
+use outage::Outages;
 
 /// A cluster of nodes that run the protocol `P`.
 #[derive(Debug)]
@@ -66,6 +70,7 @@ pub struct Cluster<P: Protocol> {
     crash_points: Vec<&'static str>,
     /// The nodes that the search takes for interchangeable.
     listeners: Vec<u8>,
+    outages: Outages,
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -94,6 +99,7 @@ impl<P: Protocol> Cluster<P> {
             claims,
             crash_points,
             listeners: Vec::new(),
+            outages: Outages::default(),
         }
     }
 }
@@ -115,6 +121,9 @@ const KINDS: &[&str] = &[
     "close",
     "partition",
     "heal",
+    outage::BACK_UP,
+    outage::DIE,
+    outage::CUT_LINK,
 ];
 
 impl<P: Protocol> Model for Cluster<P> {
@@ -219,7 +228,10 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
-        self.bounds.changeable(self.protocol.is_resizable())
+        let mut changeable = self.bounds.changeable(&self.protocol);
+        changeable
+            .extend((self.outages.named()).map(|(name, budget)| (name, Bound::number(budget))));
+        changeable
     }
 
     fn use_symmetry(&mut self) -> Result<(), String> {
@@ -232,9 +244,9 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn snapshot_bounds(&self) -> Option<Restore<Self>> {
-        let saved = (self.bounds.clone(), self.listeners.clone());
+        let saved = (self.bounds.clone(), self.listeners.clone(), self.outages);
         Some(Box::new(move |cluster| {
-            (cluster.bounds, cluster.listeners) = saved.clone()
+            (cluster.bounds, cluster.listeners, cluster.outages) = saved.clone()
         }))
     }
 

@@ -205,6 +205,11 @@ impl<M: Ord> Network<M> {
         self.packets.remove(place);
     }
 
+    /// Drops the packets to a node from `senders`, one bit each.
+    pub(super) fn silence(&mut self, to: u8, senders: u8) {
+        (self.packets).retain(|packet| packet.to != to || senders >> packet.from & 1 == 0);
+    }
+
     /// The packets to a node whose turn has come.
     pub(super) fn next(
         &self,

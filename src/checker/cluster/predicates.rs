@@ -2,15 +2,20 @@
 //!
 //! [`Predicate`]: crate::checker::Predicate
 
+use std::sync::Arc;
+
 use super::Cluster;
 use super::bounds::Faults;
 use super::protocol::Protocol;
-use super::state::State;
+use super::state::{Host, State};
 
 impl<P: Protocol> Cluster<P> {
-    /// Every node runs.
+    /// Every node runs, except the dead.
     pub fn all_running(&self, state: &State<P>) -> bool {
-        state.hosts.iter().all(|host| host.runs())
+        state
+            .hosts
+            .iter()
+            .all(|host| host.runs() || host.outages().is_dead)
     }
 
     /// No node is cut off.
@@ -37,21 +42,24 @@ impl<P: Protocol> Cluster<P> {
         state.hosts.iter().all(|host| host.unsynced().is_empty())
     }
 
-    /// Every client made all its calls and awaits none.
+    /// Every client made all its calls and awaits none, or its node is dead.
     pub fn clients_done(&self, state: &State<P>) -> bool {
         let at = state.clients();
         let mut clients = self.bounds.clients.iter().zip(at);
         clients.all(|(program, client)| {
-            !client.waiting && usize::from(client.made) == program.calls.len()
+            (!client.waiting && usize::from(client.made) == program.calls.len())
+                || self.is_dead(state, program.node)
         })
     }
 
-    /// What each node shows: its machine's image, or its disk while it is stopped.
+    /// What each live node shows: its machine's image, or its disk while it is stopped.
     pub fn images<'a>(&'a self, state: &'a State<P>) -> impl Iterator<Item = &'a P::Disk> {
-        state.hosts.iter().map(|host| match &host.machine {
-            Some(machine) => self.protocol.disk(machine),
-            None => host.durable(&self.protocol),
-        })
+        let live = (0..state.hosts.len()).filter(|node| !self.is_dead(state, *node));
+        live.map(|node| &state.hosts[node])
+            .map(|host| match &host.machine {
+                Some(machine) => self.protocol.disk(machine),
+                None => host.durable(&self.protocol),
+            })
     }
 
     /// Some client awaits a reply.
@@ -61,7 +69,9 @@ impl<P: Protocol> Cluster<P> {
 
     /// Some fault struck.
     pub fn some_fault(&self, state: &State<P>) -> bool {
+        let is_cut = |host: &Arc<Host<P>>| host.outages().cut_from != 0;
         *state.left() != self.bounds.faults
+            || (self.outages.one_way_links > 0 && state.hosts.iter().any(is_cut))
     }
 
     /// The faults that struck.

@@ -192,6 +192,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
 
     /// Whether a lost disk comes back from a backup: as what it held when its node was last started, which is
     /// nothing if that was for the first time. Otherwise it comes back empty.
+    /// [`Cluster::with_backups`](super::Cluster::with_backups) takes backups at any instant instead.
     fn has_backups(&self) -> bool {
         false
     }
@@ -206,6 +207,18 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         event: Event<Self>,
         effects: &mut Vec<Effect<Self>>,
     );
+
+    /// Returns whether the node has hit a fatal error. It then stops after the step, with all its writes on disk, and
+    /// starts again only within [`Cluster::with_restarts`](super::Cluster::with_restarts).
+    fn has_failed(&self, _machine: &Self::Machine) -> bool {
+        false
+    }
+
+    /// Returns the call that follows `call` in repetition `round` (from 1) of its client's program, when
+    /// `--bound calls` extends the workload. Override it if an identical call would not be a new write.
+    fn repeated_call(&self, call: &Self::Call, _round: usize) -> Self::Call {
+        call.clone()
+    }
 
     /// Whether the machine takes in `message` now; if not, it stays in flight.
     fn ready(&self, _machine: &Self::Machine, _message: &Self::Message) -> bool {

@@ -53,7 +53,7 @@ impl View {
         View(10 + 2 * N + node as u8)
     }
 
-    /// Whether a node runs.
+    /// Whether a node runs, and its outages.
     pub(super) const fn runs(node: usize) -> View {
         View(10 + 3 * N + node as u8)
     }

@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::Cluster;
 use super::actions::{Action, ActionOf, letter};
 use super::network::Packet;
-use super::protocol::Protocol;
+use super::outage::Outage;
+use super::protocol::{Cause, Protocol};
 use super::state::{Host, State};
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::Step;
@@ -77,8 +78,12 @@ impl<P: Protocol> Cluster<P> {
         let unsynced = host.unsynced().iter();
         let runs = match machine {
             Some(_) => format!("life {}", host.lives),
+            None if host.outages().is_dead => "dead".to_owned(),
+            None if host.outages().has_failed => "failed".to_owned(),
             None => "no".to_owned(),
         };
+        let backup = host.backup().filter(|_| self.outages.backups > 0);
+        let cut = (0..8).filter(|from| host.outages().cut_from >> from & 1 == 1);
         readable::parts([
             ("runs", runs.into()),
             // What a node knows of itself alone is its disk.
@@ -87,6 +92,16 @@ impl<P: Protocol> Cluster<P> {
                 memory.filter(|memory| *memory != disk).unwrap_or_default(),
             ),
             ("disk", disk),
+            (
+                "backup",
+                backup
+                    .map(|it| self.protocol.readable_disk(it))
+                    .unwrap_or_default(),
+            ),
+            (
+                "cut off from",
+                cut.map(|from| letter(from).to_string()).collect(),
+            ),
             (
                 "not synced",
                 unsynced
@@ -119,7 +134,7 @@ impl<P: Protocol> Cluster<P> {
             let hosts = (0..).zip(pair[0].hosts.iter().zip(&pair[1].hosts));
             for (node, (before, after)) in hosts {
                 let writes = before != after
-                    && !matches!(action, ActionOf::LoseData { .. })
+                    && !matches!(self.at_rest_cause(action), Some(Cause::DataLoss))
                     && before.written(&self.protocol) != after.written(&self.protocol);
                 if writes {
                     marks.push(Mark::new(MarkKind::Write, letter(node)));
@@ -177,10 +192,17 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Partition { node }
             | ActionOf::LoseData { node } => at(MarkKind::Fault, node),
             ActionOf::Crash { node, .. } => at(MarkKind::Crash, node),
-            ActionOf::CrashDuring { action, .. } => {
-                self.mark(sent, action, marks);
-                match self.actor(action) {
-                    Some(node) => at(MarkKind::Crash, &(node as u8)),
+            ActionOf::CrashDuring { action: step, .. } => {
+                let kind = match self.outage(action) {
+                    None => MarkKind::Crash,
+                    Some(Outage::BackUp { .. } | Outage::BackUpDuring(_)) => MarkKind::Local,
+                    Some(Outage::Die { .. } | Outage::CutLink { .. }) => MarkKind::Fault,
+                };
+                if matches!(self.outage(action), None | Some(Outage::BackUpDuring(_))) {
+                    self.mark(sent, step, marks);
+                }
+                match self.actor(step) {
+                    Some(node) => at(kind, &(node as u8)),
                     None => return,
                 }
             }

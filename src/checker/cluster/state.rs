@@ -10,6 +10,7 @@ use serde::{Serialize, Serializer};
 
 use super::bounds::Faults;
 use super::network::Network;
+use super::outage::HostOutages;
 use super::protocol::{Effect, Protocol};
 use super::reads::{View, note};
 use super::structural::structural;
@@ -69,8 +70,9 @@ pub struct Host<P: Protocol> {
     /// The disk where it differs from the machine's own image: when the node is stopped, or when
     /// something is not synced.
     stored: Option<Box<Stored<P>>>,
-    /// What the disk held when the node was last started, if a lost disk comes back as that.
+    /// The image that a data loss restores.
     backup: Option<Arc<P::Disk>>,
+    outages: HostOutages,
     /// The node, counted from 1, whose reads are noted; 0 if none are.
     watched: u8,
 }
@@ -126,6 +128,7 @@ impl<P: Protocol> Clone for Host<P> {
             running: self.running.clone(),
             stored: self.stored.clone(),
             backup: self.backup.clone(),
+            outages: self.outages,
             watched: self.watched,
         }
     }
@@ -133,7 +136,10 @@ impl<P: Protocol> Clone for Host<P> {
 
 impl<P: Protocol> PartialEq for Host<P> {
     fn eq(&self, other: &Self) -> bool {
-        **self == **other && self.stored == other.stored && self.backup == other.backup
+        **self == **other
+            && self.stored == other.stored
+            && self.backup == other.backup
+            && self.outages == other.outages
     }
 }
 
@@ -147,18 +153,25 @@ impl<P: Protocol> Hash for Host<P> {
         if let Some(backup) = &self.backup {
             backup.hash(hasher);
         }
+        if self.outages != HostOutages::default() {
+            self.outages.hash(hasher);
+        }
     }
 }
 
 impl<P: Protocol> Serialize for Host<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let fields = if self.backup.is_some() { 4 } else { 3 };
+        let has_outages = self.outages != HostOutages::default();
+        let fields = 3 + usize::from(self.backup.is_some()) + usize::from(has_outages);
         let mut host = serializer.serialize_struct("Host", fields)?;
         host.serialize_field("machine", &self.machine)?;
         host.serialize_field("lives", &self.lives)?;
         host.serialize_field("stored", &self.stored)?;
         if let Some(backup) = &self.backup {
             host.serialize_field("backup", &**backup)?;
+        }
+        if has_outages {
+            host.serialize_field("outages", &self.outages)?;
         }
         host.end()
     }
@@ -281,6 +294,7 @@ impl<P: Protocol> Host<P> {
             running: Running { machine, lives },
             stored: stored.map(Box::new),
             backup: None,
+            outages: HostOutages::default(),
             watched: 0,
         }
     }
@@ -289,6 +303,10 @@ impl<P: Protocol> Host<P> {
     pub(super) fn watched(mut self, node: usize) -> Self {
         self.watched = node as u8 + 1;
         self
+    }
+
+    pub(super) fn unwatched(self) -> Self {
+        Self { watched: 0, ..self }
     }
 
     fn note(&self, view: fn(usize) -> View) {
@@ -301,6 +319,24 @@ impl<P: Protocol> Host<P> {
     pub(super) fn runs(&self) -> bool {
         self.note(View::runs);
         self.running.machine.is_some()
+    }
+
+    pub(super) fn outages(&self) -> HostOutages {
+        self.note(View::runs);
+        self.outages
+    }
+
+    pub(super) fn with_outages(self, outages: HostOutages) -> Self {
+        Self { outages, ..self }
+    }
+
+    pub(super) fn backup(&self) -> Option<&P::Disk> {
+        self.backup.as_deref()
+    }
+
+    pub(super) fn with_backup(self, backup: Option<P::Disk>) -> Self {
+        let backup = backup.map(Arc::new);
+        Self { backup, ..self }
     }
 
     /// What is durable: survives any crash.
@@ -333,8 +369,14 @@ impl<P: Protocol> Host<P> {
 
     /// The image with every write applied.
     pub(super) fn written(&self, protocol: &P) -> P::Disk {
+        self.image(protocol, &[], self.unsynced().len())
+    }
+
+    /// Returns the disk after `effects`, with the oldest `kept` of the writes that are then unsynced.
+    pub(super) fn image(&self, protocol: &P, effects: &[Effect<P>], kept: usize) -> P::Disk {
+        let writes = Writes::of(self, effects);
         let mut disk = self.durable(protocol).clone();
-        for write in self.unsynced() {
+        for write in &writes.all[..writes.synced + kept] {
             protocol.apply(&mut disk, write);
         }
         disk
@@ -353,6 +395,7 @@ impl<P: Protocol> Host<P> {
         };
         Self {
             backup: self.backup.clone(),
+            outages: self.outages,
             ..Self::of(None, self.lives, Some(stored))
         }
     }
@@ -366,12 +409,6 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// The same host, of whose disk a backup was made when it was `before`.
-    pub(super) fn backed_up(mut self, protocol: &P, before: &Self) -> Self {
-        self.backup = Some(Arc::new(before.durable(protocol).clone()));
-        self
-    }
-
     /// The node after a step left `machine` and carried out `effects`.
     pub(super) fn after(
         &self,
@@ -381,11 +418,12 @@ impl<P: Protocol> Host<P> {
         effects: &[Effect<P>],
         end: End,
     ) -> Self {
-        let backup = self.backup.clone();
+        let (backup, outages) = (self.backup.clone(), self.outages);
         let writes = Writes::of(self, effects);
         if end == End::Runs && writes.unsynced() == 0 {
             return Self {
                 backup,
+                outages,
                 ..Self::of(Some(machine), lives, None)
             };
         }
@@ -407,6 +445,7 @@ impl<P: Protocol> Host<P> {
         };
         Self {
             backup,
+            outages,
             ..Self::of(machine, lives, Some(Stored { synced, unsynced }))
         }
     }

@@ -12,8 +12,9 @@ impl<P: Protocol> Cluster<P> {
     /// The listeners, or why they are not interchangeable.
     pub(super) fn interchangeable(&self) -> Result<Vec<u8>, String> {
         let bounds = &self.bounds;
-        // Turns go by the numbers of nodes.
-        if !self.protocol.has_anonymous_listeners(&bounds.faults) || bounds.links == Links::InTurn {
+        // Turns and cut links go by the numbers of nodes.
+        let is_numbered = bounds.links == Links::InTurn || self.outages.one_way_links > 0;
+        if !self.protocol.has_anonymous_listeners(&bounds.faults) || is_numbered {
             return Err(NO_SYMMETRY.to_owned());
         }
         let is_listener = |node: &usize| {

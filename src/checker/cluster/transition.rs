@@ -7,6 +7,7 @@ use super::actions::{Action, ActionOf, budget};
 use super::bounds::{Faults, Links, Publications};
 use super::change::{Change, Strikes, Tally, Traffic};
 use super::network::{Network, Packet};
+use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, End, Host, State, Writes};
 
@@ -61,7 +62,7 @@ impl<P: Protocol> Cluster<P> {
                 let mut step = self.step_of(&state, &action).expect("the node is stopped");
                 step.effects.push(Effect::Sync);
                 let change = self.whole(&state.hosts[node], &action, &step);
-                let next = self.apply(&state, change, &step.cause, &step.effects);
+                let next = self.apply(&state, change, Some(&step.cause), &step.effects);
                 state = next.expect("a start costs nothing");
             }
         }
@@ -70,15 +71,18 @@ impl<P: Protocol> Cluster<P> {
 
     /// The state after `action`, none if it is not possible in `last`.
     pub(super) fn execute(&self, last: &State<P>, action: &Action<P>) -> Option<State<P>> {
+        if let Some(outage) = self.outage(action) {
+            return self.execute_outage(last, action, &outage);
+        }
         match action {
             ActionOf::Lose { .. } | ActionOf::Partition { .. } | ActionOf::Heal { .. } => {
                 self.may_befall(last, action).then_some(())?;
-                self.apply(last, self.outside(action), &Cause::Crash, &[])
+                self.apply(last, self.outside(action), None, &[])
             }
             ActionOf::LoseData { node } | ActionOf::Crash { node, .. } => {
                 let host = last.hosts.get(usize::from(*node))?;
                 let change = self.at_rest(host, action)?;
-                self.apply(last, change, &at_rest_cause(action), &[])
+                self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
             }
             ActionOf::CrashDuring {
                 action,
@@ -99,13 +103,46 @@ impl<P: Protocol> Cluster<P> {
                     point: name,
                 };
                 let change = self.cut_short(host, action, &step, &interruption);
-                self.apply(last, change, &step.cause, done)
+                self.apply(last, change, Some(&step.cause), done)
             }
             _ => {
                 let step = self.step_of(last, action)?;
                 let change = self.whole(&last.hosts[step.node], action, &step);
-                self.apply(last, change, &step.cause, &step.effects)
+                self.apply(last, change, Some(&step.cause), &step.effects)
             }
+        }
+    }
+
+    fn execute_outage(
+        &self,
+        last: &State<P>,
+        action: &Action<P>,
+        outage: &Outage<'_, P>,
+    ) -> Option<State<P>> {
+        if let Outage::BackUpDuring(inner) = *outage {
+            let step = self
+                .step_of(last, inner)
+                .filter(|_| self.may_back_up(last))?;
+            let host = &last.hosts[step.node];
+            let mut points = Self::backups_during(host, &step).into_iter();
+            let point = points.find(|point| point.of(inner.clone()) == *action)?;
+            let change = self.cut_short(host, inner, &step, &point);
+            return self.apply(last, change, Some(&step.cause), &step.effects);
+        }
+        let node = self.actor(action).filter(|node| *node < last.hosts.len())?;
+        let mut enabled = Vec::new();
+        self.outage_actions(last, node as u8, &mut enabled);
+        enabled.contains(action).then_some(())?;
+        let change = self.at_rest(&last.hosts[node], action)?;
+        self.apply(last, change, self.at_rest_cause(action).as_ref(), &[])
+    }
+
+    /// Returns the cause that the history observes for an action without a step, if it observes one.
+    pub(super) fn at_rest_cause(&self, action: &Action<P>) -> Option<Cause<P>> {
+        match (action, self.outage(action)) {
+            (ActionOf::LoseData { .. }, _) | (_, Some(Outage::Die { .. })) => Some(Cause::DataLoss),
+            (ActionOf::Crash { .. }, _) => Some(Cause::Crash),
+            _ => None,
         }
     }
 
@@ -153,9 +190,16 @@ impl<P: Protocol> Cluster<P> {
 
     /// What a crash of a node at rest or the loss of a disk changes, none if it is not possible.
     pub(super) fn at_rest(&self, host: &Host<P>, action: &Action<P>) -> Option<Change<P>> {
+        if let Some(outage) = self.outage(action) {
+            return self.outage_change(host, &outage);
+        }
         let (node, after, strikes) = match (action, &host.machine) {
             (ActionOf::LoseData { node }, None) => {
-                let wiped = host.wiped(&self.protocol, usize::from(*node));
+                let mut wiped = host.wiped(&self.protocol, usize::from(*node));
+                // A restored backup is spent. Otherwise it would keep equal later states apart.
+                if self.outages.backups > 0 {
+                    wiped = wiped.with_backup(None);
+                }
                 (*node, wiped, Strikes::Kept)
             }
             (ActionOf::Crash { node, kept }, Some(machine)) => {
@@ -195,6 +239,7 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn whole(&self, host: &Host<P>, action: &Action<P>, step: &Step<P>) -> Change<P> {
         let end = match action {
             ActionOf::Close { .. } => End::Closed,
+            _ if self.protocol.has_failed(&step.machine) => End::Closed,
             _ => End::Runs,
         };
         let strikes = match step.cause {
@@ -204,7 +249,7 @@ impl<P: Protocol> Cluster<P> {
         self.conclude(host, action, step, &step.effects, end, strikes)
     }
 
-    /// What a step changes that a crash cuts short.
+    /// Returns the change made by a step with a crash or a backup within it.
     pub(super) fn cut_short(
         &self,
         host: &Host<P>,
@@ -212,12 +257,26 @@ impl<P: Protocol> Cluster<P> {
         step: &Step<P>,
         interruption: &Interruption,
     ) -> Change<P> {
-        let strikes = Strikes::During(self.struck_bit(interruption.point));
         let effects = &step.effects[..interruption.effects];
+        if self.is_backup(interruption) {
+            let mut change = self.whole(host, action, step);
+            change.host = change.host.map(|(node, after)| {
+                let mut outages = after.outages();
+                outages.backups += 1;
+                let image = host.image(&self.protocol, effects, interruption.kept);
+                (node, after.with_backup(Some(image)).with_outages(outages))
+            });
+            return change;
+        }
+        let strikes = Strikes::During(self.struck_bit(interruption.point));
         let end = End::Crashed(interruption.kept);
         let mut change = self.conclude(host, action, step, effects, end, strikes);
         change.tally.cost.crashes += 1;
         change
+    }
+
+    pub(super) fn is_backup(&self, interruption: &Interruption) -> bool {
+        self.outages.backups > 0 && interruption.point == BACK_UP
     }
 
     /// Where a step may be cut short.
@@ -302,9 +361,15 @@ impl<P: Protocol> Cluster<P> {
         };
         let machine = step.machine.clone();
         let mut after = host.after(&self.protocol, machine, lives, effects, end);
-        if matches!(step.cause, Cause::Start) && self.protocol.has_backups() {
-            after = after.backed_up(&self.protocol, host);
+        let mut outages = host.outages();
+        if matches!(step.cause, Cause::Start) {
+            outages.restarts += u8::from(outages.has_failed);
+            if self.protocol.has_backups() && self.outages.backups == 0 {
+                after = after.with_backup(Some(host.durable(&self.protocol).clone()));
+            }
         }
+        outages.has_failed = end == End::Closed && self.protocol.has_failed(&step.machine);
+        let after = after.with_outages(outages);
         Change {
             host: Some((step.node, after)),
             traffic,
@@ -326,7 +391,7 @@ impl<P: Protocol> Cluster<P> {
         &self,
         last: &State<P>,
         change: Change<P>,
-        cause: &Cause<P>,
+        cause: Option<&Cause<P>>,
         effects: &[Effect<P>],
     ) -> Option<State<P>> {
         let mut state = last.clone();
@@ -334,10 +399,13 @@ impl<P: Protocol> Cluster<P> {
         let mut counts = state.counts_with(clients);
         let abandoned = change.tally.apply(&self.bounds.clients, &mut counts)?;
         state.set_counts(counts);
-        self.carry(&change.traffic, &mut state.network);
+        self.carry(last, &change.traffic, &mut state.network);
         if let Some((node, host)) = change.host {
             let crashed = change.tally.strikes.is_crash();
             state.hosts[node] = Arc::new(host);
+            let Some(cause) = cause else {
+                return Some(state);
+            };
             let told = Told {
                 cause,
                 crashed,
@@ -359,11 +427,13 @@ impl<P: Protocol> Cluster<P> {
     /// Carries out what changes in the network, or in a part of it.
     pub(super) fn carry(
         &self,
+        last: &State<P>,
         traffic: &Traffic<P::Message>,
         network: &mut Arc<Network<P::Message>>,
     ) {
         let stream = |message: &P::Message| self.protocol.stream(message);
-        traffic.apply(network, self.bounds.order, stream);
+        let is_dropped = |it: &Packet<P::Message>| self.drops(last, it.from, it.to);
+        traffic.apply(network, self.bounds.order, stream, is_dropped);
     }
 
     /// History after a change of `node`, which was `before` and is now among `hosts`.
@@ -463,8 +533,12 @@ impl<P: Protocol> Cluster<P> {
         if !self.bounds.exchange {
             return None;
         }
-        let mut peers = (0..state.hosts.len())
-            .filter(|peer| *peer != usize::from(node) && state.connected(*peer, usize::from(node)));
+        let node = usize::from(node);
+        let mut peers = (0..state.hosts.len()).filter(|&peer| {
+            peer != node
+                && state.connected(peer, node)
+                && !(self.is_cut(state, peer, node) || self.is_cut(state, node, peer))
+        });
         peers.find_map(|peer| {
             let answer = self.protocol.answer(state.machine(peer)?, query)?;
             Some((peer as u8, answer))
@@ -475,10 +549,9 @@ impl<P: Protocol> Cluster<P> {
     fn is_possible(&self, state: &State<P>, action: &Action<P>) -> bool {
         let running = |node: u8| state.hosts.get(usize::from(node))?.machine.as_ref();
         match action {
-            ActionOf::Start { node } => state
-                .hosts
-                .get(usize::from(*node))
-                .is_some_and(|host| host.machine.is_none()),
+            ActionOf::Start { node } => state.hosts.get(usize::from(*node)).is_some_and(|host| {
+                host.machine.is_none() && self.may_start(state, usize::from(*node))
+            }),
             ActionOf::Call { client, call } => {
                 let at = state.clients().get(usize::from(*client));
                 let program = self.bounds.clients.get(usize::from(*client));
@@ -660,14 +733,6 @@ impl<P: Protocol> Cluster<P> {
             }
         }
         *self.protocol.disk(machine) == disk
-    }
-}
-
-/// Why a node changes that does nothing itself.
-pub(super) fn at_rest_cause<P: Protocol>(action: &Action<P>) -> Cause<P> {
-    match action {
-        ActionOf::LoseData { .. } => Cause::DataLoss,
-        _ => Cause::Crash,
     }
 }
 

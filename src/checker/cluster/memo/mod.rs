@@ -19,7 +19,7 @@ use super::change::{Change, Tally, Traffic};
 use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::Host;
-use super::transition::{Step, Told, at_rest_cause, first_pair};
+use super::transition::{Step, Told, first_pair};
 use crate::model::{Condition, Wanted};
 use crate::search::memo::{
     Asked, Becomes, Decoder, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
@@ -57,7 +57,7 @@ enum Asks<P: Protocol> {
     Calls,
     /// What becomes of the messages to a node: a list.
     Arrivals(u8),
-    /// Whether a crash may strike in the midst of a step.
+    /// Whether a crash or a backup may happen in the midst of a step.
     MayCrash,
     /// The crashes in the midst of the step of a move: a list.
     Crashes(u32),
@@ -138,10 +138,14 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let first = each().map(Asks::Node);
         let first = first.chain([Asks::Calls]).chain(each().map(Asks::Arrivals));
         machine.first = first.map(|asks| memo.ask(asks, machine)).collect();
-        if cluster.bounds.faults.crashes > 0 {
+        if memo.has_interruptions() {
             machine.has_later = Some(memo.ask(Asks::MayCrash, machine));
         }
         memo
+    }
+
+    fn has_interruptions(&self) -> bool {
+        self.cluster.bounds.faults.crashes > 0 || self.cluster.outages.backups > 0
     }
 
     fn ask(&mut self, asks: Asks<P>, machine: &mut Machine) -> Question {
@@ -274,19 +278,18 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             let protocol = &self.cluster.protocol;
             let after = self.parts.number_host(protocol, node, after, machine);
             changes.push((self.parts.host(node), Becomes::Value(after)));
-            let ghost = self.ask(Asks::Ghost(number), machine);
-            changes.push((self.parts.ghost(), Becomes::Answer(ghost)));
-            let at_rest = at_rest_cause(&cause);
-            let (why, done) = match &step {
-                Some(step) => (&step.cause, &step.effects[..effects]),
-                None => (&at_rest, &[][..]),
-            };
-            let crashed = change.tally.strikes.is_crash();
-            if self.cluster.protocol.surveys(why, crashed, done) {
-                changes.push((self.parts.ghost(), Becomes::Then(self.survey)));
+            let at_rest = self.cluster.at_rest_cause(&cause);
+            let observed = step.as_ref().map(|it| (&it.cause, &it.effects[..effects]));
+            if let Some((why, done)) = observed.or(at_rest.as_ref().map(|why| (why, &[][..]))) {
+                let ghost = self.ask(Asks::Ghost(number), machine);
+                changes.push((self.parts.ghost(), Becomes::Answer(ghost)));
+                let crashed = change.tally.strikes.is_crash();
+                if self.cluster.protocol.surveys(why, crashed, done) {
+                    changes.push((self.parts.ghost(), Becomes::Then(self.survey)));
+                }
             }
             let is_whole = !matches!(action, ActionOf::CrashDuring { .. });
-            if step.is_some() && is_whole && self.cluster.bounds.faults.crashes > 0 {
+            if step.is_some() && is_whole && self.has_interruptions() {
                 later = Some(self.ask(Asks::Crashes(number), machine));
             }
             event = Some(Rc::new(Event {
@@ -310,21 +313,28 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         })
     }
 
-    /// The crashes in the midst of the step of a move.
-    fn crashes(&mut self, number: u32, machine: &mut Machine) -> u32 {
+    /// Returns the crashes and backups within the step of a move, and the views that were read.
+    fn crashes(&mut self, number: u32, machine: &mut Machine) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let step = event.step.as_ref().expect("only steps are cut short");
-        let interruptions = self.cluster.interruptions(&event.before, step).into_iter();
-        let list = interruptions.map(|interruption| {
+        let (cluster, state) = (self.cluster, &self.loaded.state);
+        // The move determines its own node, so a copy that notes no reads stands in for it.
+        let before = Host::clone(&event.before).unwatched();
+        let (interruptions, reads) = reads_of(|| cluster.open_interruptions(state, &before, step));
+        let list = interruptions.into_iter().map(|interruption| {
+            let effects = match cluster.is_backup(&interruption) {
+                true => step.effects.len(),
+                false => interruption.effects,
+            };
             let change = self
                 .cluster
                 .cut_short(&event.before, &event.action, step, &interruption);
             let action = interruption.of(event.action.clone());
             let (cause, step) = (event.action.clone(), Some(Rc::clone(step)));
-            Entry::Move(self.add(&action, cause, change, step, interruption.effects, machine))
+            Entry::Move(self.add(&action, cause, change, step, effects, machine))
         });
         let list = Vec::from_iter(list);
-        machine.add_list(&list)
+        (machine.add_list(&list), reads)
     }
 
     fn event(&self, number: u32) -> Rc<Event<P>> {
@@ -336,10 +346,11 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     fn ghost(&mut self, number: u32) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let (cluster, node) = (self.cluster, event.node);
-        let at_rest = at_rest_cause(&event.action);
-        let (cause, effects) = match &event.step {
-            Some(step) => (&step.cause, &step.effects[..event.effects]),
-            None => (&at_rest, &[][..]),
+        let at_rest = cluster.at_rest_cause(&event.action);
+        let (cause, effects) = match (&event.step, &at_rest) {
+            (Some(step), _) => (&step.cause, &step.effects[..event.effects]),
+            (None, Some(cause)) => (cause, &[][..]),
+            (None, None) => unreachable!("only observed moves ask for the history"),
         };
         self.loaded.state.hosts[node] = Arc::clone(&event.after);
         let state = &self.loaded.state;
@@ -495,17 +506,19 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 (machine.add_list(&list), reads)
             }
             Asks::MayCrash => {
-                let (open, reads) = reads_of(|| state.node_faults());
-                (open.crashes.into(), reads)
+                let (is_open, reads) = reads_of(|| cluster.may_interrupt(state));
+                (is_open.into(), reads)
             }
-            Asks::Crashes(number) => (self.crashes(*number, machine), Vec::new()),
+            Asks::Crashes(number) => self.crashes(*number, machine),
             Asks::Inbox(node, traffic) => {
                 let node = usize::from(*node);
                 let number = row[usize::from(self.parts.inbox(node))];
                 let mut inbox = Arc::clone(&self.parts.inboxes[node][number]);
-                cluster.carry(traffic, &mut inbox);
-                let inbox = self.parts.number_inbox(node, inbox, machine);
-                (inbox, vec![View::inbox(node).number()])
+                let ((), reads) = reads_of(|| {
+                    note(View::inbox(node));
+                    cluster.carry(state, traffic, &mut inbox);
+                });
+                (self.parts.number_inbox(node, inbox, machine), reads)
             }
             Asks::Counts(tally) => {
                 let number = row[usize::from(self.parts.count())];

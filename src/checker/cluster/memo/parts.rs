@@ -127,7 +127,7 @@ impl<P: Protocol> Parts<P> {
             let (disk, _) = self.disks[node].insert(host.durable(protocol).clone());
             let classes = &mut machine.tables.classes;
             classes[DISK + node].push(disk);
-            classes[RUNS + node].push(u32::from(host.runs()));
+            classes[RUNS + node].push(u32::from(host.runs()) | host.outages().packed());
         }
         number
     }

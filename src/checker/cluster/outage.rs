@@ -1,0 +1,249 @@
+//! Faults with lasting effects: backups, permanent death, one-way links and restarts after fatal errors.
+//!
+//! [`Faults`](super::Faults), [`State`] and [`ActionOf`] are exhaustive public types. These faults therefore have
+//! their budgets in the [`Cluster`], are counted in the hosts, and use [`ActionOf::CrashDuring`] with reserved points.
+
+use std::borrow::Cow;
+
+use serde::Serialize;
+
+use super::Cluster;
+use super::actions::{Action, ActionOf};
+use super::change::{Change, Tally, Traffic};
+use super::protocol::{Effect, Protocol};
+use super::state::{Host, State, Writes};
+use super::transition::{Interruption, Step};
+
+pub(super) const BACK_UP: &str = "back_up";
+pub(super) const DIE: &str = "die";
+pub(super) const CUT_LINK: &str = "cut_link";
+
+/// The budgets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Outages {
+    pub(super) backups: u8,
+    pub(super) deaths: u8,
+    pub(super) one_way_links: u8,
+    pub(super) restarts: u8,
+}
+
+/// The outages that one host has had.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+pub(super) struct HostOutages {
+    pub(super) backups: u8,
+    pub(super) restarts: u8,
+    /// The nodes whose links to this host are cut, one bit each.
+    pub(super) cut_from: u8,
+    pub(super) is_dead: bool,
+    /// Whether the node stopped with a fatal error and has not been restarted.
+    pub(super) has_failed: bool,
+}
+
+/// The meaning of an action with a reserved point.
+pub(super) enum Outage<'a, P: Protocol> {
+    /// Copies the disk with `kept` of its unsynced writes.
+    BackUp {
+        node: u8,
+        kept: u8,
+    },
+    /// Takes a step, and copies the disk between two of its writes.
+    BackUpDuring(&'a Action<P>),
+    Die {
+        node: u8,
+    },
+    CutLink {
+        from: u8,
+        to: u8,
+    },
+}
+
+impl Outages {
+    pub(super) const fn named(&mut self) -> [(&'static str, &mut u8); 4] {
+        [
+            ("backups", &mut self.backups),
+            ("deaths", &mut self.deaths),
+            ("one_way_links", &mut self.one_way_links),
+            ("restarts", &mut self.restarts),
+        ]
+    }
+}
+
+impl HostOutages {
+    /// Returns a number that is distinct for each value, and has its lowest bit clear.
+    pub(super) fn packed(self) -> u32 {
+        let flags = u8::from(self.is_dead) << 1 | u8::from(self.has_failed) << 2;
+        u32::from_le_bytes([flags, self.backups, self.restarts, self.cut_from])
+    }
+}
+
+fn encode<P: Protocol>(point: &'static str, action: Action<P>, effects: u8, kept: u8) -> Action<P> {
+    ActionOf::CrashDuring {
+        action: Box::new(action),
+        effects,
+        kept,
+        point: Cow::Borrowed(point),
+    }
+}
+
+impl<P: Protocol> Cluster<P> {
+    /// Allows `count` backups, each a copy of one disk at any instant, also between two writes of a step. The node's
+    /// next data loss restores the backup instead of wiping the disk, so [`Faults::data_losses`] must be set too.
+    /// This replaces the copies of [`Protocol::has_backups`].
+    ///
+    /// [`Faults::data_losses`]: super::Faults::data_losses
+    #[must_use]
+    pub const fn with_backups(mut self, count: u8) -> Self {
+        self.outages.backups = count;
+        self
+    }
+
+    /// Allows `count` stopped nodes to die: they lose their disk, never start again, and receive no messages. The
+    /// history observes [`Cause::DataLoss`](super::Cause::DataLoss). Crashes or closes must be allowed too.
+    #[must_use]
+    pub const fn with_deaths(mut self, count: u8) -> Self {
+        self.outages.deaths = count;
+        self
+    }
+
+    /// Allows `count` links to fail forever in one direction. Queries need both directions.
+    #[must_use]
+    pub const fn with_one_way_links(mut self, count: u8) -> Self {
+        self.outages.one_way_links = count;
+        self
+    }
+
+    /// Allows `count` restarts of nodes that stopped with a fatal error; see [`Protocol::has_failed`].
+    #[must_use]
+    pub const fn with_restarts(mut self, count: u8) -> Self {
+        self.outages.restarts = count;
+        self
+    }
+
+    /// Returns whether a node has died; see [`Cluster::with_deaths`].
+    pub fn is_dead(&self, state: &State<P>, node: usize) -> bool {
+        self.outages.deaths > 0 && state.hosts[node].outages().is_dead
+    }
+
+    /// Returns whether the link from one node to another has failed; see [`Cluster::with_one_way_links`].
+    pub fn is_cut(&self, state: &State<P>, from: usize, to: usize) -> bool {
+        self.outages.one_way_links > 0 && state.hosts[to].outages().cut_from >> from & 1 == 1
+    }
+
+    pub(super) fn outage<'a>(&self, action: &'a Action<P>) -> Option<Outage<'a, P>> {
+        let ActionOf::CrashDuring {
+            action,
+            effects,
+            kept,
+            point,
+        } = action
+        else {
+            return None;
+        };
+        Some(match (&**point, &**action) {
+            (BACK_UP, &ActionOf::Crash { node, .. }) => Outage::BackUp { node, kept: *kept },
+            (BACK_UP, action) if self.outages.backups > 0 => Outage::BackUpDuring(action),
+            (DIE, &ActionOf::LoseData { node }) => Outage::Die { node },
+            (CUT_LINK, &ActionOf::Crash { node, .. }) => Outage::CutLink {
+                from: *effects,
+                to: node,
+            },
+            _ => return None,
+        })
+    }
+
+    fn has_budget(state: &State<P>, budget: u8, spent: fn(HostOutages) -> u8) -> bool {
+        let hosts = state.hosts.iter();
+        budget > 0 && hosts.map(|host| spent(host.outages())).sum::<u8>() < budget
+    }
+
+    /// A backup that can never be restored is not taken.
+    pub(super) fn may_back_up(&self, state: &State<P>) -> bool {
+        Self::has_budget(state, self.outages.backups, |it| it.backups)
+            && state.node_faults().data_losses > 0
+    }
+
+    /// Returns whether a stopped node may start.
+    pub(super) fn may_start(&self, state: &State<P>, node: usize) -> bool {
+        let outages = state.hosts[node].outages();
+        !outages.is_dead
+            && (!outages.has_failed
+                || Self::has_budget(state, self.outages.restarts, |it| it.restarts))
+    }
+
+    /// Appends the outages of a node that do not interrupt a step.
+    pub(super) fn outage_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
+        let host = &state.hosts[usize::from(node)];
+        if self.outages == Outages::default() || host.outages().is_dead {
+            return;
+        }
+        let at_rest = ActionOf::Crash { node, kept: 0 };
+        if self.may_back_up(state) {
+            let current = host.backup_or_blank(&self.protocol, usize::from(node));
+            let is_new = |kept: &usize| host.image(&self.protocol, &[], *kept) != current;
+            let kept = (0..=host.unsynced().len()).filter(is_new);
+            actions.extend(kept.map(|kept| encode::<P>(BACK_UP, at_rest.clone(), 0, kept as u8)));
+        }
+        if !host.runs() && Self::has_budget(state, self.outages.deaths, |it| it.is_dead.into()) {
+            actions.push(encode::<P>(DIE, ActionOf::LoseData { node }, 0, 0));
+        }
+        let cuts = |it: HostOutages| it.cut_from.count_ones() as u8;
+        if Self::has_budget(state, self.outages.one_way_links, cuts) {
+            let is_open = |from: &u8| *from != node && !self.drops(state, *from, node);
+            let senders = (0..state.hosts.len() as u8).filter(is_open);
+            actions.extend(senders.map(|from| encode::<P>(CUT_LINK, at_rest.clone(), from, 0)));
+        }
+    }
+
+    /// Returns the points between two writes of a step. Backups at rest cover the other instants.
+    pub(super) fn backups_during(host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
+        let effects = (1..).zip(&step.effects);
+        let writes = effects.filter(|(_, effect)| matches!(effect, Effect::Write(_)));
+        let points = writes.map(|(effects, _)| Interruption {
+            effects,
+            kept: Writes::of(host, &step.effects[..effects]).unsynced(),
+            point: BACK_UP,
+        });
+        let mut points: Vec<_> = points.collect();
+        points.pop();
+        points
+    }
+
+    /// Returns whether messages from one node to another are dropped.
+    pub(super) fn drops(&self, state: &State<P>, from: u8, to: u8) -> bool {
+        self.is_dead(state, to.into()) || self.is_cut(state, from.into(), to.into())
+    }
+
+    /// Returns the change made by an outage that does not interrupt a step.
+    pub(super) fn outage_change(
+        &self,
+        host: &Host<P>,
+        outage: &Outage<'_, P>,
+    ) -> Option<Change<P>> {
+        let mut outages = host.outages();
+        let (node, after, silenced) = match *outage {
+            Outage::BackUp { node, kept } => {
+                let image = host.image(&self.protocol, &[], kept.into());
+                outages.backups += 1;
+                (node, host.clone().with_backup(Some(image)), 0)
+            }
+            Outage::Die { node } => {
+                outages.is_dead = true;
+                let after = host.clone().with_backup(None);
+                (node, after.wiped(&self.protocol, node.into()), u8::MAX)
+            }
+            Outage::CutLink { from, to } => {
+                outages.cut_from |= 1 << from;
+                (to, host.clone(), 1 << from)
+            }
+            Outage::BackUpDuring(_) => return None,
+        };
+        Some(Change {
+            host: Some((node.into(), after.with_outages(outages))),
+            traffic: Traffic {
+                silenced: (silenced != 0).then_some((node, silenced)),
+                ..Traffic::default()
+            },
+            tally: Tally::default(),
+        })
+    }
+}
