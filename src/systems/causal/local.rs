@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::Name;
 use super::error::SubmitError;
-use super::orset::{Pair, Set, UserSets};
+use super::orset::{AnyDot, Pair, Set, UserSets};
 use super::strategy::Representable;
 use super::text::{Action, Triple};
 use super::{framed, text};
@@ -234,7 +234,7 @@ impl TextRequest {
         let (user, mailbox, action) = match self {
             Self::Send { payload } => return Ok(Submittable::Any(payload)),
             Self::Create { user, mailbox, tag } => {
-                check_invisible(sets, mailbox)?;
+                check_invisible(&sets.structure, mailbox)?;
                 let add = Pair::new(mailbox, tag);
                 (user, mailbox, Action::Create { add })
             }
@@ -249,7 +249,7 @@ impl TextRequest {
                 tag,
                 contents,
             } => {
-                check_visible(sets, mailbox)?;
+                check_visible(&sets.structure, mailbox)?;
                 let add = triple(value, tag, contents);
                 (user, mailbox, Action::Append { add })
             }
@@ -281,7 +281,7 @@ impl TextRequest {
                 mail_tags,
             } => {
                 let mails = visible_mails(sets, mailbox)?;
-                check_invisible(sets, new_mailbox)?;
+                check_invisible(&sets.structure, new_mailbox)?;
                 let action = Action::Rename {
                     mails: retagged(mails, mail_tags)?,
                     remove: pairs(&sets.structure, mailbox)?,
@@ -297,7 +297,7 @@ impl TextRequest {
                 tags,
             } => {
                 let mails = visible_mails(sets, from)?;
-                check_visible(sets, to)?;
+                check_visible(&sets.structure, to)?;
                 let mails = copied(mails, values, tags)?;
                 (user, to, Action::Copy { mails })
             }
@@ -329,13 +329,16 @@ impl FramedRequest {
     /// # Errors
     /// Those of 7.3, in its order.
     pub fn msg(&self, sets: Option<&UserSets>) -> Result<framed::Msg, SubmitError> {
-        let nothing = UserSets::default();
-        let sets = sets.unwrap_or(&nothing);
+        self.msg_for(sets.map_or(Set::EMPTY, |sets| &sets.structure))
+    }
+
+    /// Checks the preconditions against the user's set, and returns the unstamped message.
+    pub(super) fn msg_for(&self, structure: &Set<impl AnyDot>) -> Result<framed::Msg, SubmitError> {
         let mut msg = framed::Msg::default();
         match self {
             Self::Send(any) => msg = any.as_ref().clone(),
             Self::Create { user, mailbox, tag } => {
-                check_invisible(sets, mailbox)?;
+                check_invisible(structure, mailbox)?;
                 msg.operation = "create".into();
                 msg.create = Some(framed::Create {
                     user: user.clone(),
@@ -344,17 +347,13 @@ impl FramedRequest {
                 });
             }
             Self::Delete { user, mailbox } => {
-                let pairs = pairs(&sets.structure, mailbox)?;
+                let pairs = pairs(structure, mailbox)?;
                 msg.operation = "delete".into();
                 msg.delete = Some(framed::Delete {
                     user: user.clone(),
                     mailbox: mailbox.clone(),
                     rmv_tags: pairs.into_iter().map(|pair| pair.tag).collect(),
-                    rmv_mails: sets
-                        .structure
-                        .tags_with_contents(mailbox)
-                        .cloned()
-                        .collect(),
+                    rmv_mails: structure.tags_with_contents(mailbox).cloned().collect(),
                 });
             }
             Self::Append {
@@ -363,7 +362,7 @@ impl FramedRequest {
                 tag,
                 content,
             } => {
-                check_visible(sets, mailbox)?;
+                check_visible(structure, mailbox)?;
                 msg.operation = "append".into();
                 msg.append = Some(framed::Append {
                     user: user.clone(),
@@ -378,7 +377,7 @@ impl FramedRequest {
                 rmv_tag,
                 add_tag,
             } => {
-                check_pair(sets, mailbox, rmv_tag)?;
+                check_pair(structure, mailbox, rmv_tag)?;
                 msg.operation = "expunge".into();
                 msg.expunge = Some(framed::Expunge {
                     user: user.clone(),
@@ -394,7 +393,7 @@ impl FramedRequest {
                 add_tag,
                 content,
             } => {
-                check_pair(sets, mailbox, rmv_tag)?;
+                check_pair(structure, mailbox, rmv_tag)?;
                 msg.operation = "store".into();
                 msg.store = Some(framed::Store {
                     user: user.clone(),
@@ -432,16 +431,16 @@ const fn unrepresentable(what: &'static str) -> SubmitError {
     }
 }
 
-fn check_visible(sets: &UserSets, mailbox: &Name) -> Result<(), SubmitError> {
-    if sets.is_visible(mailbox) {
+fn check_visible(structure: &Set<impl AnyDot>, mailbox: &Name) -> Result<(), SubmitError> {
+    if structure.has_value(mailbox) {
         Ok(())
     } else {
         Err(SubmitError::MailboxNotFound(mailbox.clone()))
     }
 }
 
-fn check_invisible(sets: &UserSets, mailbox: &Name) -> Result<(), SubmitError> {
-    if sets.is_visible(mailbox) {
+fn check_invisible(structure: &Set<impl AnyDot>, mailbox: &Name) -> Result<(), SubmitError> {
+    if structure.has_value(mailbox) {
         Err(SubmitError::MailboxExists(mailbox.clone()))
     } else {
         Ok(())
@@ -449,9 +448,9 @@ fn check_invisible(sets: &UserSets, mailbox: &Name) -> Result<(), SubmitError> {
 }
 
 /// Framed: the mailbox is visible and has the pair.
-fn check_pair(sets: &UserSets, mailbox: &Name, tag: &Name) -> Result<(), SubmitError> {
-    check_visible(sets, mailbox)?;
-    if sets.structure.has_pair(&Pair::new(mailbox, tag)) {
+fn check_pair(structure: &Set<impl AnyDot>, mailbox: &Name, tag: &Name) -> Result<(), SubmitError> {
+    check_visible(structure, mailbox)?;
+    if structure.has_pair(&Pair::new(mailbox, tag)) {
         Ok(())
     } else {
         Err(SubmitError::ElementNotFound(tag.clone()))
@@ -460,12 +459,12 @@ fn check_pair(sets: &UserSets, mailbox: &Name, tag: &Name) -> Result<(), SubmitE
 
 /// Text: the mails of a visible mailbox.
 fn visible_mails<'a>(sets: &'a UserSets, mailbox: &Name) -> Result<&'a Set, SubmitError> {
-    check_visible(sets, mailbox)?;
+    check_visible(&sets.structure, mailbox)?;
     Ok(sets.mails_of(mailbox).unwrap_or(Set::EMPTY))
 }
 
 /// All pairs of a value, by tag; at least one.
-fn pairs(set: &Set, value: &Name) -> Result<Vec<Pair>, SubmitError> {
+fn pairs(set: &Set<impl AnyDot>, value: &Name) -> Result<Vec<Pair>, SubmitError> {
     let pairs: Vec<Pair> = set.of_value(value).map(|(pair, _)| pair.clone()).collect();
     if pairs.is_empty() {
         return Err(SubmitError::ElementNotFound(value.clone()));

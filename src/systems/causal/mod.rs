@@ -27,6 +27,7 @@ mod message;
 mod orset;
 pub mod orset_file;
 mod record;
+pub mod replica;
 pub mod shell;
 mod state;
 mod step;
@@ -45,7 +46,7 @@ pub use message::{
     Applied, Change, Delivery, Entry, Flushed, Input, Message, Operation, Output, Received,
     Stopped, Submitted, Write,
 };
-pub use orset::{Contents, Dot, Pair, Set, Sets, UserSets};
+pub use orset::{AnyDot, Contents, Dot, Pair, Set, Sets, UserSets};
 pub use record::Record;
 pub use state::{Disk, Halt, Recovered, Settings, State};
 pub use strategy::{Dependencies, Duplicates, Strategies};

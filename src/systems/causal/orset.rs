@@ -13,6 +13,8 @@ use super::message::{Message, Operation};
 use super::strategy::Strategies;
 use crate::map::SortedMap;
 
+pub(super) use effect::Edit;
+
 /// The contents of an element, if it has any.
 pub type Contents = Option<Bytes>;
 
@@ -23,6 +25,18 @@ pub struct Dot {
     pub seq: u64,
 }
 
+/// Identifies the message that added an element to a [`Set`].
+pub trait AnyDot: Copy + Ord {
+    /// Returns the message's sequence number and sender. The dot with the greatest rank decides a pair's contents.
+    fn rank(&self) -> (u64, Node);
+}
+
+impl AnyDot for Dot {
+    fn rank(&self) -> (u64, Node) {
+        (self.seq, self.node)
+    }
+}
+
 /// Value and tag, in this order.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
 pub struct Pair {
@@ -31,9 +45,9 @@ pub struct Pair {
 }
 
 /// Pairs with their dots; no pair is without.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
-pub struct Set {
-    pairs: SortedMap<Pair, SortedMap<Dot, Contents>>,
+#[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
+pub struct Set<D: AnyDot = Dot> {
+    pairs: SortedMap<Pair, SortedMap<D, Contents>>,
 }
 
 /// What a user has. Sets of `mails` live independently of visibility; empty ones are not kept.
@@ -60,43 +74,69 @@ impl Pair {
     }
 }
 
+// Not generic, so that `Set::default()` needs no type annotation.
+impl Default for Set {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Set {
     /// No pair.
-    pub const EMPTY: &Self = &Self {
-        pairs: SortedMap::new(),
-    };
-
-    /// `add(value, tag, contents)` by the message `dot`. Contents that the same message gave the
-    /// pair before are replaced. O(log n).
-    pub fn add(&mut self, pair: Pair, dot: Dot, contents: Contents) {
-        self.pairs.or_default(pair).insert(dot, contents);
-    }
+    pub const EMPTY: &Self = &Self::new();
 
     /// `remove(value, tag)` by a message stamped `stamp`: drops the dots it had seen. O(log n) for
     /// each of them.
     pub fn remove(&mut self, pair: &Pair, stamp: &Clock) {
-        let Some(dots) = self.pairs.get_mut(pair) else {
-            return;
-        };
-        if !drop_seen(dots, stamp) {
-            self.pairs.remove(pair);
-        }
+        self.remove_where(pair, |dot| has_seen(stamp, dot));
     }
 
     /// Drops every dot that a message stamped `stamp` had seen. O(n).
     pub fn remove_seen(&mut self, stamp: &Clock) {
-        self.pairs.retain(|_, dots| drop_seen(dots, stamp));
+        self.pairs.retain(|_, dots| {
+            dots.retain(|dot, _| !has_seen(stamp, dot));
+            !dots.is_empty()
+        });
+    }
+}
+
+impl<D: AnyDot> Set<D> {
+    pub(super) const fn new() -> Self {
+        Self {
+            pairs: SortedMap::new(),
+        }
     }
 
-    /// See [`Sets::joined`].
-    fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
-        let mut joined = Self::default();
-        for (set, another, seen) in [(self, other, reached), (other, self, clock)] {
+    /// `add(value, tag, contents)` by the message `dot`. Contents that the same message gave the
+    /// pair before are replaced. O(log n).
+    pub fn add(&mut self, pair: Pair, dot: D, contents: Contents) {
+        self.pairs.or_default(pair).insert(dot, contents);
+    }
+
+    /// Drops the dots of a pair that the removing message had observed.
+    pub(super) fn remove_where(&mut self, pair: &Pair, is_observed: impl Fn(&D) -> bool) {
+        let Some(dots) = self.pairs.get_mut(pair) else {
+            return;
+        };
+        dots.retain(|dot, _| !is_observed(dot));
+        if dots.is_empty() {
+            self.pairs.remove(pair);
+        }
+    }
+
+    /// Joins two sets (spec 7.4). Each predicate returns whether its side has delivered a message.
+    pub(super) fn joined(
+        &self,
+        ours: &dyn Fn(&D) -> bool,
+        other: &Self,
+        theirs: &dyn Fn(&D) -> bool,
+    ) -> Self {
+        let mut joined = Self::new();
+        for (set, another, has_delivered) in [(self, other, theirs), (other, self, ours)] {
             for (pair, dots) in set.iter() {
                 let there = another.pairs.get(pair);
                 for (dot, contents) in dots.iter() {
-                    if dot.seq > seen.get(dot.node) || there.is_some_and(|dots| dots.contains(dot))
-                    {
+                    if !has_delivered(dot) || there.is_some_and(|dots| dots.contains(dot)) {
                         joined.add(pair.clone(), *dot, contents.clone());
                     }
                 }
@@ -151,7 +191,7 @@ impl Set {
     }
 
     /// Pairs in order with their dots.
-    pub fn iter(&self) -> impl Iterator<Item = (&Pair, &SortedMap<Dot, Contents>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Pair, &SortedMap<D, Contents>)> {
         self.pairs.iter()
     }
 
@@ -184,19 +224,22 @@ impl UserSets {
     }
 
     fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
+        let (ours, theirs) = (&|dot: &Dot| has_seen(clock, dot), &|dot: &Dot| {
+            has_seen(reached, dot)
+        });
         let mut mails = SortedMap::new();
         let others = other.mails.keys();
         let others = others.filter(|mailbox| !self.mails.contains(mailbox));
         for mailbox in self.mails.keys().chain(others) {
             let mine = self.mails.get(mailbox).unwrap_or(Set::EMPTY);
-            let theirs = other.mails.get(mailbox).unwrap_or(Set::EMPTY);
-            let set = mine.joined(clock, theirs, reached);
+            let another = other.mails.get(mailbox).unwrap_or(Set::EMPTY);
+            let set = mine.joined(ours, another, theirs);
             if !set.is_empty() {
                 mails.insert(mailbox.clone(), set);
             }
         }
         Self {
-            structure: self.structure.joined(clock, &other.structure, reached),
+            structure: self.structure.joined(ours, &other.structure, theirs),
             mails,
         }
     }
@@ -246,7 +289,7 @@ impl Sets {
         };
         let user = match operation {
             Operation::Text(operation) => &operation.user,
-            Operation::Framed(operation) => effect::user(operation),
+            Operation::Framed(operation) => Edit::of(operation).user,
         };
         if faulty::is_fatal(self.user(user), operation, strategies) {
             return false;
@@ -261,14 +304,12 @@ impl Sets {
     }
 }
 
-/// Drops the dots that a message stamped `stamp` had seen. Whether any is left.
-fn drop_seen(dots: &mut SortedMap<Dot, Contents>, stamp: &Clock) -> bool {
-    dots.retain(|dot, _| dot.seq > stamp.get(dot.node));
-    !dots.is_empty()
+fn has_seen(stamp: &Clock, dot: &Dot) -> bool {
+    dot.seq <= stamp.get(dot.node)
 }
 
-/// The contents of the dot with the greatest (seq, node).
-fn latest(dots: &SortedMap<Dot, Contents>) -> &Contents {
-    let latest = dots.iter().max_by_key(|(dot, _)| (dot.seq, dot.node));
+/// Returns the contents of the dot with the greatest rank; among equal ranks, of the greatest dot.
+fn latest<D: AnyDot>(dots: &SortedMap<D, Contents>) -> &Contents {
+    let latest = dots.iter().max_by_key(|(dot, _)| dot.rank());
     latest.map_or(&None, |(_, contents)| contents)
 }

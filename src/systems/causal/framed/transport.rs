@@ -51,6 +51,24 @@ pub fn decode_welcome(raw: &Bytes) -> Result<Option<Bytes>, Error> {
     last_bytes(raw, 2)
 }
 
+/// Returns a `BinMsgs` or `Conf` that carries a fragment of an update (spec 6.9).
+pub fn encode_fragment(fragment: &[u8], is_last: bool) -> Bytes {
+    let mut out = Vec::with_capacity(fragment.len() + 11);
+    proto::put_bytes(if is_last { 3 } else { 4 }, fragment, &mut out);
+    out.into()
+}
+
+/// Returns the fragment of an update in a `BinMsgs` or `Conf`, and whether it is the last one.
+///
+/// # Errors
+/// `invalid_protobuf`.
+pub fn decode_fragment(raw: &Bytes) -> Result<Option<(Bytes, bool)>, Error> {
+    Ok(match last_bytes(raw, 3)? {
+        Some(last) => Some((last, true)),
+        None => last_bytes(raw, 4)?.map(|fragment| (fragment, false)),
+    })
+}
+
 /// Returns the last occurrence of a bytes field.
 fn last_bytes(raw: &Bytes, number: u64) -> Result<Option<Bytes>, Error> {
     let mut found = None;

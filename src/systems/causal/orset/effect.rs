@@ -1,5 +1,7 @@
 //! What operations do to the sets of their user (7.2).
 
+use std::slice;
+
 use bytes::Bytes;
 
 use super::{Contents, Dot, Pair, Set, UserSets, faulty};
@@ -16,14 +18,47 @@ struct Cause<'a> {
     strategies: &'a Strategies,
 }
 
-/// Whose mailboxes the operation is about.
-pub(super) fn user(operation: &framed::Operation) -> &Name {
-    match operation {
-        framed::Operation::Create(create) => &create.user,
-        framed::Operation::Delete(delete) => &delete.user,
-        framed::Operation::Append(append) => &append.user,
-        framed::Operation::Expunge(expunge) => &expunge.user,
-        framed::Operation::Store(store) => &store.user,
+/// An operation of the framed profile as removals from one mailbox, followed by at most one addition (spec 7.2).
+pub(in crate::causal) struct Edit<'a> {
+    pub(in crate::causal) user: &'a Name,
+    pub(in crate::causal) mailbox: &'a Name,
+    /// The tags to remove.
+    pub(in crate::causal) removed: &'a [Name],
+    /// The tag to add, with its contents.
+    pub(in crate::causal) added: Option<(&'a Name, Option<&'a Bytes>)>,
+}
+
+impl<'a> Edit<'a> {
+    #[inline]
+    pub(in crate::causal) fn of(operation: &'a framed::Operation) -> Self {
+        use framed::Operation::{Append, Create, Delete, Expunge, Store};
+        let edit = |user, mailbox, removed, added| Self {
+            user,
+            mailbox,
+            removed,
+            added,
+        };
+        match operation {
+            Create(it) => edit(&it.user, &it.mailbox, &[], Some((&it.add_tag, None))),
+            Delete(it) => edit(&it.user, &it.mailbox, &it.rmv_tags, None),
+            Append(it) => {
+                let added = (&it.add_tag, Some(&it.add_content));
+                edit(&it.user, &it.mailbox, &[], Some(added))
+            }
+            Expunge(it) => {
+                let removed = slice::from_ref(&it.rmv_tag);
+                edit(&it.user, &it.mailbox, removed, Some((&it.add_tag, None)))
+            }
+            Store(it) => {
+                let added = (&it.add_tag, Some(&it.add_content));
+                edit(
+                    &it.user,
+                    &it.mailbox,
+                    slice::from_ref(&it.rmv_tag),
+                    Some(added),
+                )
+            }
+        }
     }
 }
 
@@ -79,30 +114,12 @@ impl Cause<'_> {
     }
 
     fn framed(&self, structure: &mut Set, operation: &framed::Operation) {
-        match operation {
-            framed::Operation::Create(create) => {
-                let pair = Pair::new(&create.mailbox, &create.add_tag);
-                self.add(structure, pair, None);
-            }
-            framed::Operation::Delete(delete) => {
-                for tag in &delete.rmv_tags {
-                    self.remove(structure, &Pair::new(&delete.mailbox, tag));
-                }
-            }
-            framed::Operation::Append(append) => {
-                let pair = Pair::new(&append.mailbox, &append.add_tag);
-                self.add(structure, pair, Some(own(&append.add_content)));
-            }
-            framed::Operation::Expunge(expunge) => {
-                self.remove(structure, &Pair::new(&expunge.mailbox, &expunge.rmv_tag));
-                let pair = Pair::new(&expunge.mailbox, &expunge.add_tag);
-                self.add(structure, pair, None);
-            }
-            framed::Operation::Store(store) => {
-                self.remove(structure, &Pair::new(&store.mailbox, &store.rmv_tag));
-                let pair = Pair::new(&store.mailbox, &store.add_tag);
-                self.add(structure, pair, Some(own(&store.add_content)));
-            }
+        let edit = Edit::of(operation);
+        for tag in edit.removed {
+            self.remove(structure, &Pair::new(edit.mailbox, tag));
+        }
+        if let Some((tag, contents)) = edit.added {
+            self.add(structure, Pair::new(edit.mailbox, tag), contents.map(own));
         }
     }
 

@@ -2,6 +2,8 @@
 
 use std::num::NonZeroU64;
 
+use bytes::Bytes;
+
 use crate::causal::Name;
 use crate::causal::crash::CrashPoint;
 use crate::causal::group::Profile;
@@ -34,6 +36,12 @@ pub(super) enum Call {
     /// What it hands over.
     Holdings,
     Rejoin(Rejoin),
+    /// Begins an incarnation.
+    Start(u64),
+    /// Applies an encoded update.
+    Merge(Bytes),
+    /// Replaces the disk by an encoded checkpoint.
+    Restore(Bytes),
 }
 
 /// What somebody wants to see of a node; that changes nothing.
@@ -112,6 +120,19 @@ pub(super) fn reader(op: &str, profile: Profile) -> Option<Read> {
                 common: args.u64("common")?,
             }))
         },
+        "start" if profile == Profile::Framed => |_, args| {
+            let digits = bytes(args, "incarnation")?;
+            let number = digits[..].try_into().map(u64::from_be_bytes);
+            let number = number.ok().filter(|number| *number != 0);
+            let expected = "expected 16 hexadecimal digits, not all 0";
+            number
+                .map(Call::Start)
+                .ok_or_else(|| args.flaw("incarnation", expected))
+        },
+        "merge" if profile == Profile::Framed => |_, args| bytes(args, "wire").map(Call::Merge),
+        "restore" if profile == Profile::Framed => {
+            |_, args| bytes(args, "checkpoint").map(Call::Restore)
+        }
         "join" => |_, args| {
             let holdings = bytes(args, "holdings")?;
             Ok(Call::Rejoin(Rejoin::Join { holdings }))
@@ -296,7 +317,7 @@ fn interrupted(point: CrashPoint) -> Option<Kind> {
 /// Of which kind an operation is, if a crash can interrupt it.
 fn kind(op: &str, profile: Profile) -> Option<Kind> {
     match op {
-        "receive" => Some(Kind::Receive),
+        "receive" | "merge" => Some(Kind::Receive),
         "apply_ready" => Some(Kind::Apply),
         "ack" => Some(Kind::Ack),
         _ => submit_reader(op, profile).map(|_| Kind::Submit),

@@ -15,6 +15,7 @@ pub use super::call::Look;
 use super::call::{self, Call};
 use super::json::{self, hex};
 use super::node;
+pub use super::replica::{merged, started, stopped};
 
 /// What somebody asks a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -97,7 +98,8 @@ pub fn recovered(group: &Group, recovered: &Recovered) -> Answer {
     Answer::Returns(node::recovered(group, recovered))
 }
 
-fn submit(request: &FramedRequest) -> (&'static str, Value) {
+/// Returns the operation and arguments that record a submit, without `node`.
+pub fn submit(request: &FramedRequest) -> (&'static str, Value) {
     match request {
         FramedRequest::Send(msg) => ("send", json::msg(msg)),
         FramedRequest::Create { user, mailbox, tag } => (

@@ -5,6 +5,7 @@ mod codec;
 mod json;
 pub mod live;
 mod node;
+mod replica;
 pub mod together;
 
 pub use node::held;

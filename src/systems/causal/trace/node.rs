@@ -6,12 +6,14 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use crate::causal::Name;
-use crate::causal::clock::Node;
+use crate::causal::clock::{Clock, Node};
 use crate::causal::crash::CrashPoint;
 use crate::causal::error::{AckError, FlushError, ReceiveError, SubmitError};
 use crate::causal::group::{Group, Profile};
+use crate::causal::incarnation::Element;
 use crate::causal::message::{Applied, Delivery, Input, Output};
-use crate::causal::orset::{Set, UserSets};
+use crate::causal::orset::{AnyDot, Set, UserSets};
+use crate::causal::replica::{ANNOTATION_SEQ, Replica, Store};
 use crate::causal::state::{Disk, Recovered, Settings, State};
 use crate::causal::strategy::Strategies;
 use crate::machine::Machine;
@@ -20,6 +22,7 @@ use crate::replay::Answer;
 use super::Words;
 use super::call::{Call, Look};
 use super::json::{self, hex};
+use super::replica;
 
 /// The code of a node that is down.
 const DOWN: &str = "node_down";
@@ -28,11 +31,11 @@ const DOWN: &str = "node_down";
 #[derive(Debug)]
 pub(super) struct Nodes {
     group: Group,
-    nodes: Vec<Replica>,
+    nodes: Vec<Host>,
 }
 
 #[derive(Debug)]
-struct Replica {
+struct Host {
     settings: Arc<Settings>,
     life: Life,
     /// What a lost disk comes back as.
@@ -52,6 +55,65 @@ enum Life {
     },
     /// It has a disk from which it was not running.
     Restored(Disk),
+    /// It has begun an incarnation.
+    Started {
+        replica: Replica,
+        is_up: bool,
+    },
+}
+
+/// The state of a node, whether it is up or down.
+#[derive(Clone, Copy)]
+pub(super) enum Core<'a> {
+    State(&'a State),
+    Replica(&'a Replica),
+}
+
+impl<'a> Core<'a> {
+    pub(super) fn clock(self) -> &'a Clock {
+        match self {
+            Self::State(state) => &state.record().clock,
+            Self::Replica(replica) => replica.store().clock(),
+        }
+    }
+
+    /// Returns the elements of all sets in order, without incarnations and their annotations.
+    pub(super) fn elements(self) -> Vec<Element> {
+        let mut elements = match self {
+            Self::State(state) => state.holdings().elements,
+            Self::Replica(replica) => replica.elements().collect(),
+        };
+        elements.retain(|element| element.seq != ANNOTATION_SEQ);
+        elements
+    }
+
+    pub(super) fn has_sets_of(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Replica(one), Self::Replica(other)) => {
+                one.store().sets() == other.store().sets()
+            }
+            (Self::State(one), Self::State(other))
+                if one.record().payload == other.record().payload =>
+            {
+                true
+            }
+            _ => self.elements() == other.elements(),
+        }
+    }
+
+    /// Returns whether the receive log and the send log are empty.
+    fn has_empty_logs(self) -> (bool, bool) {
+        match self {
+            Self::State(state) => (
+                state.received().next().is_none(),
+                state.unconfirmed().next().is_none(),
+            ),
+            Self::Replica(replica) => (
+                replica.store().waiting().next().is_none(),
+                replica.store().unconfirmed(replica.settings()).is_empty(),
+            ),
+        }
+    }
 }
 
 impl Nodes {
@@ -67,13 +129,13 @@ impl Nodes {
                 strategies: Strategies::CORRECT,
             });
             let backup = Disk::new(&settings);
-            let mut replica = Replica {
+            let mut host = Host {
                 life: Life::Restored(backup.clone()),
                 settings,
                 backup,
             };
-            replica.recover();
-            replica
+            host.recover();
+            host
         });
         Self {
             group: words.group.clone(),
@@ -84,24 +146,43 @@ impl Nodes {
     /// Performs a step of one node.
     pub(super) fn call(&mut self, node: Node, call: Call) -> Answer {
         let Self { group, nodes } = self;
-        let replica = &mut nodes[node.index()];
-        let Some(state) = replica.running() else {
-            return match call {
-                Call::Recover => Answer::Returns(recovered(group, &replica.recover())),
-                Call::LoseData => {
-                    replica.life = Life::Restored(replica.backup.clone());
-                    Answer::Returns(Value::Null)
-                }
-                _ => Answer::Fails(DOWN),
-            };
+        let host = &mut nodes[node.index()];
+        let state = match &mut host.life {
+            Life::Up(state) => state,
+            Life::Started { replica, is_up } if *is_up => {
+                return match call {
+                    Call::Start(incarnation) => {
+                        let store = replica.store().clone();
+                        host.start(store, incarnation)
+                    }
+                    Call::Crash { point, during } => {
+                        if let Some(call) = during.filter(|_| replica::survives(point)) {
+                            replica::call(replica, *call);
+                        }
+                        *is_up = false;
+                        Answer::Returns(Value::Null)
+                    }
+                    Call::Shutdown => {
+                        *is_up = false;
+                        replica::stopped(replica)
+                    }
+                    call => replica::call(replica, call),
+                };
+            }
+            _ => return host.call_while_down(call),
         };
         match call {
-            Call::Input(input) => answer(group, &replica.step(input)),
+            Call::Input(input) => answer(group, &host.step(input)),
             Call::UnknownPeer => Answer::Fails("unknown_peer"),
             Call::Look(look) => look.answer(state),
-            Call::Recover | Call::LoseData => Answer::Fails("node_up"),
+            Call::Recover | Call::LoseData | Call::Restore(_) => Answer::Fails("node_up"),
+            Call::Start(incarnation) => match Store::migrate(state, &[]) {
+                Ok(store) => host.start(store, incarnation),
+                Err(_) => Answer::Fails("invalid_checkpoint"),
+            },
+            Call::Merge(_) => Answer::Fails(replica::UNSUPPORTED),
             Call::Backup => {
-                replica.backup = state.disk().clone();
+                host.backup = state.disk().clone();
                 Answer::Returns(Value::Null)
             }
             Call::Holdings => {
@@ -111,55 +192,81 @@ impl Nodes {
             Call::Rejoin(rejoin) => match state.rejoined(&rejoin) {
                 Ok(state) => {
                     let answer = rejoined(&state);
-                    replica.life = Life::Up(state);
+                    host.life = Life::Up(state);
                     answer
                 }
                 Err(error) => Answer::Fails(error.code()),
             },
             Call::Crash { point, during } => {
-                replica.crash(point, during);
+                host.crash(point, during);
                 Answer::Returns(Value::Null)
             }
             Call::Shutdown => {
-                let outputs = replica.step(Input::Shutdown);
-                replica.crash(CrashPoint::Idle, None);
+                let outputs = host.step(Input::Shutdown);
+                host.crash(CrashPoint::Idle, None);
                 answer(group, &outputs)
             }
         }
     }
 
     /// The state of a node, also while it is down; none between the loss of its disk and its recovery.
-    pub(super) fn state(&self, node: Node) -> Option<&State> {
+    pub(super) fn core(&self, node: Node) -> Option<Core<'_>> {
         match &self.nodes[node.index()].life {
-            Life::Up(state) | Life::Asleep { state, .. } => Some(state),
+            Life::Up(state) | Life::Asleep { state, .. } => Some(Core::State(state)),
+            Life::Started { replica, .. } => Some(Core::Replica(replica)),
             Life::Restored(_) => None,
         }
     }
 
     /// Whether all nodes hold the same, and no log holds anything.
     pub(super) fn converged(&self) -> Answer {
-        let running = self.nodes.iter().map(Replica::running);
-        let Some(states) = running.collect::<Option<Vec<&State>>>() else {
+        let running = self.nodes.iter().map(Host::running);
+        let Some(cores) = running.collect::<Option<Vec<Core<'_>>>>() else {
             return Answer::Fails(DOWN);
         };
-        let records: Vec<_> = states.iter().map(|state| state.record()).collect();
-        let mut pairs = records.windows(2);
+        let mut pairs = cores.windows(2);
         Answer::Returns(json!({
-            "clocks": pairs.clone().all(|two| two[0].clock == two[1].clock),
-            "orset": pairs.all(|two| two[0].payload == two[1].payload),
-            "receive_logs_empty": states.iter().all(|state| state.received().next().is_none()),
-            "send_logs_empty": states.iter().all(|state| state.unconfirmed().next().is_none()),
+            "clocks": pairs.clone().all(|two| two[0].clock() == two[1].clock()),
+            "orset": pairs.all(|two| two[0].has_sets_of(two[1])),
+            "receive_logs_empty": cores.iter().all(|core| core.has_empty_logs().0),
+            "send_logs_empty": cores.iter().all(|core| core.has_empty_logs().1),
         }))
     }
 }
 
-impl Replica {
+impl Host {
     /// None while it is down.
-    fn running(&self) -> Option<&State> {
+    fn running(&self) -> Option<Core<'_>> {
         match &self.life {
-            Life::Up(state) => Some(state),
+            Life::Up(state) => Some(Core::State(state)),
+            Life::Started { replica, is_up } => is_up.then_some(Core::Replica(replica)),
             Life::Asleep { .. } | Life::Restored(_) => None,
         }
+    }
+
+    fn call_while_down(&mut self, call: Call) -> Answer {
+        self.life = match call {
+            Call::Recover => return self.recover(),
+            Call::LoseData => Life::Restored(self.backup.clone()),
+            Call::Restore(checkpoint) => match replica::restored(&self.settings, &checkpoint) {
+                Ok(replica) => Life::Started {
+                    replica,
+                    is_up: false,
+                },
+                Err(failure) => return failure,
+            },
+            _ => return Answer::Fails(DOWN),
+        };
+        Answer::Returns(Value::Null)
+    }
+
+    fn start(&mut self, store: Store, incarnation: u64) -> Answer {
+        let replica = Replica::new(Arc::clone(&self.settings), store, incarnation);
+        self.life = Life::Started {
+            replica,
+            is_up: false,
+        };
+        self.recover()
     }
 
     /// Gives an input to the running node, whose disk takes everything that it wants written.
@@ -172,8 +279,14 @@ impl Replica {
     }
 
     /// Starts a node that is down.
-    fn recover(&mut self) -> Recovered {
-        let (state, recovered) = match self.taken() {
+    fn recover(&mut self) -> Answer {
+        let (state, found) = match self.taken() {
+            Life::Started { replica, .. } => {
+                let answer = replica::started(&replica);
+                let is_up = true;
+                self.life = Life::Started { replica, is_up };
+                return answer;
+            }
             Life::Up(state) => woken(state, 0),
             Life::Asleep { state, discarded } => woken(state, discarded),
             Life::Restored(disk) => {
@@ -183,7 +296,7 @@ impl Replica {
             }
         };
         self.life = Life::Up(state);
-        recovered
+        Answer::Returns(recovered(&self.settings.group, &found))
     }
 
     /// Stops in the middle of `during`: of its writes only those before `point` reach the disk.
@@ -280,14 +393,17 @@ fn told<T, E>(
     }
 }
 
-fn applied(group: &Group, run: &Applied) -> Value {
+pub(super) fn deliveries(group: &Group, deliveries: &[Delivery]) -> Value {
     let delivery = |delivery: &Delivery| {
         let kind = if delivery.opaque { "opaque" } else { "ok" };
         json!([group.name(delivery.sender), delivery.seq, kind])
     };
-    let applied: Vec<Value> = run.applied.iter().map(delivery).collect();
+    deliveries.iter().map(delivery).collect()
+}
+
+fn applied(group: &Group, run: &Applied) -> Value {
     json!({
-        "applied": applied,
+        "applied": deliveries(group, &run.applied),
         "purged": run.purged,
         "log": run.log,
         "clock": json::clock(group, &run.clock),
@@ -351,11 +467,10 @@ fn orset(profile: Profile, group: &Group, sets: Option<&UserSets>) -> Value {
 }
 
 /// The pairs of a set with their dots, and with their contents if these have a name.
-fn pairs(group: &Group, set: &Set, contents: Option<&str>) -> Value {
+pub(super) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str>) -> Value {
     let pairs = set.iter().map(|(pair, dots)| {
-        let dots = dots
-            .iter()
-            .map(|(dot, _)| json!([group.name(dot.node), dot.seq]));
+        let dots = dots.keys().map(AnyDot::rank);
+        let dots = dots.map(|(seq, node)| json!([group.name(node), seq]));
         let dots: Vec<Value> = dots.collect();
         let mut form = json!({"value": pair.value, "tag": pair.tag, "dots": dots});
         if let Some(field) = contents {
@@ -385,30 +500,26 @@ pub fn held(settings: &Settings, disk: &Disk) -> Value {
 fn values(profile: Profile, sets: Option<&UserSets>, mailbox: Option<Name>) -> Answer {
     let nothing = UserSets::default();
     let sets = sets.unwrap_or(&nothing);
-    let Some(mailbox) = mailbox else {
-        return Answer::Returns(distinct(&sets.structure));
-    };
-    if !sets.structure.has_value(&mailbox) {
-        return Answer::Fails("mailbox_not_found");
-    }
-    let names = match profile {
-        Profile::Text => sets.mails.get(&mailbox).map_or_else(|| json!([]), distinct),
-        Profile::Framed => {
-            let set = &sets.structure;
-            let pairs = set.iter().map(|(pair, _)| pair);
-            let mails = pairs
-                .filter(|pair| pair.value == mailbox)
-                .filter(|pair| set.contents(pair).is_some_and(Option::is_some));
-            let tags: Vec<&Name> = mails.map(|pair| &pair.tag).collect();
-            json!(tags)
+    match mailbox {
+        Some(mailbox) if profile == Profile::Text && sets.is_visible(&mailbox) => {
+            Answer::Returns(distinct(sets.mails_of(&mailbox).unwrap_or(Set::EMPTY)))
         }
-    };
-    Answer::Returns(names)
+        _ => framed_values(&sets.structure, mailbox.as_ref()),
+    }
+}
+
+/// Returns the mailboxes of a set, or the tags with contents of one mailbox.
+pub(super) fn framed_values(set: &Set<impl AnyDot>, mailbox: Option<&Name>) -> Answer {
+    match mailbox {
+        None => Answer::Returns(distinct(set)),
+        Some(mailbox) if set.has_value(mailbox) => {
+            Answer::Returns(json!(Vec::from_iter(set.tags_with_contents(mailbox))))
+        }
+        Some(_) => Answer::Fails("mailbox_not_found"),
+    }
 }
 
 /// The values present, in order.
-fn distinct(set: &Set) -> Value {
-    let mut values: Vec<&Name> = set.iter().map(|(pair, _)| &pair.value).collect();
-    values.dedup();
-    json!(values)
+fn distinct(set: &Set<impl AnyDot>) -> Value {
+    json!(Vec::from_iter(set.values()))
 }

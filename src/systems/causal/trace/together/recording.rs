@@ -10,10 +10,11 @@ use bytes::Bytes;
 use super::history::{Effect, History, Line, Submission, dot_of};
 use crate::causal::incarnation::Rejoin;
 use crate::causal::log::framed_record;
+use crate::causal::replica::{Replica, Update};
 use crate::causal::trace::call::Call;
-use crate::causal::trace::node::Nodes;
-use crate::causal::trace::{Op, Replay, Step, Words};
-use crate::causal::{BACKLOG, Clock, Dot, Input, Node, State};
+use crate::causal::trace::node::{Core, Nodes};
+use crate::causal::trace::{Op, Replay, Step, Words, replica};
+use crate::causal::{BACKLOG, Clock, Dot, FramedRequest, Input, Message, Node, Request, State};
 use crate::replay::{self, Answer, Flaw, Interpreter, Replayed};
 
 /// Replays a log as [`trace::replay`](crate::causal::trace::replay()) does. It has a history if a member takes a step
@@ -67,31 +68,53 @@ impl Interpreter for Recording<'_> {
         });
         recorder.history.last_line = self.line;
         let Replay(nodes) = &mut self.replay;
-        let before = nodes.state(node).map(Before::of);
+        let before = nodes.core(node).map(|core| Before::of(core, &call));
         let answer = nodes.call(node, call.clone());
         if node != recorder.history.node {
             recorder.history.other_node.get_or_insert((self.line, node));
         } else if let Answer::Returns(_) = answer {
-            recorder.step(call, before, nodes.state(node));
+            recorder.step(call, before, nodes.core(node));
         }
         Ok(answer)
     }
 }
 
 /// Enough of the state before a step to tell what the step added.
+#[derive(Default)]
 struct Before {
     sent: usize,
     received: usize,
-    cursors: Clock,
+    cursors: Option<Clock>,
+    own: u64,
+    /// The message that a replica submits if the step takes effect.
+    draft: Option<Arc<Message>>,
 }
 
 impl Before {
-    fn of(state: &State) -> Self {
-        Self {
-            sent: state.sent.len(),
-            received: state.disk().receive_log.len(),
-            cursors: state.record().cursors.clone(),
+    fn of(core: Core<'_>, call: &Call) -> Self {
+        match core {
+            Core::State(state) => Self {
+                sent: state.sent.len(),
+                received: state.disk().receive_log.len(),
+                cursors: Some(state.record().cursors.clone()),
+                ..Self::default()
+            },
+            Core::Replica(replica) => Self {
+                own: core.clock().get(replica.settings().me),
+                draft: request_of(call)
+                    .and_then(|it| replica.preview(it))
+                    .map(Arc::new),
+                ..Self::default()
+            },
         }
+    }
+}
+
+fn request_of(call: &Call) -> Option<&FramedRequest> {
+    match call {
+        Call::Input(Input::Submit(Request::Framed(request))) => Some(request),
+        Call::Crash { during, .. } => request_of(during.as_ref()?),
+        _ => None,
     }
 }
 
@@ -105,11 +128,14 @@ struct Recorder {
 }
 
 impl Recorder {
-    fn step(&mut self, call: Call, before: Option<Before>, after: Option<&State>) {
+    fn step(&mut self, call: Call, before: Option<Before>, after: Option<Core<'_>>) {
         match (before, after) {
-            (Some(before), Some(state)) => self.call(&call, &before, state),
+            (before, Some(Core::Replica(replica))) => {
+                self.replica_call(&call, &before.unwrap_or_default(), replica);
+            }
+            (Some(before), Some(Core::State(state))) => self.call(&call, &before, state),
             // Recovered from a copy, whose send log is back.
-            (None, Some(state)) => self.submitted(state, 0),
+            (None, Some(Core::State(state))) => self.submitted(state, 0),
             // The directory is lost.
             (_, None) => {
                 self.history.clocks.clear();
@@ -117,7 +143,7 @@ impl Recorder {
             }
         }
         let history = &mut self.history;
-        if let Some(clock) = after.map(|state| &state.record().clock)
+        if let Some(clock) = after.map(Core::clock)
             && history.clocks.last().is_none_or(|(_, last)| last != clock)
         {
             history.clocks.push((history.last_line, clock.clone()));
@@ -146,22 +172,96 @@ impl Recorder {
         }
     }
 
+    fn replica_call(&mut self, call: &Call, before: &Before, replica: &Replica) {
+        let store = replica.store();
+        let history = &mut self.history;
+        match call {
+            // Numbers no longer change after a loss.
+            Call::Start(_) => history.is_provisional = false,
+            Call::Restore(_) => {
+                history.clocks.clear();
+                history.before.merge(store.clock());
+            }
+            Call::Input(Input::Submit(_)) => {
+                if let Some(message) = &before.draft {
+                    self.add_submission(Arc::clone(message));
+                }
+            }
+            Call::Merge(wire) => {
+                if let Ok(update) = Update::from_bytes(wire) {
+                    self.merged(before, replica, &update);
+                }
+            }
+            Call::Crash {
+                point,
+                during: Some(call),
+            } if replica::survives(*point) => self.replica_call(call, before, replica),
+            _ => {}
+        }
+    }
+
+    fn merged(&mut self, before: &Before, replica: &Replica, update: &Update) {
+        let (settings, store) = (replica.settings(), replica.store());
+        let (node, line) = (self.history.node, self.history.last_line);
+        // Either sign shows that an earlier log may have been lost with the directory.
+        if update.has_snapshot() && !self.has_transferred {
+            self.history.before.merge(store.clock());
+        }
+        let own = store.clock().get(node);
+        if own > before.own {
+            self.history.before.set(node, own);
+        }
+        self.has_transferred |= update.has_snapshot() || !update.messages().is_empty();
+        for message in update
+            .messages()
+            .iter()
+            .flat_map(|it| settings.message_of(it))
+        {
+            self.add_receipt(message);
+        }
+        if update.has_snapshot() {
+            self.history.rejoins.push((line, store.clock().clone()));
+            let mut highest = Clock::zero(settings.group.size());
+            for head in store.heads() {
+                highest.set(head.member, head.seq);
+            }
+            self.mentioned(&highest, node);
+        }
+        if let Ok(peer) = update.peer(settings) {
+            let confirmed = store.heads_of(peer).iter().filter(|it| it.member == node);
+            for seq in confirmed.map(|head| head.seq) {
+                let dot = Dot { node, seq };
+                self.history.effects.push((line, Effect::Ack { peer, dot }));
+            }
+        }
+    }
+
+    fn add_submission(&mut self, message: Arc<Message>) {
+        let history = &mut self.history;
+        let (dot, line) = (dot_of(&message), history.last_line);
+        history.stored.entry(dot).or_insert(line);
+        let submissions = history.submissions.entry(dot.seq).or_default();
+        submissions.push(Submission {
+            message,
+            line,
+            flushed: None,
+        });
+    }
+
+    fn add_receipt(&mut self, message: Message) {
+        let line = self.history.last_line;
+        let (dot, stamp) = (dot_of(&message), message.stamp.clone());
+        self.history.stored.entry(dot).or_insert(line);
+        self.history.effects.push((line, Effect::Receipt(message)));
+        // The stamp orders steps also where the log of the sender is not given.
+        self.mentioned(&stamp, dot.node);
+    }
+
     /// The entries of the send log from `first` on are new.
     fn submitted(&mut self, state: &State, first: usize) {
-        let history = &mut self.history;
         for entry in state.sent.range(first..) {
-            let (dot, line) = (dot_of(&entry.message), history.last_line);
-            history.stored.entry(dot).or_insert(line);
-            history
-                .submissions
-                .entry(dot.seq)
-                .or_default()
-                .push(Submission {
-                    message: Arc::clone(&entry.message),
-                    line,
-                    flushed: None,
-                });
-            let bytes = framed_record(history.words.profile, &entry.record).len();
+            self.add_submission(Arc::clone(&entry.message));
+            let bytes = framed_record(self.history.words.profile, &entry.record).len();
             self.offsets
                 .push(self.offsets[self.offsets.len() - 1] + bytes);
         }
@@ -192,12 +292,7 @@ impl Recorder {
             .iter()
             .take(state.disk().receive_log.len() - before.received);
         for message in stored.flat_map(|record| settings.message_of(record)) {
-            let line = self.history.last_line;
-            let (dot, stamp) = (dot_of(&message), message.stamp.clone());
-            self.history.stored.entry(dot).or_insert(line);
-            self.history.effects.push((line, Effect::Receipt(message)));
-            // The stamp orders steps also where the log of the sender is not given.
-            self.mentioned(&stamp, dot.node);
+            self.add_receipt(message);
         }
     }
 
@@ -211,7 +306,7 @@ impl Recorder {
         if self.given_up == Some(cursor) {
             return;
         }
-        for seq in (before.cursors.get(peer)..=cursor).skip(1) {
+        for seq in (before.cursors.as_ref().map_or(0, |it| it.get(peer))..=cursor).skip(1) {
             let dot = Dot { node, seq };
             self.history
                 .effects

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::{History, Line};
 use super::{Finding, Rule};
-use crate::causal::State;
 use crate::causal::incarnation::Element;
 use crate::causal::trace::call::Call;
 use crate::causal::trace::json;
-use crate::causal::trace::node::Nodes;
+use crate::causal::trace::node::{Core, Nodes};
 
 /// Elements that a finding names of each node.
 const SHOWN: usize = 3;
@@ -32,7 +31,7 @@ pub(super) fn compare(one: &History, other: &History) -> Result<(), Finding> {
             continue;
         };
         let (ours, theirs) = (first.up_to(*line), second.up_to(other_line));
-        if ours.record().payload != theirs.record().payload {
+        if have_same_messages(ours, theirs) && !ours.has_sets_of(theirs) {
             let places = [
                 one.place(*line, surplus(ours, theirs)),
                 other.place(other_line, surplus(theirs, ours)),
@@ -44,6 +43,15 @@ pub(super) fn compare(one: &History, other: &History) -> Result<(), Finding> {
         }
     }
     Ok(())
+}
+
+/// Returns whether two nodes with equal clocks must have delivered the same messages.
+fn have_same_messages(one: Core<'_>, other: Core<'_>) -> bool {
+    match (one, other) {
+        (Core::State(_), Core::State(_)) => true,
+        (Core::Replica(one), Core::Replica(other)) => one.store().heads() == other.store().heads(),
+        (Core::Replica(replica), _) | (_, Core::Replica(replica)) => replica.store().is_linear(),
+    }
 }
 
 /// A log that is performed again.
@@ -62,22 +70,22 @@ impl<'a> Rerun<'a> {
         }
     }
 
-    fn up_to(&mut self, last: Line) -> &State {
+    fn up_to(&mut self, last: Line) -> Core<'_> {
         while let [(line, call), left @ ..] = self.left
             && *line <= last
         {
             self.nodes.call(self.log.node, call.clone());
             self.left = left;
         }
-        let state = self.nodes.state(self.log.node);
+        let state = self.nodes.core(self.log.node);
         state.expect("a node has a state where it has a clock")
     }
 }
 
 /// What only the first of two nodes holds.
-fn surplus(ours: &State, theirs: &State) -> String {
+fn surplus(ours: Core<'_>, theirs: Core<'_>) -> String {
     let [ours, theirs] = [ours, theirs].map(|state| {
-        let elements = state.holdings().elements.into_iter();
+        let elements = state.elements().into_iter();
         elements
             .map(|element| (text(&element), element.contents))
             .collect::<BTreeSet<_>>()

@@ -1,0 +1,313 @@
+//! The set of delivered messages, as one range of sequence numbers per incarnation.
+//!
+//! The incarnations of a member form a graph: each follows the messages of the member that it had when it first
+//! submitted. The heads of these graphs determine the whole set, so only they travel as a clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+
+use serde::Serialize;
+
+use crate::causal::orset::AnyDot;
+use crate::causal::{Clock, Node};
+use crate::map::SortedMap;
+
+/// The identity of a message.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[non_exhaustive]
+pub struct MessageId {
+    /// The member that submitted the message.
+    pub member: Node,
+    /// Greater than the number of every message of the member that the incarnation started from.
+    pub seq: u64,
+    /// The incarnation that submitted the message, or 0 for an earlier release.
+    pub incarnation: u64,
+}
+
+/// A member and one of its incarnations.
+pub(super) type Origin = (Node, u64);
+
+/// The delivered messages of one incarnation.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Span {
+    pub(super) first: u64,
+    pub(super) last: u64,
+    /// The member's heads before `first`. All are delivered, and their numbers are below `first`.
+    pub(super) parents: Vec<MessageId>,
+}
+
+/// A causally closed set of messages.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct History {
+    spans: SortedMap<Origin, Span>,
+    /// The last message of each span, unless it is a parent. Sorted.
+    heads: Vec<MessageId>,
+    /// The number of messages of each member.
+    counts: Clock,
+}
+
+impl MessageId {
+    pub(super) const fn new((member, incarnation): Origin, seq: u64) -> Self {
+        Self {
+            member,
+            seq,
+            incarnation,
+        }
+    }
+
+    pub(super) const fn origin(self) -> Origin {
+        (self.member, self.incarnation)
+    }
+}
+
+impl AnyDot for MessageId {
+    fn rank(&self) -> (u64, Node) {
+        (self.seq, self.member)
+    }
+}
+
+impl History {
+    /// Returns `None` if a span is empty or has an invalid parent.
+    pub(super) fn new(members: usize, spans: SortedMap<Origin, Span>) -> Option<Self> {
+        let mut history = Self::empty(members);
+        history.spans = spans;
+        let is_valid = history.spans.iter().all(|((member, _), span)| {
+            (1..=span.last).contains(&span.first)
+                && span.parents.iter().all(|parent| {
+                    parent.member == *member && parent.seq < span.first && history.contains(*parent)
+                })
+        });
+        is_valid.then(|| history.summarized())
+    }
+
+    pub(super) fn empty(members: usize) -> Self {
+        Self {
+            spans: SortedMap::new(),
+            heads: Vec::new(),
+            counts: Clock::zero(members),
+        }
+    }
+
+    fn summarized(mut self) -> Self {
+        let parents = self.spans.values().flat_map(|span| &span.parents);
+        let parents: BTreeSet<_> = parents.collect();
+        self.heads.clear();
+        self.counts = Clock::zero(self.counts.entries().len());
+        for (origin, span) in self.spans.iter() {
+            let last = MessageId::new(*origin, span.last);
+            self.heads
+                .extend((!parents.contains(&last)).then_some(last));
+            let count = self.counts.get(last.member) + span.last - span.first + 1;
+            self.counts.set(last.member, count);
+        }
+        self.heads.sort_unstable();
+        self
+    }
+
+    pub(super) const fn spans(&self) -> &SortedMap<Origin, Span> {
+        &self.spans
+    }
+
+    pub(super) fn heads(&self) -> &[MessageId] {
+        &self.heads
+    }
+
+    pub(super) const fn counts(&self) -> &Clock {
+        &self.counts
+    }
+
+    /// Returns the number of the last message of an incarnation, or 0.
+    pub(super) fn last(&self, origin: Origin) -> u64 {
+        self.spans.get(&origin).map_or(0, |span| span.last)
+    }
+
+    pub(super) fn contains(&self, id: MessageId) -> bool {
+        let span = self.spans.get(&id.origin());
+        span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
+    }
+
+    /// Returns whether no two messages have the same member and number.
+    pub(super) fn is_linear(&self) -> bool {
+        let mut heads = self.heads.iter();
+        heads.all(|head| head.seq == self.counts.get(head.member))
+    }
+
+    /// Returns the identifier of an incarnation's next message.
+    pub(super) fn next(&self, member: Node, incarnation: u64) -> MessageId {
+        let origin = (member, incarnation);
+        let span = self.spans.get(&origin);
+        let last = span.map_or(self.counts.get(member), |span| span.last);
+        MessageId::new(origin, last + 1)
+    }
+
+    /// Returns whether a message with these dependencies can be delivered now.
+    pub(super) fn admits(&self, id: MessageId, past: &[MessageId]) -> bool {
+        let continues = match self.spans.get(&id.origin()) {
+            Some(span) => id.seq == span.last + 1,
+            None => (past.iter()).all(|head| head.member != id.member || head.seq < id.seq),
+        };
+        continues && past.iter().all(|head| self.contains(*head))
+    }
+
+    /// Adds a message that [`Self::admits`] accepted.
+    pub(super) fn append(&mut self, id: MessageId, past: &[MessageId]) {
+        let origin = id.origin();
+        match self.spans.get_mut(&origin) {
+            Some(span) => {
+                span.last = id.seq;
+                self.heads.retain(|head| head.origin() != origin);
+            }
+            None => {
+                let parents = past.iter().filter(|head| head.member == id.member);
+                let span = Span {
+                    first: id.seq,
+                    last: id.seq,
+                    parents: parents.copied().collect(),
+                };
+                self.heads.retain(|head| !span.parents.contains(head));
+                self.spans.insert(origin, span);
+            }
+        }
+        let place = self.heads.partition_point(|head| *head < id);
+        self.heads.insert(place, id);
+        self.counts.set(id.member, self.counts.get(id.member) + 1);
+    }
+
+    /// Returns the union, or `None` if the two disagree on where an incarnation began.
+    pub(super) fn union(&self, other: &Self) -> Option<Self> {
+        let mut union = self.clone();
+        for (origin, theirs) in other.spans.iter() {
+            match union.spans.get_mut(origin) {
+                None => drop(union.spans.insert(*origin, theirs.clone())),
+                Some(ours) if (ours.first, &ours.parents) == (theirs.first, &theirs.parents) => {
+                    ours.last = ours.last.max(theirs.last);
+                }
+                Some(_) => return None,
+            }
+        }
+        Some(union.summarized())
+    }
+
+    /// Returns the messages with a given member and number in the causal past of `heads`, inclusive. Visits the
+    /// incarnations after that number.
+    pub(super) fn numbered<'a>(
+        &'a self,
+        heads: &[MessageId],
+        member: Node,
+        seq: u64,
+    ) -> impl Iterator<Item = MessageId> + use<'a> {
+        let heads = heads.iter().filter(|head| head.member == member);
+        let mut open: BTreeSet<MessageId> = heads.copied().collect();
+        iter::from_fn(move || {
+            while let Some(id) = open.pop_last().filter(|id| id.seq >= seq) {
+                let span = self.spans.get(&id.origin())?;
+                if span.first <= seq {
+                    return Some(MessageId { seq, ..id });
+                }
+                open.extend(&span.parents);
+            }
+            None
+        })
+    }
+
+    /// Returns, for each incarnation, the first message that is not in the causal past of `theirs`. Unknown
+    /// incarnations in `theirs` are ignored, so the result may include too much, but never too little.
+    ///
+    /// Walks back from both sets of heads until the paths meet, so the cost is that of the difference.
+    pub(super) fn missing(&self, theirs: impl Iterator<Item = MessageId>) -> Vec<MessageId> {
+        // Maps each message to whether the other side has it.
+        let mut open: BTreeMap<MessageId, bool> =
+            self.heads.iter().map(|head| (*head, false)).collect();
+        open.extend(theirs.map(|head| (head, true)));
+        let (mut ours, mut reached) = (BTreeSet::new(), BTreeMap::new());
+        while open.values().any(|is_theirs| !is_theirs)
+            && let Some((id, is_theirs)) = open.pop_last()
+        {
+            let Some(span) = self.spans.get(&id.origin()) else {
+                continue;
+            };
+            let first = MessageId::new(id.origin(), span.first);
+            if is_theirs {
+                reached.entry(id.origin()).or_insert(id.seq);
+            } else {
+                ours.insert(first);
+            }
+            let earlier = if id > first {
+                &[first][..]
+            } else {
+                &span.parents
+            };
+            for id in earlier {
+                *open.entry(*id).or_default() |= is_theirs;
+            }
+        }
+        for id in open.into_keys().rev() {
+            reached.entry(id.origin()).or_insert(id.seq);
+        }
+        let missing = ours.into_iter().map(|first| {
+            let next = reached.get(&first.origin()).map_or(0, |seq| seq + 1);
+            MessageId::new(first.origin(), next.max(first.seq))
+        });
+        missing.filter(|id| self.contains(*id)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// A history and its messages, which are kept independently.
+    #[derive(Clone)]
+    struct Copy(History, BTreeSet<MessageId>);
+
+    proptest! {
+        /// Each step extends some earlier copy by a message or by a union with another copy.
+        #[test]
+        fn heads_determine_the_set(steps in prop::collection::vec(any::<(u8, u8, u8)>(), 1..30)) {
+            let mut copies = vec![Copy(History::empty(2), BTreeSet::new())];
+            let mut writer = MessageId::new((Node(0), 1), 0);
+            for (number, (kind, one, other)) in (2..).zip(steps) {
+                let pick = |at: u8| copies[usize::from(at) % copies.len()].clone();
+                // The latest copy keeps its incarnation; any other is a restored backup.
+                let mut copy = copies[copies.len() - 1].clone();
+                if kind % 4 == 0 {
+                    copy = pick(one);
+                    writer = MessageId::new((Node(u16::from(other % 2)), number), 0);
+                }
+                if kind % 4 == 1 {
+                    let other = pick(other);
+                    copy.0 = copy.0.union(&other.0).unwrap();
+                    copy.1.extend(other.1);
+                } else {
+                    let id = copy.0.next(writer.member, writer.incarnation);
+                    let past = copy.0.heads().to_vec();
+                    prop_assert!(copy.0.admits(id, &past));
+                    copy.0.append(id, &past);
+                    prop_assert!(copy.1.insert(id));
+                }
+                copies.push(copy);
+            }
+            for Copy(ours, all) in &copies {
+                prop_assert_eq!(&History::new(2, ours.spans.clone()).unwrap(), ours);
+                let numbers: BTreeSet<_> = all.iter().map(AnyDot::rank).collect();
+                prop_assert_eq!(ours.is_linear(), numbers.len() == all.len());
+                for Copy(theirs, held) in &copies {
+                    prop_assert_eq!(ours.heads() == theirs.heads(), all == held);
+                    let missing = ours.missing(theirs.heads().iter().copied());
+                    let is_exact = theirs.heads().iter().all(|head| ours.last(head.origin()) > 0);
+                    for id in all {
+                        let is_sent = missing.iter().any(|from| from.origin() == id.origin() && from.seq <= id.seq);
+                        prop_assert!(is_sent || held.contains(id));
+                        prop_assert!(!(is_exact && ours.is_linear() && is_sent && held.contains(id)));
+                        if held.is_subset(all) {
+                            let mut found = ours.numbered(theirs.heads(), id.member, id.seq);
+                            prop_assert_eq!(found.any(|other| other == *id), held.contains(id));
+                        }
+                    }
+                }
+            }
+        }
+    }
+}

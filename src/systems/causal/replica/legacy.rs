@@ -1,0 +1,421 @@
+//! Directories and peers of earlier releases, which identify a message by member and number alone (spec 6.10).
+//!
+//! Such a peer drops the incarnations of the messages that it delivers. So that they are known again when the peer is
+//! upgraded or hands over its state, they are stored there as annotations: elements that no message can remove.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use thiserror::Error;
+
+use super::history::{MessageId, Origin};
+use super::message::Message;
+use super::wire::{self, Update, UpdateError};
+use super::{Commit, Replica, Store};
+use crate::causal::incarnation::{Element, Greeting, Holdings, Welcome};
+use crate::causal::{Node, ReceiveError, Settings, State, framed};
+
+/// The dot of an annotation. No clock reaches it.
+pub(in crate::causal) const ANNOTATION_SEQ: u64 = u64::MAX;
+
+const ANNOTATION_USER: &str = "concord:incarnations";
+
+/// The state of one connection to a peer of an earlier release.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Bridge {
+    peer: Node,
+    stage: Stage,
+    /// The incarnation of this member that the peer expects in a greeting.
+    expected: u64,
+    /// The own incarnations that are annotated at the peer.
+    annotated: BTreeSet<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Stage {
+    /// The peer's state is unknown. Only its holdings reveal it.
+    Fetch,
+    /// The peer accepts bulks after another greeting.
+    Greet,
+    Ready,
+    /// The peer's release predates greetings.
+    Plain,
+}
+
+/// A request to a peer of an earlier release.
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub enum LegacyRequest {
+    /// Pass the answer to [`Bridge::welcomed`].
+    Greeting(Greeting),
+    /// Frames of own messages. Once they are confirmed, call [`Bridge::confirmed`].
+    Bulk {
+        frames: Bytes,
+        /// The last message.
+        last: MessageId,
+    },
+}
+
+/// Why a peer of an earlier release cannot be served until it is upgraded.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[non_exhaustive]
+pub enum Incompatible {
+    /// Two messages have the same member and number.
+    #[error(
+        "it runs an earlier release, which cannot follow a member that wrote on a lost, restored or cloned directory"
+    )]
+    Forked,
+    /// The peer needs a snapshot, and its release predates them.
+    #[error("it runs an earlier release, which cannot receive a snapshot")]
+    NoSnapshots,
+    /// The peer sent invalid data.
+    #[error(transparent)]
+    Invalid(#[from] UpdateError),
+}
+
+impl Store {
+    /// Converts the state of an earlier release. `met` holds the last known incarnation of each member, or is empty.
+    ///
+    /// # Errors
+    /// If the state is not of the framed profile, or its annotations are invalid.
+    pub fn migrate(state: &State, met: &[u64]) -> Result<Self, UpdateError> {
+        let (settings, holdings) = (state.settings(), state.holdings());
+        let is_new = holdings.clock.values().all(|count| *count == 0);
+        let peers = settings.group.peers(settings.me).filter_map(|peer| {
+            let cursor = state.record().cursors.get(peer);
+            let head = (cursor > 0).then_some(MessageId::new((settings.me, 0), cursor));
+            let met = met.get(peer.index()).copied().unwrap_or(0);
+            (!is_new || met != 0).then(|| report(settings, peer, head.as_slice(), met))
+        });
+        let checkpoint = wire::Checkpoint {
+            snapshot: snapshot_of(&holdings),
+            log: state.unconfirmed().map(|it| it.record.clone()).collect(),
+            waiting: holdings.log,
+            peers: peers.collect(),
+        };
+        Self::restore(settings, &checkpoint)
+    }
+}
+
+impl Replica {
+    /// Answers the greeting of a peer of an earlier release, by the rules of spec 6.8.
+    ///
+    /// # Errors
+    /// If the greeting is invalid, or the peer needs a state that it cannot represent.
+    pub fn greeted(
+        &mut self,
+        greeting: &Greeting,
+    ) -> Result<(Option<Commit>, Welcome), Incompatible> {
+        let peer = wire::peer(&self.settings, &greeting.node)?;
+        let present = greeting.incarnations.last().copied().unwrap_or(0);
+        let met = self.met(peer);
+        let behind = match met {
+            0 => {
+                let waiting = self.store.waiting().filter(|id| id.member == peer);
+                let mut seqs = waiting.map(|id| id.seq);
+                self.store.clock().get(peer) > greeting.given || seqs.any(|it| it > greeting.given)
+            }
+            _ => !greeting.incarnations.contains(&met),
+        };
+        let mut welcome = Welcome {
+            incarnation: self.incarnation,
+            met,
+            behind,
+            ..Welcome::default()
+        };
+        self.speaking[peer.index()] = 0;
+        if behind || greeting.asks {
+            welcome.holdings = Some(self.holdings()?);
+            return Ok((None, welcome));
+        }
+        let commit = self.record_peer(peer, present, greeting.holdings.as_ref())?;
+        self.speaking[peer.index()] = present;
+        welcome.took_over = greeting.holdings.is_some();
+        Ok((commit, welcome))
+    }
+
+    /// Returns whether bulks are accepted from the incarnation that sent `greeting`.
+    pub fn accepts_bulks(&self, greeting: &Greeting) -> bool {
+        let speaking =
+            wire::peer(&self.settings, &greeting.node).map(|it| self.speaking[it.index()]);
+        speaking.is_ok_and(|it| it != 0 && greeting.incarnations.last() == Some(&it))
+    }
+
+    /// Stores and delivers a bulk from a peer of an earlier release.
+    ///
+    /// # Errors
+    /// Those of spec 6.3. Nothing changes.
+    pub fn receive_bulk(&mut self, frames: &Bytes) -> Result<Option<Commit>, UpdateError> {
+        let records = framed::unframe(frames).map_err(ReceiveError::Framed)?;
+        if framed::senders(frames).contains(self.settings.group.name(self.settings.me)) {
+            return Err(UpdateError::FromSelf);
+        }
+        self.apply(Update::of_messages(records))
+    }
+
+    fn met(&self, peer: Node) -> u64 {
+        self.store.peers[peer.index()].legacy.unwrap_or(0)
+    }
+
+    /// Records a peer's incarnation, and joins its holdings.
+    fn record_peer(
+        &mut self,
+        peer: Node,
+        incarnation: u64,
+        holdings: Option<&Holdings>,
+    ) -> Result<Option<Commit>, UpdateError> {
+        let mut sender = report(&self.settings, peer, self.store.heads_of(peer), incarnation);
+        let mut update = Update::of_messages(Vec::new());
+        if let Some(holdings) = holdings {
+            let snapshot = snapshot_of(holdings);
+            sender.heads = heads_of(&snapshot);
+            (update.0.messages, update.0.snapshot) = (holdings.log.clone(), Some(snapshot));
+        }
+        update.0.sender = Some(sender);
+        self.apply(update)
+    }
+
+    /// Returns the whole state in the form of an earlier release.
+    fn holdings(&self) -> Result<Holdings, Incompatible> {
+        if !self.store.is_linear() {
+            return Err(Incompatible::Forked);
+        }
+        let names = self.settings.group.names().iter().map(ToString::to_string);
+        Ok(Holdings {
+            clock: names.zip(self.store.clock().entries().to_vec()).collect(),
+            elements: self.elements().chain(self.annotations(|_| true)).collect(),
+            log: Vec::new(),
+        })
+    }
+
+    /// Returns the elements of all sets without their incarnations.
+    pub(in crate::causal) fn elements(&self) -> impl Iterator<Item = Element> {
+        let elements = self.store.snapshot.encode(&self.settings.group).elements;
+        elements.into_iter().map(|element| Element {
+            user: element.user,
+            mailbox: None,
+            value: element.value,
+            tag: element.tag,
+            node: element.id.member,
+            seq: element.id.seq,
+            contents: element.contents,
+        })
+    }
+
+    fn annotations(&self, is_wanted: impl Fn(Origin) -> bool) -> Vec<Element> {
+        let spans = self.store.snapshot.history.spans().iter();
+        let spans = spans.filter(|(origin, _)| origin.1 != 0 && is_wanted(**origin));
+        let annotations = spans.map(|((member, incarnation), span)| Element {
+            user: ANNOTATION_USER.to_owned(),
+            value: incarnation.to_string(),
+            tag: span.first.to_string(),
+            node: self.settings.group.name(*member).to_string(),
+            seq: ANNOTATION_SEQ,
+            ..Element::default()
+        });
+        annotations.collect()
+    }
+}
+
+impl Bridge {
+    /// Returns the state of a new connection.
+    pub const fn new(peer: Node) -> Self {
+        Self {
+            peer,
+            stage: Stage::Fetch,
+            expected: 0,
+            annotated: BTreeSet::new(),
+        }
+    }
+
+    /// Returns the next request, or `None` if the peer has all own messages. A bulk exceeds `max_bytes` only if it
+    /// has a single message.
+    ///
+    /// # Errors
+    /// If the peer cannot be served until it is upgraded.
+    pub fn next(
+        &self,
+        replica: &Replica,
+        max_bytes: usize,
+    ) -> Result<Option<LegacyRequest>, Incompatible> {
+        let (settings, store) = (replica.settings(), replica.store());
+        let greeting = |holdings| {
+            let greeting = Greeting {
+                holdings,
+                ..self.greeting(replica)
+            };
+            Ok(Some(LegacyRequest::Greeting(greeting)))
+        };
+        if self.stage == Stage::Fetch {
+            return greeting(None);
+        }
+        // An annotation of an unknown incarnation would mislabel the next messages.
+        let is_unknown = |it: &u64| store.snapshot.history.last((settings.me, *it)) == 0;
+        if !store.is_linear() || self.annotated.iter().any(is_unknown) {
+            return Err(Incompatible::Forked);
+        }
+        let records = match store.own_records(settings, self.peer) {
+            Some(records) => records,
+            None if self.stage == Stage::Plain => return Err(Incompatible::NoSnapshots),
+            None => return greeting(Some(replica.holdings()?)),
+        };
+        let elements = replica.annotations(|(member, incarnation)| {
+            member == settings.me && !self.annotated.contains(&incarnation)
+        });
+        match self.stage {
+            Stage::Plain => {}
+            _ if !elements.is_empty() => {
+                return greeting(Some(Holdings {
+                    elements,
+                    ..Holdings::default()
+                }));
+            }
+            Stage::Greet => return greeting(None),
+            _ => {}
+        }
+        let (mut frames, mut last) = (Vec::new(), None);
+        for record in &records {
+            let frame = framed::frame(record);
+            if last.is_some() && frames.len() + frame.len() > max_bytes {
+                break;
+            }
+            frames.extend_from_slice(&frame);
+            last = Some(record);
+        }
+        let last = last.map(|it| Message::decode(settings, it)).transpose()?;
+        Ok(last.map(|last| LegacyRequest::Bulk {
+            frames: frames.into(),
+            last: last.id,
+        }))
+    }
+
+    /// Returns a greeting without holdings. On an idle connection, it detects a restart of the peer.
+    pub fn greeting(&self, replica: &Replica) -> Greeting {
+        let settings = replica.settings();
+        Greeting {
+            node: settings.group.name(settings.me).to_string(),
+            incarnations: vec![self.expected, replica.incarnation],
+            met: replica.met(self.peer),
+            asks: self.stage == Stage::Fetch,
+            holdings: None,
+            given: replica.store.clock().get(settings.me),
+        }
+    }
+
+    /// Handles the answer to `greeting`, which is `None` if the peer's release predates greetings.
+    ///
+    /// # Errors
+    /// If the peer's holdings are invalid.
+    pub fn welcomed(
+        &mut self,
+        replica: &mut Replica,
+        greeting: &Greeting,
+        welcome: Option<&Welcome>,
+    ) -> Result<Option<Commit>, UpdateError> {
+        let Some(welcome) = welcome else {
+            self.stage = Stage::Plain;
+            return replica.record_peer(self.peer, 0, None);
+        };
+        if welcome.empty_handed {
+            self.stage = Stage::Fetch;
+            return Ok(None);
+        }
+        let settings = replica.settings();
+        let me = settings.group.name(settings.me).clone();
+        let own = |holdings| annotations_of(holdings, &me).into_values();
+        let sent = greeting.holdings.as_ref().filter(|_| welcome.took_over);
+        self.expected = welcome.met;
+        self.stage = Stage::Ready;
+        self.annotated.extend(sent.into_iter().flat_map(own));
+        if let Some(holdings) = &welcome.holdings {
+            self.stage = Stage::Greet;
+            self.annotated = own(holdings).collect();
+        }
+        // After a join, the peer has at least the state that it was sent.
+        let joined = sent.filter(|holdings| !holdings.clock.is_empty());
+        let holdings = welcome.holdings.as_ref().or(joined);
+        replica.record_peer(self.peer, welcome.incarnation, holdings)
+    }
+
+    /// Records that the peer stored the own messages up to `last`.
+    ///
+    /// # Errors
+    /// If the bridge's peer is not another member of the replica's group.
+    pub fn confirmed(
+        &self,
+        replica: &mut Replica,
+        last: MessageId,
+    ) -> Result<Option<Commit>, UpdateError> {
+        let mut update = Update::of_messages(Vec::new());
+        let met = replica.met(self.peer);
+        update.0.sender = Some(report(&replica.settings, self.peer, &[last], met));
+        replica.apply(update)
+    }
+}
+
+fn report(settings: &Settings, peer: Node, heads: &[MessageId], incarnation: u64) -> wire::Peer {
+    wire::Peer {
+        name: settings.group.name(peer).to_string(),
+        heads: wire::Id::all(&settings.group, heads),
+        confirmed: Vec::new(),
+        legacy: Some(incarnation),
+    }
+}
+
+/// Returns a member's annotated incarnations by their first sequence number.
+fn annotations_of(holdings: &Holdings, member: &str) -> BTreeMap<u64, u64> {
+    let elements = holdings.elements.iter();
+    let annotations = elements.filter(|it| it.seq == ANNOTATION_SEQ && it.node == member);
+    let parsed = annotations.filter_map(|it| Some((it.tag.parse().ok()?, it.value.parse().ok()?)));
+    parsed.collect()
+}
+
+/// Labels the messages of an earlier release's state with their incarnations.
+fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
+    let members = holdings.clock.keys();
+    let starts: BTreeMap<_, _> = members
+        .map(|it| (it, annotations_of(holdings, it)))
+        .collect();
+    let id = |member: &String, seq: u64| {
+        let start = starts
+            .get(member)
+            .and_then(|it| it.range(..=seq).next_back());
+        wire::Id {
+            member: member.clone(),
+            incarnation: start.map_or(0, |(_, incarnation)| *incarnation),
+            seq,
+        }
+    };
+    let mut spans = Vec::new();
+    for (member, &count) in &holdings.clock {
+        let firsts = starts[member].keys().copied().chain([1]);
+        let firsts: BTreeSet<u64> = firsts.filter(|it| (1..=count).contains(it)).collect();
+        let lasts = firsts.iter().skip(1).map(|next| next - 1).chain([count]);
+        spans.extend(firsts.iter().zip(lasts).map(|(&first, last)| wire::Span {
+            first: id(member, first),
+            last,
+            parents: Vec::from_iter((first > 1).then(|| id(member, first - 1))),
+        }));
+    }
+    let elements = holdings.elements.iter();
+    let elements = elements.filter(|element| element.seq != ANNOTATION_SEQ);
+    let elements = elements.map(|element| wire::Element {
+        user: element.user.clone(),
+        value: element.value.clone(),
+        tag: element.tag.clone(),
+        id: id(&element.node, element.seq),
+        contents: element.contents.clone(),
+    });
+    let elements = elements.collect();
+    wire::Snapshot { spans, elements }
+}
+
+/// Returns the last message of each member. The spans of a member must be in order.
+fn heads_of(snapshot: &wire::Snapshot) -> Vec<wire::Id> {
+    let members = (snapshot.spans).chunk_by(|one, other| one.first.member == other.first.member);
+    let heads = members.filter_map(<[_]>::last).map(|span| wire::Id {
+        seq: span.last,
+        ..span.first.clone()
+    });
+    heads.collect()
+}

@@ -1,0 +1,96 @@
+//! A `Msg` of the framed profile with its identity and dependencies.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use prost::Message as _;
+use serde::Serialize;
+
+use super::history::{History, MessageId};
+use super::wire::{self, UpdateError};
+use crate::causal::{self, Clock, Operation, Settings, framed};
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Message {
+    pub(super) id: MessageId,
+    /// The sender's heads before the message. An earlier release sends only the stamp.
+    past: Option<Vec<MessageId>>,
+    /// The part that earlier releases read.
+    pub(super) plain: causal::Message,
+    pub(super) record: Bytes,
+}
+
+impl Message {
+    /// Stamps a payload. No number may exceed the profile's 32 bits.
+    pub(super) fn new(
+        settings: &Settings,
+        id: MessageId,
+        past: &[MessageId],
+        mut payload: framed::Msg,
+    ) -> Self {
+        let group = &settings.group;
+        let mut stamp = Clock::zero(group.size());
+        // Heads are sorted, so the highest number of each member is set last.
+        for head in past.iter().chain([&id]) {
+            stamp.set(head.member, head.seq);
+        }
+        payload.replica = group.name(id.member).clone();
+        payload.vclock = (group.names().iter().cloned())
+            .zip(stamp.entries().iter().map(|seq| *seq as u32))
+            .collect();
+        let identity = Some(wire::Identity {
+            incarnation: id.incarnation,
+            past: wire::Id::all(group, past),
+        });
+        let mut record = Vec::from(payload.encode());
+        record.extend(wire::Extension { identity }.encode_to_vec());
+        Self {
+            id,
+            past: Some(past.to_vec()),
+            plain: causal::Message {
+                sender: id.member,
+                stamp,
+                operation: payload.operation().map(Operation::Framed),
+            },
+            record: record.into(),
+        }
+    }
+
+    pub(super) fn decode(settings: &Settings, record: &[u8]) -> Result<Self, UpdateError> {
+        // A slice would keep the whole update in memory.
+        let record = Bytes::copy_from_slice(record);
+        let plain = settings.message_of(&record)?;
+        let (incarnation, past) = match wire::decode::<wire::Extension>(&record)?.identity {
+            Some(identity) => {
+                let past = wire::Id::read_all(&settings.group, &identity.past)?;
+                (identity.incarnation, Some(past))
+            }
+            None => (0, None),
+        };
+        Ok(Self {
+            id: MessageId::new((plain.sender, incarnation), plain.seq()),
+            past,
+            plain,
+            record,
+        })
+    }
+
+    /// Returns the dependencies if the message can be delivered after `history`.
+    pub(super) fn satisfied_past(&self, history: &History) -> Option<Cow<'_, [MessageId]>> {
+        let past = match &self.past {
+            Some(past) => Cow::Borrowed(&past[..]),
+            None => Cow::Owned(self.resolve_stamp(history)?),
+        };
+        history.admits(self.id, &past).then_some(past)
+    }
+
+    /// Finds the messages that the stamp's numbers refer to.
+    fn resolve_stamp(&self, history: &History) -> Option<Vec<MessageId>> {
+        let entries = (0..).map(causal::Node).zip(self.plain.stamp.entries());
+        let past = entries.filter_map(|(member, &seq)| match member == self.id.member {
+            true => (seq > 1).then(|| Some(MessageId::new(self.id.origin(), seq - 1))),
+            false => (seq > 0).then(|| history.numbered(history.heads(), member, seq).next()),
+        });
+        past.collect()
+    }
+}

@@ -1,0 +1,175 @@
+//! The replica that nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
+//!
+//! Claim: a message delivered by one live replica is eventually delivered by all that are connected to it, exactly
+//! once and in causal order, and replicas with equal heads have equal sets. Assumed: every start uses an incarnation
+//! that the member has never used.
+//!
+//! A message is identified by its member, incarnation and sequence number, so an outdated disk cannot reuse an
+//! identifier. Safety never depends on a replica's knowledge of its peers; that knowledge only selects what to send.
+//!
+//! Models: `causal/backups`, `causal/lost_disks`, `causal/relay`, `causal/restarts`.
+
+mod history;
+mod legacy;
+mod message;
+mod snapshot;
+mod store;
+mod wire;
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+pub use history::MessageId;
+pub(super) use legacy::ANNOTATION_SEQ;
+pub use legacy::{Bridge, Incompatible, LegacyRequest};
+pub use store::{Progress, Store};
+pub use wire::{Update, UpdateError};
+
+use super::{Delivery, FramedRequest, Node, Settings, SubmitError, Submitted, framed};
+use message::Message;
+use wire::Kind;
+
+/// A running node of the framed profile.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct Replica {
+    settings: Arc<Settings>,
+    incarnation: u64,
+    store: Store,
+    /// For each member of an earlier release, the incarnation whose bulks are accepted, or 0.
+    speaking: Vec<u64>,
+}
+
+/// A change of the [`Store`]. It must be written before any other result of its step is used.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Commit {
+    /// Repeats the change when passed to [`Store::apply`].
+    pub update: Update,
+    /// Whether the write must be synced. A crash may lose one that only records a peer's heads.
+    pub needs_sync: bool,
+    /// The delivered messages in order, excluding those of a snapshot.
+    pub delivered: Vec<Delivery>,
+}
+
+impl Replica {
+    /// Starts an incarnation, whose number must be nonzero and never used before by this member.
+    pub fn new(settings: Arc<Settings>, store: Store, incarnation: u64) -> Self {
+        Self {
+            speaking: vec![0; settings.group.size()],
+            settings,
+            incarnation,
+            store,
+        }
+    }
+
+    /// Returns the group and this replica's place in it.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Returns the number of this incarnation.
+    pub const fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
+    /// Returns the durable state, with all commits applied.
+    pub const fn store(&self) -> &Store {
+        &self.store
+    }
+
+    /// Checks a request's preconditions, and delivers its message locally.
+    ///
+    /// # Errors
+    /// Those of spec 7.3. Nothing changes.
+    pub fn submit(&mut self, request: &FramedRequest) -> Result<(Submitted, Commit), SubmitError> {
+        let message = self.draft(request)?;
+        let submitted = Submitted {
+            seq: message.id.seq,
+            clock: message.plain.stamp.clone(),
+            wire: framed::frame(&message.record),
+        };
+        let commit = Commit {
+            update: Update::of_messages(vec![message.record.clone()]),
+            needs_sync: true,
+            delivered: self.store.submit(&self.settings, message),
+        };
+        Ok((submitted, commit))
+    }
+
+    fn draft(&self, request: &FramedRequest) -> Result<Message, SubmitError> {
+        let snapshot = &self.store.snapshot;
+        let payload = request.msg_for(snapshot.set(request.user()))?;
+        let id = snapshot.history.next(self.settings.me, self.incarnation);
+        if id.seq > self.settings.profile.largest() {
+            return Err(SubmitError::ClockOverflow(id.seq - 1));
+        }
+        Ok(Message::new(
+            &self.settings,
+            id,
+            snapshot.history.heads(),
+            payload,
+        ))
+    }
+
+    /// Returns the message that [`Self::submit`] would deliver, without its incarnations.
+    pub(super) fn preview(&self, request: &FramedRequest) -> Option<super::Message> {
+        self.draft(request).ok().map(|message| message.plain)
+    }
+
+    /// Returns a request that carries only this replica's heads.
+    pub fn probe(&self, peer: Node) -> Update {
+        self.store.update_for(&self.settings, peer, Kind::Request)
+    }
+
+    /// Returns a request with the heads and the own messages that `peer` lacks. Liveness requires that requests are
+    /// repeated for every peer, even without new messages.
+    pub fn offer(&self, peer: Node) -> Update {
+        let mut update = self.probe(peer);
+        let own = self.store.own_records(&self.settings, peer);
+        update.0.messages = own.unwrap_or_default();
+        update
+    }
+
+    /// Handles a request or reply of a peer. Returns the commit, and the update to send back after it.
+    ///
+    /// A reply carries all that the requester lacks. If the replier still lacks messages, one more request carries them.
+    ///
+    /// # Errors
+    /// If the update is malformed or from another group. Nothing changes.
+    pub fn receive(
+        &mut self,
+        update: Update,
+    ) -> Result<(Option<Commit>, Option<Update>), UpdateError> {
+        let (peer, kind) = (update.peer(&self.settings)?, update.kind()?);
+        let commit = self.apply(update)?;
+        let kind = match kind {
+            Kind::Request if self.store.is_behind(peer) => Kind::IncompleteReply,
+            Kind::Request => Kind::Reply,
+            Kind::IncompleteReply => Kind::Request,
+            Kind::Reply | Kind::Local => return Ok((commit, None)),
+        };
+        let mut answer = self.store.update_for(&self.settings, peer, kind);
+        // An unknown incarnation hides which older messages the peer has. Its next request makes that known.
+        if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
+            self.store.add_missing(&self.settings, peer, &mut answer);
+        }
+        Ok((commit, Some(answer)))
+    }
+
+    /// Applies an update, and returns the commit if it changed the store.
+    ///
+    /// # Errors
+    /// If the update is malformed or from another group. Nothing changes.
+    pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
+        let (progress, delivered) = self.store.apply(&self.settings, &update)?;
+        if progress == Progress::Heads {
+            (update.0.messages, update.0.snapshot) = Default::default();
+        }
+        Ok((progress != Progress::None).then_some(Commit {
+            update,
+            needs_sync: progress == Progress::Data,
+            delivered,
+        }))
+    }
+}

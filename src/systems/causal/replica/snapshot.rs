@@ -1,0 +1,129 @@
+//! The delivered messages and the OR-sets that result from them.
+
+use bytes::Bytes;
+use serde::Serialize;
+
+use super::history::{History, MessageId, Span};
+use super::message::Message;
+use super::wire::{self, UpdateError};
+use crate::causal::orset::Edit;
+use crate::causal::{Group, Name, Operation, Pair, Set};
+use crate::map::SortedMap;
+
+const EMPTY: &Set<MessageId> = &Set::new();
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Snapshot {
+    pub(super) history: History,
+    /// The set of each user. None is empty.
+    pub(super) sets: SortedMap<Name, Set<MessageId>>,
+}
+
+impl Snapshot {
+    pub(super) fn set(&self, user: Option<&Name>) -> &Set<MessageId> {
+        user.and_then(|user| self.sets.get(user)).unwrap_or(EMPTY)
+    }
+
+    /// Applies a message whose dependencies `past` are delivered (spec 7.2).
+    pub(super) fn deliver(&mut self, message: &Message, past: &[MessageId]) {
+        if let Some(Operation::Framed(operation)) = &message.plain.operation {
+            let edit = Edit::of(operation);
+            if let Some(set) = self.sets.get_mut(edit.user) {
+                for tag in edit.removed {
+                    set.remove_where(&Pair::new(edit.mailbox, tag), |dot| {
+                        let mut observed = self.history.numbered(past, dot.member, dot.seq);
+                        observed.any(|id| id == *dot)
+                    });
+                }
+                if set.is_empty() {
+                    self.sets.remove(edit.user);
+                }
+            }
+            if let Some((tag, contents)) = edit.added {
+                let pair = Pair::new(edit.mailbox, tag);
+                self.add(edit.user, pair, message.id, contents);
+            }
+        }
+        self.history.append(message.id, past);
+    }
+
+    fn add(&mut self, user: &Name, pair: Pair, id: MessageId, contents: Option<&Bytes>) {
+        if !self.sets.contains(user) {
+            self.sets.insert(user.clone(), Set::new());
+        }
+        if let Some(set) = self.sets.get_mut(user) {
+            // A slice would keep the whole record in memory.
+            set.add(pair, id, contents.map(|it| Bytes::copy_from_slice(it)));
+        }
+    }
+
+    /// Returns the result of delivering the messages of both (spec 7.4), or `None` if `other` has no new ones.
+    pub(super) fn join(&self, other: &Self) -> Result<Option<Self>, UpdateError> {
+        let history = self.history.union(&other.history);
+        let history = history.ok_or(UpdateError::Inconsistent("incarnations"))?;
+        if history.heads() == self.history.heads() {
+            return Ok(None);
+        }
+        let others = other.sets.keys().filter(|user| !self.sets.contains(*user));
+        let sets = self.sets.keys().chain(others).filter_map(|user| {
+            let set = self.set(Some(user)).joined(
+                &|dot| self.history.contains(*dot),
+                other.set(Some(user)),
+                &|dot| other.history.contains(*dot),
+            );
+            (!set.is_empty()).then(|| (user.clone(), set))
+        });
+        let sets = sets.collect();
+        Ok(Some(Self { history, sets }))
+    }
+
+    pub(super) fn encode(&self, group: &Group) -> wire::Snapshot {
+        let spans = self.history.spans().iter();
+        let spans = spans.map(|(origin, span)| wire::Span {
+            first: wire::Id::of(group, MessageId::new(*origin, span.first)),
+            last: span.last,
+            parents: wire::Id::all(group, &span.parents),
+        });
+        let mut elements = Vec::new();
+        for (user, set) in self.sets.iter() {
+            for (pair, dots) in set.iter() {
+                elements.extend(dots.iter().map(|(id, contents)| wire::Element {
+                    user: user.to_string(),
+                    value: pair.value.to_string(),
+                    tag: pair.tag.to_string(),
+                    id: wire::Id::of(group, *id),
+                    contents: contents.clone(),
+                }));
+            }
+        }
+        let spans = spans.collect();
+        wire::Snapshot { spans, elements }
+    }
+
+    pub(super) fn decode(group: &Group, wire: &wire::Snapshot) -> Result<Self, UpdateError> {
+        let mut spans = SortedMap::new();
+        for span in &wire.spans {
+            let first = span.first.read(group)?;
+            let span = Span {
+                first: first.seq,
+                last: wire::checked_seq(span.last)?,
+                parents: wire::Id::read_all(group, &span.parents)?,
+            };
+            spans.insert(first.origin(), span);
+        }
+        let history = History::new(group.size(), spans);
+        let mut snapshot = Self {
+            history: history.ok_or(UpdateError::Inconsistent("incarnations"))?,
+            sets: SortedMap::new(),
+        };
+        for element in &wire.elements {
+            let id = element.id.read(group)?;
+            if !snapshot.history.contains(id) {
+                return Err(UpdateError::Inconsistent("elements"));
+            }
+            let [user, value, tag] = [&element.user, &element.value, &element.tag].map(Name::new);
+            snapshot.add(&user, Pair { value, tag }, id, element.contents.as_ref());
+        }
+        Ok(snapshot)
+    }
+}

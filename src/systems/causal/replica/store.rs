@@ -1,0 +1,407 @@
+//! The durable state of a replica.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+
+use bytes::Bytes;
+use prost::Message as _;
+use serde::Serialize;
+
+use super::history::{History, MessageId, Origin};
+use super::message::Message;
+use super::snapshot::Snapshot;
+use super::wire::{self, Kind, Update, UpdateError};
+use crate::causal::{BACKLOG, Clock, Delivery, Name, Node, Set, Settings};
+use crate::map::SortedMap;
+
+/// The durable state of a replica: a checkpoint with all later updates applied.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct Store {
+    pub(super) snapshot: Snapshot,
+    /// The latest delivered messages of each incarnation, as far as a peer lacks them.
+    log: SortedMap<Origin, VecDeque<Bytes>>,
+    log_bytes: usize,
+    /// Received messages with an undelivered dependency, by sequence number.
+    waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
+    /// Indexed by member.
+    pub(super) peers: Vec<Peer>,
+}
+
+/// The latest report of a peer. It replaces the previous one, because a restored peer goes backwards.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+pub(super) struct Peer {
+    pub(super) heads: Vec<MessageId>,
+    /// Heads of this replica that the peer has, and that its own heads may not reveal.
+    confirmed: Vec<MessageId>,
+    /// For a peer of an earlier release, its last known incarnation, or 0.
+    pub(super) legacy: Option<u64>,
+}
+
+/// The most important change that an update made.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Progress {
+    /// The store is unchanged.
+    None,
+    /// A peer reported other heads.
+    Heads,
+    /// The store has new messages, or has met a new incarnation of a peer of an earlier release.
+    Data,
+}
+
+impl Store {
+    /// Returns the store of a member with an empty disk and a clock of zeros.
+    pub fn new(settings: &Settings) -> Self {
+        let members = settings.group.size();
+        Self {
+            snapshot: Snapshot {
+                history: History::empty(members),
+                sets: SortedMap::new(),
+            },
+            log: SortedMap::new(),
+            log_bytes: 0,
+            waiting: SortedMap::new(),
+            peers: vec![Peer::default(); members],
+        }
+    }
+
+    /// Applies an update atomically, and returns the delivered messages in order.
+    ///
+    /// # Errors
+    /// If the update is malformed or from another group. Nothing changes.
+    pub fn apply(
+        &mut self,
+        settings: &Settings,
+        Update(update): &Update,
+    ) -> Result<(Progress, Vec<Delivery>), UpdateError> {
+        let sender = update.sender.as_ref();
+        let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
+        let messages = decode_messages(settings, &update.messages)?;
+        let joined = match &update.snapshot {
+            Some(snapshot) => {
+                (self.snapshot).join(&Snapshot::decode(&settings.group, snapshot)?)?
+            }
+            None => None,
+        };
+
+        let mut progress = Progress::None;
+        if let Some((node, peer)) = sender {
+            let old = mem::replace(&mut self.peers[node.index()], peer);
+            let new = &self.peers[node.index()];
+            if new.legacy.is_some() && new.legacy != old.legacy {
+                progress = Progress::Data;
+            } else if *new != old {
+                progress = Progress::Heads;
+            }
+        }
+        if let Some(joined) = joined {
+            let old = mem::replace(&mut self.snapshot, joined).history;
+            let new = &self.snapshot.history;
+            // A log must end with the last message of its incarnation.
+            (self.log).retain(|origin, _| old.last(*origin) == new.last(*origin));
+            self.log_bytes = self.log.values().flatten().map(Bytes::len).sum();
+            progress = Progress::Data;
+        }
+        for message in messages {
+            if self.enqueue(message) {
+                progress = Progress::Data;
+            }
+        }
+        Ok(match progress {
+            Progress::None => (progress, Vec::new()),
+            _ => (progress, self.settle(settings)),
+        })
+    }
+
+    /// Has the effect of [`Self::apply`] for one own message.
+    pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> Vec<Delivery> {
+        self.enqueue(message);
+        self.settle(settings)
+    }
+
+    /// Returns whether the message is new.
+    fn enqueue(&mut self, message: Message) -> bool {
+        let id = message.id;
+        if self.snapshot.history.contains(id) {
+            return false;
+        }
+        let queue = self.waiting.or_default(id.origin());
+        let before = queue.len();
+        queue.entry(id.seq).or_insert(message);
+        queue.len() > before
+    }
+
+    /// Delivers every message whose dependencies are delivered, then trims the log.
+    fn settle(&mut self, settings: &Settings) -> Vec<Delivery> {
+        let mut delivered = Vec::new();
+        loop {
+            let before = delivered.len();
+            self.waiting.retain(|origin, queue| {
+                while let Some(entry) = queue.first_entry() {
+                    let message = entry.get();
+                    if !self.snapshot.history.contains(message.id) {
+                        let Some(past) = message.satisfied_past(&self.snapshot.history) else {
+                            return true;
+                        };
+                        self.snapshot.deliver(message, &past);
+                        self.log_bytes += message.record.len();
+                        (self.log.or_default(*origin)).push_back(message.record.clone());
+                        delivered.push(Delivery {
+                            sender: message.id.member,
+                            seq: message.id.seq,
+                            opaque: message.plain.operation.is_none(),
+                        });
+                    }
+                    entry.remove();
+                }
+                false
+            });
+            if delivered.len() == before {
+                self.trim(settings);
+                return delivered;
+            }
+        }
+    }
+
+    /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`].
+    fn trim(&mut self, settings: &Settings) {
+        let mut needed = BTreeMap::new();
+        for peer in settings.group.peers(settings.me) {
+            for from in self.missing(settings, peer) {
+                if let Some(records) = self.records(from) {
+                    let count = needed.entry(from.origin()).or_insert(0);
+                    *count = records.len().max(*count);
+                }
+            }
+        }
+        self.log.retain(|origin, records| {
+            let needed = needed.get(origin).copied().unwrap_or(0);
+            // The latest message stays, so that one large message does not cost a snapshot.
+            while (records.len() > needed || (self.log_bytes > BACKLOG && records.len() > 1))
+                && let Some(record) = records.pop_front()
+            {
+                self.log_bytes -= record.len();
+            }
+            !records.is_empty()
+        });
+    }
+
+    /// Returns the first message of each incarnation that `peer` lacks. An earlier release takes no relayed messages.
+    fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
+        let peer = &self.peers[peer.index()];
+        let theirs = peer.heads.iter().chain(&peer.confirmed).copied();
+        let mut missing = self.snapshot.history.missing(theirs);
+        missing.retain(|id| peer.legacy.is_none() || id.member == settings.me);
+        missing
+    }
+
+    fn missing_own(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
+        let mut missing = self.missing(settings, peer);
+        missing.retain(|id| id.member == settings.me);
+        missing
+    }
+
+    /// Returns `from` and its incarnation's later messages, or `None` if the log does not reach back that far.
+    fn records(&self, from: MessageId) -> Option<impl ExactSizeIterator<Item = &Bytes>> {
+        let records = self.log.get(&from.origin())?;
+        let count = self.snapshot.history.last(from.origin()) + 1 - from.seq;
+        let start = records.len().checked_sub(usize::try_from(count).ok()?)?;
+        Some(records.range(start..))
+    }
+
+    fn all_records(&self, missing: &[MessageId]) -> Option<Vec<Bytes>> {
+        let ranges = missing.iter().map(|from| self.records(*from));
+        let ranges: Vec<_> = ranges.collect::<Option<_>>()?;
+        Some(ranges.into_iter().flatten().cloned().collect())
+    }
+
+    /// Returns the own messages that `peer` lacks, in order, or `None` if the log no longer has them all.
+    pub(super) fn own_records(&self, settings: &Settings, peer: Node) -> Option<Vec<Bytes>> {
+        self.all_records(&self.missing_own(settings, peer))
+    }
+
+    /// Returns an update with this replica's heads and no data.
+    pub(super) fn update_for(&self, settings: &Settings, peer: Node, kind: Kind) -> Update {
+        let history = &self.snapshot.history;
+        let mut confirmed = self.peers[peer.index()].heads.clone();
+        confirmed.retain(|id| {
+            let mut heads = history.heads().iter();
+            history.contains(*id) && heads.all(|head| head.origin() != id.origin())
+        });
+        let sender = Peer {
+            heads: history.heads().to_vec(),
+            confirmed,
+            legacy: None,
+        };
+        Update(wire::Fields {
+            kind: kind.into(),
+            sender: Some(sender.encode(settings, settings.me)),
+            ..wire::Fields::default()
+        })
+    }
+
+    /// Adds all that `peer` lacks to an update: messages if the log has them, otherwise a snapshot.
+    pub(super) fn add_missing(&self, settings: &Settings, peer: Node, Update(update): &mut Update) {
+        match self.all_records(&self.missing(settings, peer)) {
+            Some(records) => update.messages = records,
+            None => update.snapshot = Some(self.snapshot.encode(&settings.group)),
+        }
+    }
+
+    pub(super) fn knows_incarnations_of(&self, peer: Node) -> bool {
+        let mut heads = self.peers[peer.index()].heads.iter();
+        heads.all(|head| self.snapshot.history.last(head.origin()) > 0)
+    }
+
+    /// Returns whether `peer` last reported messages that are not delivered here.
+    pub fn is_behind(&self, peer: Node) -> bool {
+        let mut heads = self.peers[peer.index()].heads.iter();
+        heads.any(|head| !self.contains(*head))
+    }
+
+    /// Returns whether `peer` lacks own messages that are no longer in the log.
+    pub fn is_late(&self, settings: &Settings, peer: Node) -> bool {
+        let mut missing = self.missing_own(settings, peer).into_iter();
+        missing.any(|from| self.records(from).is_none())
+    }
+
+    /// Returns whether a message is delivered.
+    pub fn contains(&self, id: MessageId) -> bool {
+        self.snapshot.history.contains(id)
+    }
+
+    /// Returns the number of delivered messages of each member.
+    pub const fn clock(&self) -> &Clock {
+        self.snapshot.history.counts()
+    }
+
+    /// Returns the messages that no other message of their member's later incarnations follows. Stores with equal
+    /// heads have delivered the same messages.
+    pub fn heads(&self) -> &[MessageId] {
+        self.snapshot.history.heads()
+    }
+
+    /// Returns the heads that `peer` last reported.
+    pub fn heads_of(&self, peer: Node) -> &[MessageId] {
+        &self.peers[peer.index()].heads
+    }
+
+    /// Returns whether no two delivered messages have the same member and sequence number.
+    pub fn is_linear(&self) -> bool {
+        self.snapshot.history.is_linear()
+    }
+
+    /// Returns the nonempty OR-set of each user.
+    pub const fn sets(&self) -> &SortedMap<Name, Set<MessageId>> {
+        &self.snapshot.sets
+    }
+
+    /// Returns the OR-set of a user.
+    pub fn set(&self, user: &Name) -> &Set<MessageId> {
+        self.snapshot.set(Some(user))
+    }
+
+    /// Returns the received messages that wait for a dependency.
+    pub fn waiting(&self) -> impl Iterator<Item = MessageId> {
+        let messages = self.waiting.values().flat_map(BTreeMap::values);
+        messages.map(|message| message.id)
+    }
+
+    /// Returns the sequence numbers of the own messages that are kept for a peer, in ascending order.
+    pub fn unconfirmed(&self, settings: &Settings) -> Vec<u64> {
+        let own = self
+            .log
+            .iter()
+            .filter(|(origin, _)| origin.0 == settings.me);
+        let seqs = own.flat_map(|(origin, records)| {
+            let last = self.snapshot.history.last(*origin);
+            last + 1 - records.len() as u64..=last
+        });
+        let mut seqs: Vec<u64> = seqs.collect();
+        seqs.sort_unstable();
+        seqs
+    }
+
+    /// Returns the number of own messages that `peer` has confirmed.
+    pub fn acked(&self, settings: &Settings, peer: Node) -> u64 {
+        let missing = self.missing_own(settings, peer).into_iter();
+        let counts = missing.map(|from| self.snapshot.history.last(from.origin()) + 1 - from.seq);
+        self.clock().get(settings.me) - counts.sum::<u64>()
+    }
+
+    /// Encodes the store as a checkpoint.
+    pub fn to_bytes(&self, settings: &Settings) -> Vec<u8> {
+        let waiting = self.waiting.values().flat_map(BTreeMap::values);
+        let peers = settings.group.peers(settings.me);
+        let peers = peers.map(|peer| self.peers[peer.index()].encode(settings, peer));
+        let checkpoint = wire::Checkpoint {
+            snapshot: self.snapshot.encode(&settings.group),
+            log: self.log.values().flatten().cloned().collect(),
+            waiting: waiting.map(|message| message.record.clone()).collect(),
+            peers: peers.collect(),
+        };
+        checkpoint.encode_to_vec()
+    }
+
+    /// Decodes a checkpoint.
+    ///
+    /// # Errors
+    /// If the checkpoint is malformed or from another group.
+    pub fn from_bytes(settings: &Settings, bytes: &Bytes) -> Result<Self, UpdateError> {
+        Self::restore(settings, &wire::decode(bytes)?)
+    }
+
+    pub(super) fn restore(
+        settings: &Settings,
+        checkpoint: &wire::Checkpoint,
+    ) -> Result<Self, UpdateError> {
+        let mut store = Self::new(settings);
+        store.snapshot = Snapshot::decode(&settings.group, &checkpoint.snapshot)?;
+        for peer in &checkpoint.peers {
+            let (node, peer) = Peer::decode(settings, peer)?;
+            store.peers[node.index()] = peer;
+        }
+        let history = &store.snapshot.history;
+        for Message { id, record, .. } in decode_messages(settings, &checkpoint.log)?
+            .into_iter()
+            .rev()
+        {
+            let records = store.log.or_default(id.origin());
+            if !history.contains(id) || id.seq + records.len() as u64 != history.last(id.origin()) {
+                return Err(UpdateError::Inconsistent("log"));
+            }
+            store.log_bytes += record.len();
+            records.push_front(record);
+        }
+        for message in decode_messages(settings, &checkpoint.waiting)? {
+            store.enqueue(message);
+        }
+        store.settle(settings);
+        Ok(store)
+    }
+}
+
+impl Peer {
+    fn encode(&self, settings: &Settings, node: Node) -> wire::Peer {
+        wire::Peer {
+            name: settings.group.name(node).to_string(),
+            heads: wire::Id::all(&settings.group, &self.heads),
+            confirmed: wire::Id::all(&settings.group, &self.confirmed),
+            legacy: self.legacy,
+        }
+    }
+
+    fn decode(settings: &Settings, wire: &wire::Peer) -> Result<(Node, Self), UpdateError> {
+        let peer = Self {
+            heads: wire::Id::read_all(&settings.group, &wire.heads)?,
+            confirmed: wire::Id::read_all(&settings.group, &wire.confirmed)?,
+            legacy: wire.legacy,
+        };
+        Ok((wire::peer(settings, &wire.name)?, peer))
+    }
+}
+
+fn decode_messages(settings: &Settings, records: &[Bytes]) -> Result<Vec<Message>, UpdateError> {
+    let records = records.iter();
+    records.map(|it| Message::decode(settings, it)).collect()
+}

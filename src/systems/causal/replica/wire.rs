@@ -1,0 +1,228 @@
+//! The protobuf forms of updates and checkpoints (spec 6.9).
+
+use bytes::Bytes;
+use prost::Message as _;
+use thiserror::Error;
+
+use super::history::MessageId;
+use crate::causal::{Group, Node, Profile, ReceiveError, Settings};
+
+/// A request or reply between two replicas. It is also the unit of a replica's journal.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Update(pub(super) Fields);
+
+/// Why an update or checkpoint was rejected.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[non_exhaustive]
+pub enum UpdateError {
+    /// The bytes are not valid protobuf.
+    #[error("{0}")]
+    Protobuf(String),
+    /// A name does not belong to the group.
+    #[error("{0:?} is not a member of the group")]
+    UnknownMember(String),
+    /// The sender has the name of the receiver.
+    #[error("the update comes from this member itself")]
+    FromSelf,
+    /// A message is invalid.
+    #[error(transparent)]
+    Message(#[from] ReceiveError),
+    /// The named part contradicts the rest, or the receiver's state.
+    #[error("inconsistent {0}")]
+    Inconsistent(&'static str),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
+pub(super) enum Kind {
+    /// Made by the replica itself: a submitted message, or input from a peer of an earlier release.
+    Local = 0,
+    Request = 1,
+    Reply = 2,
+    /// A reply whose sender still lacks messages of the requester's heads.
+    IncompleteReply = 3,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Fields {
+    #[prost(enumeration = "Kind", tag = "1")]
+    pub(super) kind: i32,
+    #[prost(message, optional, tag = "2")]
+    pub(super) sender: Option<Peer>,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub(super) messages: Vec<Bytes>,
+    #[prost(message, optional, tag = "4")]
+    pub(super) snapshot: Option<Snapshot>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Peer {
+    #[prost(string, tag = "1")]
+    pub(super) name: String,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) heads: Vec<Id>,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) confirmed: Vec<Id>,
+    #[prost(fixed64, optional, tag = "4")]
+    pub(super) legacy: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Id {
+    #[prost(string, tag = "1")]
+    pub(super) member: String,
+    #[prost(fixed64, tag = "2")]
+    pub(super) incarnation: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) seq: u64,
+}
+
+/// The field that a replica adds to `Msg`. Earlier releases skip it.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Extension {
+    #[prost(message, optional, tag = "15")]
+    pub(super) identity: Option<Identity>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Identity {
+    #[prost(fixed64, tag = "1")]
+    pub(super) incarnation: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) past: Vec<Id>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Snapshot {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) spans: Vec<Span>,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) elements: Vec<Element>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Span {
+    #[prost(message, required, tag = "1")]
+    pub(super) first: Id,
+    #[prost(uint64, tag = "2")]
+    pub(super) last: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) parents: Vec<Id>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Element {
+    #[prost(string, tag = "1")]
+    pub(super) user: String,
+    #[prost(string, tag = "2")]
+    pub(super) value: String,
+    #[prost(string, tag = "3")]
+    pub(super) tag: String,
+    #[prost(message, required, tag = "4")]
+    pub(super) id: Id,
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    pub(super) contents: Option<Bytes>,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct Checkpoint {
+    #[prost(message, required, tag = "1")]
+    pub(super) snapshot: Snapshot,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub(super) log: Vec<Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub(super) waiting: Vec<Bytes>,
+    #[prost(message, repeated, tag = "4")]
+    pub(super) peers: Vec<Peer>,
+}
+
+impl Update {
+    /// Encodes the update.
+    pub fn to_bytes(&self) -> Bytes {
+        self.0.encode_to_vec().into()
+    }
+
+    /// Decodes an update.
+    ///
+    /// # Errors
+    /// If the bytes are not valid protobuf.
+    pub fn from_bytes(bytes: &Bytes) -> Result<Self, UpdateError> {
+        decode(bytes).map(Self)
+    }
+
+    /// Returns the peer that sent the update.
+    ///
+    /// # Errors
+    /// If the update does not name another member of the group.
+    pub fn peer(&self, settings: &Settings) -> Result<Node, UpdateError> {
+        let name = self.0.sender.as_ref().map_or("", |sender| &sender.name);
+        peer(settings, name)
+    }
+
+    /// Returns whether the update expects a reply.
+    pub fn is_request(&self) -> bool {
+        self.kind() == Ok(Kind::Request)
+    }
+
+    /// Returns the encoded messages.
+    pub fn messages(&self) -> &[Bytes] {
+        &self.0.messages
+    }
+
+    /// Returns whether the update carries the sender's whole state.
+    pub const fn has_snapshot(&self) -> bool {
+        self.0.snapshot.is_some()
+    }
+
+    pub(super) fn kind(&self) -> Result<Kind, UpdateError> {
+        Kind::try_from(self.0.kind).map_err(|error| UpdateError::Protobuf(error.to_string()))
+    }
+
+    pub(super) fn of_messages(messages: Vec<Bytes>) -> Self {
+        Self(Fields {
+            messages,
+            ..Fields::default()
+        })
+    }
+}
+
+impl Id {
+    pub(super) fn of(group: &Group, id: MessageId) -> Self {
+        Self {
+            member: group.name(id.member).to_string(),
+            incarnation: id.incarnation,
+            seq: id.seq,
+        }
+    }
+
+    pub(super) fn all(group: &Group, ids: &[MessageId]) -> Vec<Self> {
+        ids.iter().map(|id| Self::of(group, *id)).collect()
+    }
+
+    pub(super) fn read(&self, group: &Group) -> Result<MessageId, UpdateError> {
+        let origin = (member(group, &self.member)?, self.incarnation);
+        Ok(MessageId::new(origin, checked_seq(self.seq)?))
+    }
+
+    pub(super) fn read_all(group: &Group, ids: &[Self]) -> Result<Vec<MessageId>, UpdateError> {
+        ids.iter().map(|id| id.read(group)).collect()
+    }
+}
+
+pub(super) fn decode<T: prost::Message + Default>(bytes: &Bytes) -> Result<T, UpdateError> {
+    T::decode(bytes.clone()).map_err(|error| UpdateError::Protobuf(error.to_string()))
+}
+
+pub(super) fn checked_seq(seq: u64) -> Result<u64, UpdateError> {
+    let is_valid = (1..=Profile::Framed.largest()).contains(&seq);
+    (is_valid.then_some(seq)).ok_or(UpdateError::Inconsistent("sequence number"))
+}
+
+pub(super) fn member(group: &Group, name: &str) -> Result<Node, UpdateError> {
+    let member = group.node(name);
+    member.ok_or_else(|| UpdateError::UnknownMember(name.to_owned()))
+}
+
+pub(super) fn peer(settings: &Settings, name: &str) -> Result<Node, UpdateError> {
+    let peer = member(&settings.group, name)?;
+    (settings.is_peer(peer).then_some(peer)).ok_or(UpdateError::FromSelf)
+}
