@@ -2,16 +2,19 @@
 //!
 //! Layout: magic, body, CRC-32 of both (4 bytes). Body: generation; number of members (2 bytes), their
 //! names, place of the own one (2 bytes), the clock that the group started with; clock; cursors; number
-//! of users, and for each its name and its pairs with their dots.
+//! of users, and for each its name and its pairs with their dots. In version 2, an encoded [`Store`] follows the
+//! clock that the group started with.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use concord_systems::causal::replica::Store;
 use concord_systems::causal::{Contents, Dot, Node, Pair, Record, Set, Settings, UserSets};
 
 use super::encoding::{Flaw, Reader, listed, put, put_clock};
 
 const MAGIC: &[u8] = b"concord causal checkpoint 1\n";
+const STORE_MAGIC: &[u8] = b"concord causal checkpoint 2\n";
 
 /// What a checkpoint says.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,18 +38,60 @@ impl From<Flaw> for Unusable {
     }
 }
 
-/// The file. O(size of the state).
-pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
-    let mut out = MAGIC.to_vec();
+fn header(magic: &[u8], generation: u64, settings: &Settings) -> Vec<u8> {
+    let mut out = magic.to_vec();
     out.extend(generation.to_be_bytes());
     out.extend(settings.me.0.to_be_bytes());
-    let members = u16::try_from(settings.group.size());
-    let members = members.expect("a group has at most 65535 members");
-    out.extend(members.to_be_bytes());
+    // `Group::new` refuses more than 65,535 members.
+    out.extend((settings.group.size() as u16).to_be_bytes());
     for name in settings.group.names() {
         put(name.as_bytes(), &mut out);
     }
     put_clock(&settings.initial, &mut out);
+    out
+}
+
+fn with_checksum(mut out: Vec<u8>) -> Vec<u8> {
+    let sum = crc32fast::hash(&out);
+    out.extend(sum.to_be_bytes());
+    out
+}
+
+/// Verifies checksum and header. Returns the generation and a reader of the rest.
+fn open<'a>(
+    file: &'a [u8],
+    magic: &[u8],
+    settings: &Settings,
+) -> Result<(u64, Reader<'a>), Unusable> {
+    let mut reader = Reader::new(checked(file, magic)?);
+    reader.take(magic.len() as u64, "a checkpoint of this version")?;
+    let generation = reader.u64("a generation")?;
+    check_node(&mut reader, settings)?;
+    Ok((generation, reader))
+}
+
+/// Returns whether a checkpoint is of version 2.
+pub(super) fn has_store(file: &[u8]) -> bool {
+    file.starts_with(STORE_MAGIC)
+}
+
+pub(super) fn encode_store(generation: u64, store: &Store, settings: &Settings) -> Vec<u8> {
+    let mut out = header(STORE_MAGIC, generation, settings);
+    put(&store.to_bytes(settings), &mut out);
+    with_checksum(out)
+}
+
+/// Returns the generation and the store of a checkpoint of version 2.
+pub(super) fn decode_store(file: &Bytes, settings: &Settings) -> Result<(u64, Store), Unusable> {
+    let (generation, mut reader) = open(file, STORE_MAGIC, settings)?;
+    let store = Store::from_bytes(settings, &file.slice_ref(reader.part("a store")?));
+    let store = store.map_err(|error| reader.flaw(format!("{error} before here"), "a store"))?;
+    Ok((generation, store))
+}
+
+/// The file. O(size of the state).
+pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
+    let mut out = header(MAGIC, generation, settings);
     put_clock(&record.clock, &mut out);
     put_clock(&record.cursors, &mut out);
     out.extend((record.payload.users().count() as u64).to_be_bytes());
@@ -54,9 +99,7 @@ pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> V
         put(user.as_bytes(), &mut out);
         put_set(&sets.structure, &mut out);
     }
-    let sum = crc32fast::hash(&out);
-    out.extend(sum.to_be_bytes());
-    out
+    with_checksum(out)
 }
 
 fn put_set(set: &Set, out: &mut Vec<u8>) {
@@ -81,11 +124,7 @@ fn put_set(set: &Set, out: &mut Vec<u8>) {
 
 /// Reads the file. Never allocates more than a small multiple of its length.
 pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unusable> {
-    let body = checked(file)?;
-    let mut reader = Reader::new(body);
-    reader.take(MAGIC.len() as u64, "a checkpoint of this version")?;
-    let generation = reader.u64("a generation")?;
-    check_node(&mut reader, settings)?;
+    let (generation, mut reader) = open(file, MAGIC, settings)?;
     let members = settings.group.size();
     let clock = reader.clock(members, "a clock")?;
     let cursors = reader.clock(members, "cursors")?;
@@ -111,14 +150,17 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unu
 }
 
 /// The file without its checksum, which fits.
-fn checked(file: &[u8]) -> Result<&[u8], Flaw> {
+fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], Flaw> {
     let flaw = |offset, found: String, expected| Flaw {
         offset,
         found,
         expected,
     };
-    if !file.starts_with(MAGIC) {
-        let found = String::from("another format or version");
+    if !file.starts_with(magic) {
+        let found = String::from(match has_store(file) {
+            true => "version 2, which `DurableReplica` opens",
+            false => "another format or version",
+        });
         return Err(flaw(0, found, "a checkpoint of version 1"));
     }
     let Some((body, sum)) = file.split_last_chunk() else {

@@ -17,6 +17,9 @@ use super::recorder::{Found, Recorder};
 /// A node of the framed profile whose every step is durable, and recorded if that is asked for, before
 /// anybody learns of it.
 ///
+/// This is the earlier format, whose handshake misses some restored directories (spec 6.8). Nodes run
+/// [`DurableReplica`](super::DurableReplica).
+///
 /// A failed write is a crash of the node (6.1): whoever meets one must drop this and may open the
 /// directory again.
 #[derive(Debug)]
@@ -88,6 +91,10 @@ impl<D: Directory> Durable<D> {
             recorder,
             outputs,
         })
+    }
+
+    pub(super) fn into_parts(self) -> (Member, Files<D>, Option<Recorder>) {
+        (self.member, self.files, self.recorder)
     }
 
     /// The core.
@@ -275,7 +282,7 @@ pub enum Relief {
 }
 
 /// A number that no life of any node had; never 0.
-fn fresh_incarnation() -> Result<u64, StoreError> {
+pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
     let random = getrandom::u64().map_err(|error| StoreError::Unchanged {
         file: String::from("the random numbers of the system"),
         task: "read",

@@ -52,8 +52,9 @@ impl<'a> Reader<'a> {
     }
 
     fn array<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], Flaw> {
-        let taken = self.take(N as u64, expected)?;
-        Ok(taken.try_into().expect("exactly so many bytes were taken"))
+        let mut array = [0; N];
+        array.copy_from_slice(self.take(N as u64, expected)?);
+        Ok(array)
     }
 
     pub(super) fn u8(&mut self, expected: &'static str) -> Result<u8, Flaw> {

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use concord_systems::causal::incarnation::Incarnations;
 use concord_systems::causal::{
-    Disk, LogName, Name, Profile, Record, Settings, Write, clock_file, framed,
+    Clock, Disk, Group, LogName, Profile, Record, Settings, Write, framed,
 };
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +36,7 @@ use super::scan::{LiveLog, Scanned, path, scan};
 use super::{checkpoint, layout};
 
 /// Journal and removed records may grow to this many bytes, whatever the size of the state.
-const SPARE_BYTES: u64 = 1 << 20;
+pub(super) const SPARE_BYTES: u64 = 1 << 20;
 
 /// How far the files of a directory have got. What is written later comes behind it, until the next
 /// checkpoint.
@@ -181,6 +181,10 @@ impl<D: Directory> Files<D> {
     /// Bytes of the own messages that some peer has not confirmed.
     pub(super) fn unconfirmed(&self) -> u64 {
         self.send.end - self.send.start
+    }
+
+    pub(super) fn into_directory(self) -> D {
+        self.directory
     }
 
     /// The directory.
@@ -503,12 +507,7 @@ impl<D: Directory> Files<D> {
     }
 
     fn save_clock(&mut self, record: &Record) -> Result<(), StoreError> {
-        let entries = self.settings.group.names().iter().cloned();
-        let values = record.clock.entries().iter();
-        let clock: BTreeMap<Name, i64> = entries
-            .zip(values.map(|value| i64::try_from(*value).expect("entries have 32 bits")))
-            .collect();
-        let text = clock_file::format(&clock).expect("names of a group are legal");
+        let text = clock_text(&self.settings.group, &record.clock);
         self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
     }
 
@@ -561,6 +560,13 @@ impl<D: Directory> Files<D> {
         let directory = self.directory.name();
         StoreError::Unsupported { directory, found }
     }
+}
+
+/// Returns the content of the clock file (spec 5). A group's names are legal and sorted, so nothing can fail.
+pub(super) fn clock_text(group: &Group, clock: &Clock) -> String {
+    let entries = group.names().iter().zip(clock.entries());
+    let entries = entries.map(|(name, count)| format!("{name}:{count}"));
+    entries.collect::<Vec<_>>().join(";")
 }
 
 impl SendLog {

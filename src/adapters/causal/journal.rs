@@ -77,6 +77,15 @@ pub(super) fn first(bytes: &[u8]) -> Option<(&[u8], usize)> {
     (crc32fast::hash(body) == sum).then_some((body, HEAD + body.len()))
 }
 
+/// Returns whether a valid entry follows the invalid one that `bytes` begin with. A crash only tears the last.
+pub(super) fn has_later_entry(bytes: &[u8]) -> bool {
+    let rest = bytes.split_first_chunk().and_then(|(len, _)| {
+        let len = usize::try_from(u64::from_be_bytes(*len)).ok()?;
+        bytes.get(len.checked_add(HEAD)?..)
+    });
+    rest.and_then(first).is_some()
+}
+
 /// The items of an entry. Offsets of flaws are counted in the body.
 pub(super) fn decode(body: &[u8], group: &Group) -> Result<Vec<Item>, Flaw> {
     let mut reader = Reader::new(body);

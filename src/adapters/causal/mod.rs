@@ -1,10 +1,11 @@
 //! Nodes of the framed profile of `causal` on real files and sockets.
 //!
-//! [`Files`] makes the core's writes durable, [`Durable`] is a core with its files and its trace, and
-//! [`Node`] lets peers and callers at it, over connections that [`Identity`] makes. Everything above
-//! [`Durable`] may die at any moment; everything it tells is durable.
+//! [`DurableReplica`] is a replica with its files and its trace. [`Node`] serves it to peers and callers, over
+//! connections that [`Identity`] makes. Every result is durable before it is returned.
 //!
-//! Source: sections 5, 6.5, 10 and 11 of `docs/spec/causal.md`.
+//! [`Files`] and [`Durable`] implement the earlier directory format, which [`DurableReplica`] migrates.
+//!
+//! Source: sections 5, 6.5, 6.9, 10 and 11 of `docs/spec/causal.md`.
 
 mod certificates;
 mod checkpoint;
@@ -17,6 +18,7 @@ mod journal;
 mod layout;
 mod node;
 mod recorder;
+mod replica;
 mod scan;
 mod tls;
 
@@ -25,6 +27,9 @@ pub use directory::{Directory, Folder};
 pub use durable::{Durable, Relief};
 pub use error::StoreError;
 pub use files::{Files, Mark, Opened, Since};
-pub use node::{Config, Event, Limits, Node, NodeError, Peer, RequestError, Requests};
+pub use node::{
+    Config, Event, Limits, Node, NodeError, Peer, PeerStatus, RequestError, Requests, Status,
+};
 pub use recorder::{Found, Past, Recorder};
+pub use replica::DurableReplica;
 pub use tls::{ConnectionError, Identity, IdentityError, Incoming, MAX_BODY, Outgoing, Timeouts};

@@ -174,11 +174,11 @@ impl Recorder {
             Found::New => return self.recover_from_nothing(past, mark).map(Some),
         };
         let interrupted = past.intent.as_ref().filter(|_| past.is_open);
-        match (past.last.as_deref(), interrupted) {
-            (Some("crash" | "shutdown" | "lose_data"), Some(intent)) if intent.op == "recover" => {
+        match (past.is_down(), interrupted) {
+            (true, Some(intent)) if intent.op == "recover" => {
                 self.recover(intent.discarded, mark).map(Some)
             }
-            (Some("crash" | "shutdown" | "lose_data"), _) => self.recover(tails, mark).map(Some),
+            (true, _) => self.recover(tails, mark).map(Some),
             (_, None) => self
                 .recover_from(CrashPoint::Idle, None, tails, mark)
                 .map(Some),
@@ -211,9 +211,26 @@ pub enum Found {
 }
 
 impl Past {
+    fn is_down(&self) -> bool {
+        let last = self.last.as_deref();
+        matches!(last, Some("crash" | "shutdown" | "lose_data" | "restore"))
+    }
+
+    /// Returns whether the trace can explain the files of a replica, which end at `mark`. It cannot if it is empty,
+    /// or if the files lack one of its writes.
+    pub(super) fn leads_to(&self, mark: Mark) -> bool {
+        let Some(intent) = &self.intent else {
+            return self.last.is_some();
+        };
+        let is_write = !["start", "recover", "shutdown"].contains(&intent.op.as_str());
+        let end = intent.mark.journal + u64::from(is_write && !self.is_open);
+        (intent.mark.generation, end) <= (mark.generation, mark.journal)
+    }
+
     /// Whether the operation that ran last replaced all files, and ended but for its step.
     pub(super) fn replaced_all(&self, found: Found) -> bool {
-        let replaces = |intent: &Intent| ["take_over", "join"].contains(&intent.op.as_str());
+        let replaces =
+            |intent: &Intent| ["take_over", "join", "start"].contains(&intent.op.as_str());
         self.is_open
             && self.intent.as_ref().is_some_and(replaces)
             && matches!(found, Found::Used { since: None, .. })
@@ -301,16 +318,25 @@ impl Recorder {
 
     /// The directory was lost, and the trace was not.
     fn recover_from_nothing(&mut self, past: &Past, mark: Mark) -> Result<u64, StoreError> {
+        self.replace_disk(past, "lose_data", json!({"node": self.node}))?;
+        self.recover(0, mark)
+    }
+
+    /// Records that the directory was replaced by another, whose store is `checkpoint` in hexadecimal.
+    pub(super) fn restore(&mut self, past: &mut Past, checkpoint: &str) -> Result<(), StoreError> {
+        let args = json!({"node": self.node, "checkpoint": checkpoint});
+        self.replace_disk(past, "restore", args)?;
+        (past.last, past.is_open) = (Some("restore".to_owned()), false);
+        Ok(())
+    }
+
+    fn replace_disk(&mut self, past: &Past, op: &str, args: Value) -> Result<(), StoreError> {
         let nothing = Answer::Returns(Value::Null);
-        if !matches!(
-            past.last.as_deref(),
-            Some("crash" | "shutdown" | "lose_data")
-        ) {
+        if !past.is_down() {
             let args = json!({"node": self.node, "point": CrashPoint::Idle.name()});
             self.append("crash", &args, &nothing)?;
         }
-        self.append("lose_data", &json!({"node": self.node}), &nothing)?;
-        self.recover(0, mark)
+        self.append(op, &args, &nothing)
     }
 
     fn recover(&mut self, discarded: u64, mark: Mark) -> Result<u64, StoreError> {

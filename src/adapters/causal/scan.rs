@@ -72,10 +72,7 @@ pub(super) fn scan(
     settings: &Settings,
     mark: Option<Mark>,
 ) -> Result<Option<Scanned>, StoreError> {
-    let mut scan = Scan {
-        directory,
-        settings,
-    };
+    let mut scan = Scan::new(directory, settings);
     let Some(file) = scan.read(CHECKPOINT)? else {
         scan.check_unused()?;
         return Ok(None);
@@ -118,7 +115,7 @@ pub(super) fn path(directory: &impl Directory, file: &str) -> String {
     format!("{}/{file}", directory.name())
 }
 
-struct Scan<'a, D> {
+pub(super) struct Scan<'a, D> {
     directory: &'a mut D,
     settings: &'a Settings,
 }
@@ -135,20 +132,27 @@ struct Journal {
     len: u64,
 }
 
-impl<D: Directory> Scan<'_, D> {
-    fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, StoreError> {
+impl<'a, D: Directory> Scan<'a, D> {
+    pub(super) const fn new(directory: &'a mut D, settings: &'a Settings) -> Self {
+        Self {
+            directory,
+            settings,
+        }
+    }
+
+    pub(super) fn read(&mut self, file: &str) -> Result<Option<Vec<u8>>, StoreError> {
         let read = self.directory.read(file);
         read.map_err(|source| StoreError::unchanged(path(self.directory, file), "read", source))
     }
 
-    fn read_required(&mut self, file: &str) -> Result<Vec<u8>, StoreError> {
+    pub(super) fn read_required(&mut self, file: &str) -> Result<Vec<u8>, StoreError> {
         let content = self.read(file)?;
         content.ok_or_else(|| {
             self.damaged(file, 0, "no such file", "the one that the checkpoint names")
         })
     }
 
-    fn damaged(
+    pub(super) fn damaged(
         &self,
         file: &str,
         offset: u64,
@@ -163,7 +167,7 @@ impl<D: Directory> Scan<'_, D> {
         }
     }
 
-    fn files(&mut self) -> Result<Vec<String>, StoreError> {
+    pub(super) fn files(&mut self) -> Result<Vec<String>, StoreError> {
         let names = self.directory.files();
         names.map_err(|source| StoreError::unchanged(self.directory.name(), "listed", source))
     }
@@ -190,14 +194,18 @@ impl<D: Directory> Scan<'_, D> {
     }
 
     fn checkpoint(&self, file: &[u8]) -> Result<Checkpoint, StoreError> {
-        checkpoint::decode(file, self.settings).map_err(|unusable| match unusable {
+        checkpoint::decode(file, self.settings).map_err(|unusable| self.unusable(unusable))
+    }
+
+    pub(super) fn unusable(&self, unusable: Unusable) -> StoreError {
+        match unusable {
             Unusable::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
             Unusable::Other(found, expected) => StoreError::OtherNode {
                 file: path(self.directory, CHECKPOINT),
                 found,
                 expected,
             },
-        })
+        }
     }
 
     fn flawed(&self, file: &str, start: u64, flaw: Flaw) -> StoreError {

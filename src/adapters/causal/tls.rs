@@ -6,6 +6,7 @@ use std::net::TcpStream;
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::{Greeting, Welcome};
+use concord_systems::causal::replica::Update;
 use concord_systems::causal::{Group, framed};
 use rustls::{ClientConnection, ServerConnection, StreamOwned};
 
@@ -82,6 +83,17 @@ impl Outgoing {
         welcome.transpose().map_err(|error| malformed(&error))
     }
 
+    /// Sends a request in fragments of at most `max_bytes`. Returns the reply, or `None` from an earlier release.
+    pub(super) fn exchange(
+        &mut self,
+        request: &Update,
+        max_bytes: usize,
+    ) -> Result<Option<Update>, ConnectionError> {
+        write_update(&mut self.0, request, max_bytes)?;
+        let answer = self.read_answer()?;
+        read_update(&mut self.0, &answer)
+    }
+
     /// Says that nothing follows, and closes.
     pub fn close(self) {
         part(self.0);
@@ -89,8 +101,11 @@ impl Outgoing {
 
     /// Sends one frame and gives the answer, which is no refusal.
     fn ask(&mut self, body: &[u8], task: &'static str) -> Result<Bytes, ConnectionError> {
-        let sent = self.0.write_all(&framed::frame(body));
-        sent.and_then(|()| self.0.flush()).map_err(failed(task))?;
+        write_frame(&mut self.0, body, task)?;
+        self.read_answer()
+    }
+
+    fn read_answer(&mut self) -> Result<Bytes, ConnectionError> {
         let answer = read_frame(&mut self.0)?.ok_or_else(|| ConnectionError::Malformed {
             found: String::from("no answer"),
             expected: CONFIRMATION,
@@ -105,11 +120,55 @@ impl Outgoing {
 
 const CONFIRMATION: &str = "a confirmation";
 
-fn malformed(error: &dyn std::error::Error) -> ConnectionError {
+pub(super) fn malformed(error: &dyn std::error::Error) -> ConnectionError {
     ConnectionError::Malformed {
         found: error.to_string(),
         expected: CONFIRMATION,
     }
+}
+
+fn write_frame(
+    stream: &mut impl Write,
+    body: &[u8],
+    task: &'static str,
+) -> Result<(), ConnectionError> {
+    let sent = stream.write_all(&framed::frame(body));
+    sent.and_then(|()| stream.flush()).map_err(failed(task))
+}
+
+fn write_update(
+    stream: &mut impl Write,
+    update: &Update,
+    max_bytes: usize,
+) -> Result<(), ConnectionError> {
+    let bytes = update.to_bytes();
+    let mut fragments = bytes.chunks(max_bytes.clamp(1, MAX_BODY - MAX_HEAD));
+    while let Some(fragment) = fragments.next() {
+        let body = framed::encode_fragment(fragment, fragments.len() == 0);
+        write_frame(stream, &body, "sending an update")?;
+    }
+    Ok(())
+}
+
+/// Reads the rest of the update that begins in the frame `first`. Returns `None` if the frame has no fragment.
+fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Update>, ConnectionError> {
+    let invalid = |found: &dyn ToString| ConnectionError::Malformed {
+        found: found.to_string(),
+        expected: "an update",
+    };
+    let decode = |body: &Bytes| framed::decode_fragment(body).map_err(|error| invalid(&error));
+    let Some((fragment, mut is_last)) = decode(first)? else {
+        return Ok(None);
+    };
+    let mut bytes = Vec::from(fragment);
+    while !is_last {
+        let body = read_frame(stream)?.ok_or_else(|| invalid(&"the end"))?;
+        let fragment;
+        (fragment, is_last) = decode(&body)?.ok_or_else(|| invalid(&"no fragment"))?;
+        bytes.extend_from_slice(&fragment);
+    }
+    let update = Update::from_bytes(&bytes.into());
+    update.map(Some).map_err(|error| invalid(&error))
 }
 
 /// Whether a certificate with these names is for the member `expected`; not if it names no member at all.
@@ -151,6 +210,8 @@ impl From<OtherMember> for ConnectionError {
 /// What a peer says.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Said {
+    /// A request of a replica.
+    Update(Update),
     /// Who it is, before anything else.
     Greeting(Greeting),
     /// The data of a bulk.
@@ -174,7 +235,7 @@ impl Incoming {
             None => Ok(None),
             Some(Said::Bulk(bulk)) => Ok(Some(bulk)),
             // Without data, as an earlier release reads it.
-            Some(Said::Greeting(_)) => Ok(Some(Bytes::new())),
+            Some(Said::Greeting(_) | Said::Update(_)) => Ok(Some(Bytes::new())),
         }
     }
 
@@ -198,6 +259,9 @@ impl Incoming {
         let Some(body) = read_frame(&mut (&first[..]).chain(&mut self.stream))? else {
             return Ok(None);
         };
+        if let Some(update) = read_update(&mut self.stream, &body)? {
+            return Ok(Some(Said::Update(update)));
+        }
         let malformed = |error: &dyn std::error::Error| ConnectionError::Malformed {
             found: error.to_string(),
             expected: "a bulk",
@@ -215,12 +279,19 @@ impl Incoming {
         names_of_peer(&self.stream.conn)
     }
 
+    /// Answers a request, in fragments of at most `max_bytes`.
+    pub(super) fn reply(
+        &mut self,
+        reply: &Update,
+        max_bytes: usize,
+    ) -> Result<(), ConnectionError> {
+        write_update(&mut self.stream, reply, max_bytes)
+    }
+
     /// Answers a greeting.
     pub(super) fn welcome(&mut self, welcome: &Welcome) -> Result<(), ConnectionError> {
-        self.answer(
-            &framed::encode_welcome(&welcome.to_bytes()),
-            "answering a greeting",
-        )
+        let body = framed::encode_welcome(&welcome.to_bytes());
+        write_frame(&mut self.stream, &body, "answering a greeting")
     }
 
     /// Answers the bulk that was read last: status 0 says that it is stored durably.
@@ -228,13 +299,8 @@ impl Incoming {
     /// # Errors
     /// If the connection fails.
     pub fn confirm(&mut self, status: u32) -> Result<(), ConnectionError> {
-        self.answer(&framed::encode_confirmation(status), "confirming a bulk")
-    }
-
-    fn answer(&mut self, body: &[u8], task: &'static str) -> Result<(), ConnectionError> {
-        let sent = self.stream.write_all(&framed::frame(body));
-        let sent = sent.and_then(|()| self.stream.flush());
-        sent.map_err(failed(task))
+        let body = framed::encode_confirmation(status);
+        write_frame(&mut self.stream, &body, "confirming a bulk")
     }
 
     /// Says that nothing follows, and closes.

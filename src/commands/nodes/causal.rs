@@ -14,7 +14,8 @@ use serde_json::{Map, Value, json};
 use super::metrics::{Metric, Metrics};
 use super::serving::{self, Failure, Running, response};
 use crate::adapters::causal::{
-    Config, Event, Identity, Limits, Node, Peer, RequestError, Requests, write_certificates,
+    Config, Event, Identity, Limits, Node, Peer, PeerStatus, RequestError, Requests,
+    write_certificates,
 };
 use crate::systems::causal::trace::Words;
 use crate::systems::causal::trace::live::{self, Asked, Look};
@@ -196,13 +197,13 @@ fn tell(event: &Event<'_>, owns_process: bool) {
              speak for this node"
         ),
         Event::Behind => eprintln!(
-            "note: peers know a later state of this node than its directory, which was lost or set back: it \
-             takes over what they hold, once all of them are reached"
+            "note: a peer has messages of this member that its directory lacks (lost, restored or \
+             cloned directory); fetching them"
         ),
-        Event::CaughtUp { submitted } => eprintln!(
-            "note: took over what the peers hold, and submitted again {}",
-            concord_cli::internal::counted(*submitted, "message")
-        ),
+        Event::CaughtUp { .. } => eprintln!("note: recovered this member's messages from a peer"),
+        Event::Incompatible { peer, reason } => {
+            eprintln!("warning: peer {peer} gets no messages until it is upgraded: {reason}");
+        }
         Event::Failed(error) => {
             eprintln!("error: {error}");
             if owns_process {
@@ -263,8 +264,22 @@ fn status(requests: &Requests) -> Result<Value, Failure> {
     let clock = look(Look::Clock)?;
     let log = look(Look::Log)?;
     let send_log = look(Look::SendLog)?;
-    let settings = requests.settings();
+    let (settings, status) = (requests.settings(), requests.status()?);
+    let any = |wanted| status.peers.values().any(|peer| *peer == wanted);
+    let state = match (any(PeerStatus::Ahead), any(PeerStatus::Unknown)) {
+        (true, _) => "behind",
+        (false, true) => "unverified",
+        (false, false) => "current",
+    };
+    let heads = status.heads.iter().map(|head| {
+        let incarnation = format!("{:016x}", head.incarnation);
+        json!([settings.group.name(head.member), incarnation, head.seq])
+    });
     Ok(json!({"returns": {
+        "state": state,
+        "peers": status.peers,
+        "incarnation": format!("{:016x}", status.incarnation),
+        "heads": Vec::from_iter(heads),
         "name": settings.group.name(settings.me),
         "clock": clock,
         "log": log["count"],

@@ -1,13 +1,13 @@
 //! A running node: one owner of the core, one routine for each connection that comes in, one sender
 //! for each peer.
 //!
-//! Claim: a peer that is dead, slow or hostile delays nobody but itself; every transport error ends one
-//! connection and is followed by another attempt; a message is acked only when the peer that was
-//! dialled said that it has synced it. Assumed: peers are reached in the end, and the directory
-//! belongs to this node alone.
+//! Claim: a peer that is dead or slow delays nobody but itself; every transport error ends one connection and is
+//! followed by another attempt; a peer's heads are recorded only after it has synced their messages. Assumed: the
+//! live members are eventually connected, directly or through others.
 //!
-//! Source: section 10 of the spec.
+//! Source: sections 6.9 and 10 of the spec.
 
+mod owner;
 mod receiver;
 mod sender;
 
@@ -15,38 +15,38 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
-use std::num::{NonZeroU64, NonZeroUsize};
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use bytes::Bytes;
-use concord_systems::causal::incarnation::{Greeting, Welcome};
-use concord_systems::causal::shell::{self, Answer, Owner, Shell, Unanswered};
+use concord_systems::causal::replica::Incompatible;
+use concord_systems::causal::shell::{Shell, Unanswered};
 use concord_systems::causal::trace::live::Look;
 use concord_systems::causal::{
-    BACKLOG, FramedRequest, Input, Name, Node as Member, Output, Request, Settings, SubmitError,
-    Submitted,
+    FramedRequest, Name, Node as Member, Settings, SubmitError, Submitted,
 };
 use concord_systems::replay;
 use thiserror::Error;
 
 use super::directory::Folder;
-use super::durable::{Durable, Relief};
 use super::error::StoreError;
+use super::replica::DurableReplica;
 use super::tls::{ConnectionError, Identity, MAX_BODY, Timeouts, bound};
 use crate::net::listener::Listener;
 use crate::net::sockets::Sockets;
 use crate::threads::{self, Stop};
+use owner::Job;
 
 pub use crate::net::tls::Peer;
+pub use owner::{PeerStatus, Status};
 
 /// Requests that may wait for the owner.
 const MAX_REQUESTS: NonZeroUsize = NonZeroUsize::new(64).expect("64 is not 0");
 
-/// Deliveries after which others have their turn.
-const RUN: NonZeroU64 = NonZeroU64::new(1024).expect("1024 is not 0");
+/// The minimum interval between two exchanges with an idle peer.
+const MIN_HEARTBEAT: Duration = Duration::from_millis(20);
 
 /// How a node is set up.
 #[derive(Debug)]
@@ -74,11 +74,12 @@ pub struct Limits {
     pub timeouts: Timeouts,
     /// Connections from peers at once; those beyond are closed.
     pub connections: usize,
-    /// Pause after the first failed attempt to reach a peer; each further one takes twice as long.
+    /// Pause after the first failed attempt to reach a peer; each further one takes twice as long. Idle peers
+    /// exchange their heads at five times this interval.
     pub pause: Duration,
     /// Longest pause.
     pub longest_pause: Duration,
-    /// Bytes of a bulk; a larger one is split at the borders of its frames.
+    /// Maximum bytes of a transfer. A larger one is split.
     pub bulk: usize,
 }
 
@@ -113,19 +114,23 @@ pub enum Event<'a> {
     },
     /// A peer that was lost confirmed something.
     Reached { peer: &'a Name },
-    /// A peer is away for so long that the messages for it were given up: it is handed the state of this node once it
-    /// is reached.
+    /// The messages kept for a peer exceeded 64 MiB. It will get a snapshot instead.
     Late { peer: &'a Name },
     /// The certificate of this node names no member of the group: whoever has another under the same root can speak
     /// in its name.
     Unnamed,
-    /// Peers know a later life of this node than its directory, which was lost or set back. It transfers and
-    /// delivers nothing until every peer has handed over what it holds.
+    /// A peer has messages of this member that the directory lacks: it was lost, restored or cloned. The node keeps
+    /// serving requests while it fetches them.
     Behind,
-    /// It goes on from what its peers hold.
+    /// The node has fetched those messages.
     CaughtUp {
-        /// Own messages that it acknowledged meanwhile, and submitted again.
+        /// Always 0: a message keeps its identity, so none is submitted again.
         submitted: usize,
+    },
+    /// A peer of an earlier release gets no more messages until it is upgraded.
+    Incompatible {
+        peer: &'a Name,
+        reason: &'a Incompatible,
     },
     /// The node has ended: it cannot write its files.
     Failed(&'a StoreError),
@@ -198,37 +203,13 @@ struct Shared {
     peers: BTreeMap<Name, Peer>,
     identity: Identity,
     limits: Limits,
-    shell: Shell<Ask>,
+    shell: Shell<Job>,
     outgoing: Arc<Sockets>,
     stop: Stop,
     tell: Box<Tell>,
 }
 
 type Tell = dyn Fn(Event<'_>) + Send + Sync;
-
-/// What the owner is asked.
-enum Ask {
-    Step(Input, Answer<Output>),
-    Look(Look, Answer<replay::Answer>),
-    /// What a peer may have of an earlier life of its own, which nobody hears any more, or now.
-    Receive {
-        wire: Bytes,
-        /// Which life of which member sent it, if it said so.
-        speaker: Option<(Name, u64)>,
-        /// None if it is not heard.
-        answer: Answer<Option<Output>>,
-    },
-    /// Whether something is to be said to a peer.
-    HasNews(Member, Answer<bool>),
-    /// What to say first on a new connection; none if nothing.
-    Greeting(Member, Answer<Option<Greeting>>),
-    /// A peer greets.
-    Greeted(Greeting, Answer<Welcome>),
-    /// How a peer answered.
-    Welcomed(Member, Option<Welcome>, Answer<()>),
-    /// A connection ended.
-    Disconnected(Member, Answer<()>),
-}
 
 impl Node {
     /// Starts a node. `tell` hears of what happens beside its answers, on any thread; it must return
@@ -261,7 +242,8 @@ impl Node {
         listener.local_addr().map_err(NodeError::Listen)?;
         let directory = Folder::open(&config.directory)?;
         let settings = config.settings;
-        let durable = Durable::open(directory, Arc::clone(&settings), config.trace.as_deref())?;
+        let durable =
+            DurableReplica::open(directory, Arc::clone(&settings), config.trace.as_deref())?;
         let peers: Vec<Member> = settings.group.peers(settings.me).collect();
         let (shell, owner) = Shell::with_limit(MAX_REQUESTS, peers.len());
         let shared = Arc::new(Shared {
@@ -274,8 +256,8 @@ impl Node {
             stop: Stop::default(),
             tell,
         });
-        let applier = Arc::clone(&shared);
-        let mut others = vec![spawn("applier", move || applier.apply())?];
+        let beating = Arc::clone(&shared);
+        let mut others = vec![spawn("heartbeat", move || beating.beat())?];
         for (number, peer) in peers.into_iter().enumerate() {
             let sender = Arc::clone(&shared);
             others.push(spawn("sender", move || {
@@ -284,7 +266,7 @@ impl Node {
         }
         let owning = Arc::clone(&shared);
         let owner = spawn("owner", move || {
-            let ended = own(owner, durable, &*owning.tell);
+            let ended = owner::own(owner, durable, &owning);
             if let Err(error) = &ended {
                 (owning.tell)(Event::Failed(error));
             }
@@ -355,12 +337,15 @@ impl Requests {
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
         }
-        let input = Input::Submit(Request::Framed(request));
-        let asked = shared.shell.submit(|answer| Ask::Step(input, answer));
-        match asked? {
-            Output::Submitted(result) => Ok(result),
-            other => unreachable!("{other:?} answers no submit"),
-        }
+        Ok(shared.ask(move |owned, shared| owned.submit(shared, &request))?)
+    }
+
+    /// Returns the node's state relative to its peers.
+    ///
+    /// # Errors
+    /// If the node has ended.
+    pub fn status(&self) -> Result<Status, RequestError> {
+        Ok(self.0.ask(|owned, _| Ok(owned.status()))?)
     }
 
     /// Looks at the state.
@@ -368,7 +353,7 @@ impl Requests {
     /// # Errors
     /// If the node has ended.
     pub fn look(&self, look: Look) -> Result<replay::Answer, RequestError> {
-        Ok(self.0.shell.ask(|answer| Ask::Look(look, answer))?)
+        Ok(self.0.ask(move |owned, _| owned.durable.look(&look))?)
     }
 
     /// What never changes of the node.
@@ -394,20 +379,12 @@ impl Config {
 }
 
 impl Shared {
-    fn step(&self, input: Input) -> Result<Output, Unanswered> {
-        self.shell.ask(|answer| Ask::Step(input, answer))
-    }
-
-    /// The applier: one run after each wake-up, and another if its limit ended it.
-    fn apply(&self) {
-        while self.shell.applier().wait() {
-            let run = self.step(Input::Apply { limit: Some(RUN) });
-            let Ok(Output::Applied(Ok(run))) = run else {
-                return;
-            };
-            if run.applied.len() as u64 == RUN.get() {
-                self.shell.applier().set();
-            }
+    /// Wakes the senders periodically, so that relayed and restored peers catch up without new messages.
+    fn beat(&self) {
+        let interval = self.limits.pause.saturating_mul(5).max(MIN_HEARTBEAT);
+        self.wake_senders();
+        while self.stop.pause(interval) && !self.shell.sender(0).is_closed() {
+            self.wake_senders();
         }
     }
 }
@@ -418,99 +395,6 @@ fn spawn<T: Send + 'static>(
     run: impl FnOnce() -> T + Send + 'static,
 ) -> Result<JoinHandle<T>, NodeError> {
     threads::spawn(name, run).map_err(NodeError::Thread)
-}
-
-/// The owner of the core: takes one request after the other, until the node is closed.
-fn own(owner: Owner<Ask>, mut durable: Durable<Folder>, tell: &Tell) -> Result<(), StoreError> {
-    owner.senders().iter().for_each(shell::Wake::set);
-    owner.applier().set();
-    owner.serve(|owner, ask| {
-        match ask {
-            Ask::Step(input, answer) => {
-                if let Input::Submit(_) = input {
-                    match durable.relieve(BACKLOG as u64)? {
-                        Relief::NotDue => {}
-                        Relief::Given(peers) => {
-                            peers.iter().for_each(|peer| tell(Event::Late { peer }));
-                            owner.senders().iter().for_each(shell::Wake::set);
-                        }
-                        Relief::Impossible { peer, bytes } => {
-                            let error = SubmitError::Backlog { peer, bytes };
-                            answer.give(Output::Submitted(Err(error)));
-                            return Ok(());
-                        }
-                    }
-                }
-                let output = durable.step(input)?;
-                wake(owner, &output);
-                answer.give(output);
-            }
-            Ask::Look(look, answer) => answer.give(durable.look(&look)?),
-            Ask::Receive {
-                wire,
-                speaker,
-                answer,
-            } => {
-                let member = durable.member();
-                let is_heard = speaker.is_none_or(|(name, incarnation)| {
-                    let node = member.state().settings().group.node(&name);
-                    node.is_some_and(|node| member.is_speaking(node, incarnation))
-                });
-                let output = is_heard.then(|| durable.step(Input::Receive { wire }));
-                let output = output.transpose()?;
-                if let Some(output) = &output {
-                    wake(owner, output);
-                }
-                answer.give(output);
-            }
-            Ask::HasNews(peer, answer) => answer.give(durable.member().has_news(peer)),
-            Ask::Greeting(peer, answer) => {
-                let member = durable.member();
-                answer.give(member.must_greet(peer).then(|| member.greeting(peer)));
-            }
-            Ask::Greeted(greeting, answer) => {
-                let knew = durable.member().is_behind();
-                answer.give(durable.greeted(&greeting)?);
-                turn(owner, tell, &durable, knew, false);
-            }
-            Ask::Welcomed(peer, welcome, answer) => {
-                let knew = durable.member().is_behind();
-                let took_over = durable.welcomed(peer, welcome.as_ref())?;
-                answer.give(());
-                turn(owner, tell, &durable, knew, took_over);
-            }
-            Ask::Disconnected(peer, answer) => {
-                durable.disconnected(peer);
-                answer.give(());
-            }
-        }
-        durable.tidy()
-    })?;
-    durable.close()
-}
-
-/// Tells if the node learned that it is behind, or took over what others hold, and wakes who has to do with it.
-fn turn(owner: &Owner<Ask>, tell: &Tell, durable: &Durable<Folder>, knew: bool, took_over: bool) {
-    if durable.member().is_behind() && !knew {
-        tell(Event::Behind);
-    }
-    if took_over {
-        let submitted = durable.state().unconfirmed().count();
-        tell(Event::CaughtUp { submitted });
-        owner.applier().set();
-    }
-    if knew || took_over || durable.member().is_behind() {
-        owner.senders().iter().for_each(shell::Wake::set);
-    }
-}
-
-/// Wakes those for whom there is something to do now.
-fn wake(owner: &Owner<Ask>, output: &Output) {
-    match output {
-        Output::Submitted(Ok(_)) => owner.senders().iter().for_each(shell::Wake::set),
-        Output::Received(Ok(received)) if received.stored > 0 => owner.applier().set(),
-        _ => {}
-    }
 }
 
 /// Bytes of a request that travel, but for what is the same in every message.

@@ -3,10 +3,15 @@
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 
-use concord_systems::causal::{Name, Output, framed};
+use bytes::Bytes;
+use concord_systems::causal::framed;
+use concord_systems::causal::incarnation::Greeting;
+use concord_systems::causal::replica::{Update, UpdateError};
+use concord_systems::causal::shell::Unanswered;
 
-use super::super::tls::{ConnectionError, Said, bound};
-use super::{Ask, Event, Shared};
+use super::super::tls::{ConnectionError, Incoming, Said, bound};
+use super::sender::Broken;
+use super::{Event, Shared};
 use crate::net::listener::Service;
 use crate::threads::Stop;
 
@@ -22,7 +27,9 @@ impl Service for Shared {
     }
 
     fn serve(&self, socket: TcpStream, from: SocketAddr) {
-        if let (Err(error), false) = (&receive(self, socket, from), self.stop.is_set()) {
+        if let (Err(Broken::Connection(error)), false) =
+            (&receive(self, socket, from), self.stop.is_set())
+        {
             (self.tell)(Event::Incoming { from, error });
         }
     }
@@ -38,57 +45,93 @@ impl Service for Shared {
     }
 }
 
-/// Stores one bulk after the other and confirms each once it is durable (6.3).
-fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), ConnectionError> {
-    let timeouts = shared.limits.timeouts;
-    let mut incoming = shared.identity.welcome(socket, timeouts)?;
-    let names = incoming.names();
-    let group = &shared.settings.group;
-    let mut speaker = None;
-    while let Some(said) = incoming.hear()? {
-        let wire = match said {
-            Said::Bulk(wire) => {
-                let senders = framed::senders(&wire);
-                let mut senders = senders.iter().map(|sender| bound(&names, group, sender));
-                if let Some(other) = senders.find_map(Result::err) {
-                    let error = &ConnectionError::from(other);
-                    (shared.tell)(Event::Incoming { from, error });
-                    incoming.confirm(REFUSED)?;
-                    continue;
-                }
-                wire
-            }
-            Said::Greeting(greeting) => {
-                let name = Name::new(&greeting.node);
-                bound(&names, group, &name)?;
-                let present = greeting.incarnations.last().copied().unwrap_or_default();
-                let welcome = shared.shell.ask(|answer| Ask::Greeted(greeting, answer));
-                // Without an answer the node ends.
-                let Ok(welcome) = welcome else { break };
-                speaker = Some((name, present));
-                incoming.welcome(&welcome)?;
-                continue;
-            }
-        };
-        let speaker = speaker.clone();
-        let stored = shared.shell.ask(|answer| Ask::Receive {
-            wire,
-            speaker,
-            answer,
-        });
-        let status = match stored {
-            Ok(Some(Output::Received(Ok(_)))) => STORED,
-            Ok(Some(Output::Received(Err(error)))) => {
-                let error = &error;
-                (shared.tell)(Event::Incoming { from, error });
-                REFUSED
-            }
-            Ok(Some(other)) => unreachable!("{other:?} answers no transfer"),
-            // A later life of the peer speaks, or the node ends.
-            Ok(None) | Err(_) => break,
-        };
-        incoming.confirm(status)?;
+/// Answers one request after the other, each once its effect is durable.
+fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), Broken> {
+    let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
+    let mut session = Session {
+        shared,
+        from,
+        names: incoming.names(),
+        incoming,
+        greeting: None,
+    };
+    while let Some(said) = session.incoming.hear()? {
+        match said {
+            Said::Update(update) => session.update(update)?,
+            Said::Greeting(greeting) => session.greeting(greeting)?,
+            Said::Bulk(frames) => session.bulk(frames)?,
+        }
     }
-    incoming.close();
+    session.incoming.close();
     Ok(())
+}
+
+struct Session<'a> {
+    shared: &'a Shared,
+    from: SocketAddr,
+    incoming: Incoming,
+    /// The names in the peer's certificate.
+    names: Vec<String>,
+    /// The latest greeting of a peer of an earlier release, without its holdings.
+    greeting: Option<Greeting>,
+}
+
+impl Session<'_> {
+    fn update(&mut self, update: Update) -> Result<(), Broken> {
+        let settings = &self.shared.settings;
+        let peer = match update.peer(settings) {
+            Ok(peer) if update.is_request() => peer,
+            Ok(_) => return self.refuse(&UpdateError::Inconsistent("kind of update")),
+            Err(error) => return self.refuse(&error),
+        };
+        self.authorize(settings.group.name(peer))?;
+        match (self.shared).ask(move |owned, shared| owned.receive(shared, peer, update))? {
+            Ok(Some(reply)) => Ok(self.incoming.reply(&reply, self.shared.limits.bulk)?),
+            Ok(None) => Ok(self.incoming.confirm(STORED)?),
+            Err(error) => self.refuse(&error),
+        }
+    }
+
+    fn greeting(&mut self, greeting: Greeting) -> Result<(), Broken> {
+        self.authorize(&greeting.node)?;
+        self.greeting = Some(Greeting {
+            node: greeting.node.clone(),
+            incarnations: greeting.incarnations.clone(),
+            ..Greeting::default()
+        });
+        match (self.shared).ask(move |owned, _| owned.durable.step(|it| it.greeted(&greeting)))? {
+            Ok(welcome) => Ok(self.incoming.welcome(&welcome)?),
+            Err(error) => self.refuse(&error),
+        }
+    }
+
+    fn bulk(&mut self, frames: Bytes) -> Result<(), Broken> {
+        let senders = framed::senders(&frames);
+        if let Err(error) = senders.iter().try_for_each(|it| self.authorize(it)) {
+            return self.refuse(&error);
+        }
+        let greeting = self.greeting.clone();
+        let stored = self.shared.ask(move |owned, _| {
+            let is_accepted = greeting.is_none_or(|it| owned.replica().accepts_bulks(&it));
+            let store = || owned.durable.step(|it| Ok((it.receive_bulk(&frames)?, ())));
+            is_accepted.then(store).transpose()
+        })?;
+        match stored {
+            Some(Ok(())) => Ok(self.incoming.confirm(STORED)?),
+            Some(Err::<_, UpdateError>(error)) => self.refuse(&error),
+            // Another incarnation has greeted since. Closing the connection makes this one greet again.
+            None => Err(Unanswered::Refused.into()),
+        }
+    }
+
+    fn authorize(&self, member: &str) -> Result<(), ConnectionError> {
+        bound(&self.names, &self.shared.settings.group, member)?;
+        Ok(())
+    }
+
+    fn refuse(&mut self, error: &dyn std::error::Error) -> Result<(), Broken> {
+        let from = self.from;
+        (self.shared.tell)(Event::Incoming { from, error });
+        Ok(self.incoming.confirm(REFUSED)?)
+    }
 }

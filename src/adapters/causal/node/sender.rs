@@ -1,20 +1,22 @@
-//! Transfers to one peer.
+//! Exchanges with one peer, on a connection that this node dials.
 
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::Bytes;
+use concord_systems::causal::incarnation::Greeting;
+use concord_systems::causal::replica::{Bridge, LegacyRequest, UpdateError};
 use concord_systems::causal::shell::Unanswered;
-use concord_systems::causal::{Flushed, Input, Name, Node as Member, Output, framed};
+use concord_systems::causal::{Name, Node as Member};
 use thiserror::Error;
 
-use super::super::tls::{ConnectionError, Outgoing, bound};
-use super::{Ask, Event, Shared};
+use super::super::tls::{ConnectionError, Outgoing, bound, malformed};
+use super::owner::Contact;
+use super::{Event, Shared};
 use crate::net::sockets::Permit;
 
-/// Why a peer does not have everything.
+/// Why a connection ended early.
 #[derive(Debug, Error)]
-enum Broken {
+pub(super) enum Broken {
     /// The node ends.
     #[error(transparent)]
     Ended(#[from] Unanswered),
@@ -22,7 +24,7 @@ enum Broken {
     Connection(#[from] ConnectionError),
 }
 
-/// Sends to `peer` whatever it has not confirmed, whenever there is something, until the node stops.
+/// Runs an exchange with `peer` after each wake-up, until the node stops.
 pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
     let name = shared.settings.group.name(peer);
     let mut link = Link {
@@ -76,48 +78,116 @@ struct Link<'a> {
 struct Connection {
     outgoing: Outgoing,
     used: Instant,
+    /// Whether the peer has answered on this connection, so that its release is known.
+    has_answered: bool,
+    /// Set if the peer runs an earlier release.
+    bridge: Option<Bridge>,
     /// Given up after the connection.
     _permit: Permit,
 }
 
 impl Link<'_> {
-    /// Transfers until the peer has confirmed everything.
     fn catch_up(&mut self) -> Result<(), Broken> {
-        while self.has_news()? {
-            let mut connection = self.connection()?;
-            self.greet(&mut connection)?;
-            let flushed = self.flush()?;
-            for (bulk, upto) in self.bulks(&flushed) {
-                connection.outgoing.transfer(&bulk)?;
-                connection.used = Instant::now();
-                self.ack(upto)?;
-            }
-            self.open = Some(connection);
+        let mut connection = self.connection()?;
+        if connection.bridge.is_none() {
+            self.exchange(&mut connection)?;
         }
+        if let Some(bridge) = &mut connection.bridge {
+            self.serve_legacy(&mut connection.outgoing, bridge)?;
+        }
+        connection.used = Instant::now();
+        self.open = Some(connection);
         Ok(())
     }
 
-    fn has_news(&self) -> Result<bool, Unanswered> {
-        self.shared
-            .shell
-            .ask(|answer| Ask::HasNews(self.peer, answer))
-    }
-
-    /// Says who this node is, unless it did so on this connection.
-    fn greet(&mut self, connection: &mut Connection) -> Result<(), Broken> {
-        let shell = &self.shared.shell;
-        if let Some(greeting) = shell.ask(|answer| Ask::Greeting(self.peer, answer))? {
-            let welcome = connection.outgoing.greet(&greeting)?;
-            connection.used = Instant::now();
-            let takes_nothing = welcome.as_ref().is_none_or(|welcome| welcome.empty_handed);
-            shell.ask(|answer| Ask::Welcomed(self.peer, welcome, answer))?;
+    /// Exchanges updates until neither side lacks a message that the other reported.
+    fn exchange(&mut self, connection: &mut Connection) -> Result<(), Broken> {
+        let (peer, has_answered) = (self.peer, connection.has_answered);
+        let mut next = Some(self.shared.ask(move |owned, _| {
+            Ok(match has_answered {
+                true => owned.replica().offer(peer),
+                false => owned.replica().probe(peer),
+            })
+        })?);
+        while let Some(request) = next {
+            // An earlier release would answer each fragment.
+            let max_bytes = match connection.has_answered {
+                true => self.shared.limits.bulk,
+                false => usize::MAX,
+            };
+            let Some(reply) = connection.outgoing.exchange(&request, max_bytes)? else {
+                connection.bridge = Some(Bridge::new(peer));
+                return Ok(());
+            };
+            connection.has_answered = true;
+            if reply.peer(&self.shared.settings) != Ok(peer) || reply.is_request() {
+                return Err(malformed(&UpdateError::Inconsistent("sender")).into());
+            }
+            let received =
+                (self.shared).ask(move |owned, shared| owned.receive(shared, peer, reply))?;
+            next = received.map_err(|error| malformed(&error))?;
             self.progressed = true;
-            if takes_nothing {
-                // What it is owed, or was asked for, may have to wait: then it is greeted again.
-                self.shared.stop.pause(self.shared.limits.pause);
-            }
         }
         Ok(())
+    }
+
+    /// Sends the own messages to a peer of an earlier release.
+    fn serve_legacy(&mut self, outgoing: &mut Outgoing, bridge: &mut Bridge) -> Result<(), Broken> {
+        let (peer, mut is_idle) = (self.peer, true);
+        loop {
+            let copy = bridge.clone();
+            let (request, greeting) = self.shared.ask(move |owned, shared| {
+                let request = copy.next(owned.replica(), shared.limits.bulk);
+                let contact = &mut owned.contacts[peer.index()];
+                match &request {
+                    Err(reason) if *contact != Contact::Incompatible => {
+                        *contact = Contact::Incompatible;
+                        let peer = shared.settings.group.name(peer);
+                        (shared.tell)(Event::Incompatible { peer, reason });
+                    }
+                    Ok(None) => *contact = Contact::Heard,
+                    _ => {}
+                }
+                Ok((request.ok().flatten(), copy.greeting(owned.replica())))
+            })?;
+            match request {
+                Some(LegacyRequest::Greeting(greeting)) => {
+                    if !self.greet(outgoing, bridge, greeting)? {
+                        return Ok(());
+                    }
+                }
+                Some(LegacyRequest::Bulk { frames, last }) => {
+                    outgoing.transfer(&frames)?;
+                    let copy = bridge.clone();
+                    let confirmed = self.shared.ask(move |owned, _| {
+                        owned.durable.step(|it| Ok((copy.confirmed(it, last)?, ())))
+                    })?;
+                    confirmed.map_err(|error: UpdateError| malformed(&error))?;
+                    self.progressed = true;
+                }
+                _ if is_idle => return self.greet(outgoing, bridge, greeting).map(drop),
+                _ => return Ok(()),
+            }
+            is_idle = false;
+        }
+    }
+
+    /// Returns whether the exchange can continue before the next heartbeat.
+    fn greet(
+        &self,
+        outgoing: &mut Outgoing,
+        bridge: &mut Bridge,
+        greeting: Greeting,
+    ) -> Result<bool, Broken> {
+        let welcome = outgoing.greet(&greeting)?;
+        let is_stalled =
+            (welcome.as_ref()).is_some_and(|it| it.empty_handed || (it.behind && !greeting.asks));
+        let mut copy = bridge.clone();
+        let welcomed = self.shared.ask(move |owned, _| {
+            (owned.durable).step(|it| Ok((copy.welcomed(it, &greeting, welcome.as_ref())?, copy)))
+        })?;
+        *bridge = welcomed.map_err(|error: UpdateError| malformed(&error))?;
+        Ok(!is_stalled)
     }
 
     /// The connection that is open, if the peer will not have closed it for its silence, or another.
@@ -128,8 +198,6 @@ impl Link<'_> {
             Some(old) => old.outgoing.close(),
             None => {}
         }
-        let shell = &self.shared.shell;
-        shell.ask(|answer| Ask::Disconnected(self.peer, answer))?;
         let peer = &self.shared.peers[self.name];
         let admit = |socket: &_| self.shared.outgoing.admit(socket);
         let (outgoing, permit) =
@@ -142,64 +210,9 @@ impl Link<'_> {
         Ok(Connection {
             outgoing,
             used: Instant::now(),
+            has_answered: false,
+            bridge: None,
             _permit: permit,
         })
     }
-
-    fn flush(&self) -> Result<Flushed, Unanswered> {
-        match self.shared.step(Input::Flush { peer: self.peer })? {
-            Output::Flushed(Ok(flushed)) => Ok(flushed),
-            Output::Flushed(Err(_)) => Err(Unanswered::Refused),
-            other => unreachable!("{other:?} answers no flush"),
-        }
-    }
-
-    /// Parts of a transfer that are not too large, each with the last message in it.
-    fn bulks(&self, flushed: &Flushed) -> Vec<(Bytes, u64)> {
-        let mut bulks = Vec::new();
-        for wire in &flushed.wire {
-            let mut rest = wire.clone();
-            while let Some((bulk, last)) = first_bulk(&mut rest, self.shared.limits.bulk) {
-                let upto = match rest.is_empty() {
-                    true => flushed.upto,
-                    false => self.seq(&last),
-                };
-                bulks.push((bulk, upto));
-            }
-        }
-        bulks
-    }
-
-    /// The number of an own message.
-    fn seq(&self, body: &Bytes) -> u64 {
-        let settings = &self.shared.settings;
-        let me = settings.group.name(settings.me);
-        let seq = framed::Msg::decode(body)
-            .ok()
-            .and_then(|msg| msg.vclock.get(me).copied());
-        seq.expect("the send log holds own messages, stamped")
-            .into()
-    }
-
-    fn ack(&mut self, seq: u64) -> Result<(), Unanswered> {
-        let peer = self.peer;
-        self.shared.step(Input::Ack { peer, seq })?;
-        self.progressed = true;
-        Ok(())
-    }
-}
-
-/// Takes frames from the front of `rest`, as many as have `limit` bytes, but one at least; gives the
-/// body of the last, too.
-fn first_bulk(rest: &mut Bytes, limit: usize) -> Option<(Bytes, Bytes)> {
-    let mut end = 0;
-    let mut last = None;
-    while let Ok((body, len)) = framed::first_frame(&rest[end..]) {
-        if end > 0 && end + len > limit {
-            break;
-        }
-        last = Some(rest.slice(end + body.start..end + body.end));
-        end += len;
-    }
-    Some((rest.split_to(end), last?))
 }

@@ -1,0 +1,172 @@
+//! The thread that owns the replica and its files. Other threads send it closures.
+
+use std::collections::BTreeMap;
+
+use concord_systems::causal::replica::{MessageId, Replica, Update, UpdateError};
+use concord_systems::causal::shell::{self, Unanswered};
+use concord_systems::causal::{FramedRequest, Name, Node as Member, SubmitError, Submitted};
+
+use super::super::directory::Folder;
+use super::super::error::StoreError;
+use super::super::replica::DurableReplica;
+use super::{Event, Shared};
+
+/// A job for the owner. An error ends the node.
+pub(super) type Job = Box<dyn FnOnce(&mut Owned, &Shared) -> Result<(), StoreError> + Send>;
+
+pub(super) struct Owned {
+    pub(super) durable: DurableReplica<Folder>,
+    /// Indexed by member.
+    pub(super) contacts: Vec<Contact>,
+    recovery: Recovery,
+}
+
+/// The result of the latest exchange with a peer in this incarnation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Contact {
+    None,
+    Heard,
+    Incompatible,
+}
+
+/// How far the node has recovered its member's messages from peers. Each stage is reported once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Recovery {
+    NotNeeded,
+    Behind,
+    CaughtUp,
+}
+
+/// The state of a node relative to its peers.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Status {
+    /// The number of the running incarnation.
+    pub incarnation: u64,
+    /// Nodes with equal heads have delivered the same messages.
+    pub heads: Vec<MessageId>,
+    /// The status of each other member.
+    pub peers: BTreeMap<Name, PeerStatus>,
+}
+
+/// A node's knowledge of one peer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum PeerStatus {
+    /// The peer has not been heard since the node started. It may have messages that the node lacks.
+    Unknown,
+    /// The peer reported messages that the node has not delivered.
+    Ahead,
+    /// The node has delivered all messages that the peer reported.
+    Current,
+    /// The peer runs an earlier release, and gets no messages until it is upgraded.
+    Incompatible,
+}
+
+impl Shared {
+    /// Runs a job on the owner's thread, and waits for its result.
+    pub(super) fn ask<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Owned, &Self) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, Unanswered> {
+        self.shell.ask(|answer| -> Job {
+            Box::new(|owned, shared| job(owned, shared).map(|result| answer.give(result)))
+        })
+    }
+
+    pub(super) fn wake_senders(&self) {
+        (0..self.peers.len()).for_each(|number| self.shell.sender(number).set());
+    }
+}
+
+/// Runs jobs until the node is closed.
+pub(super) fn own(
+    owner: shell::Owner<Job>,
+    durable: DurableReplica<Folder>,
+    shared: &Shared,
+) -> Result<(), StoreError> {
+    let mut owned = Owned {
+        durable,
+        contacts: vec![Contact::None; shared.settings.group.size()],
+        recovery: Recovery::NotNeeded,
+    };
+    owner.serve(|_, job| {
+        job(&mut owned, shared)?;
+        owned.durable.tidy()
+    })?;
+    owned.durable.close()
+}
+
+impl Owned {
+    pub(super) const fn replica(&self) -> &Replica {
+        self.durable.replica()
+    }
+
+    pub(super) fn submit(
+        &mut self,
+        shared: &Shared,
+        request: &FramedRequest,
+    ) -> Result<Result<Submitted, SubmitError>, StoreError> {
+        let settings = &shared.settings;
+        let is_late =
+            |owned: &Self, peer: &Member| owned.replica().store().is_late(settings, *peer);
+        let peers = settings.group.peers(settings.me);
+        let timely: Vec<Member> = peers.filter(|peer| !is_late(self, peer)).collect();
+        let result = self.durable.submit(request)?;
+        for peer in timely.into_iter().filter(|peer| is_late(self, peer)) {
+            let peer = settings.group.name(peer);
+            (shared.tell)(Event::Late { peer });
+        }
+        shared.wake_senders();
+        Ok(result)
+    }
+
+    /// Handles an update from `peer`, and returns the update to send back.
+    pub(super) fn receive(
+        &mut self,
+        shared: &Shared,
+        peer: Member,
+        update: Update,
+    ) -> Result<Result<Option<Update>, UpdateError>, StoreError> {
+        let me = shared.settings.me;
+        let before = self.replica().store().clock().get(me);
+        let answer = self.durable.step(|replica| replica.receive(update))?;
+        if answer.is_err() {
+            return Ok(answer);
+        }
+        self.contacts[peer.index()] = Contact::Heard;
+        let store = self.durable.replica().store();
+        let mut heads = store.heads_of(peer).iter();
+        let is_behind = heads.any(|head| head.member == me && !store.contains(*head));
+        let has_gained = store.clock().get(me) > before;
+        if self.recovery == Recovery::NotNeeded && (is_behind || has_gained) {
+            self.recovery = Recovery::Behind;
+            (shared.tell)(Event::Behind);
+        }
+        if self.recovery == Recovery::Behind && has_gained && !is_behind {
+            self.recovery = Recovery::CaughtUp;
+            (shared.tell)(Event::CaughtUp { submitted: 0 });
+        }
+        Ok(answer)
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let replica = self.replica();
+        let (settings, store) = (replica.settings(), replica.store());
+        let peers = settings.group.peers(settings.me).map(|peer| {
+            let status = match self.contacts[peer.index()] {
+                Contact::Incompatible => PeerStatus::Incompatible,
+                _ if store.is_behind(peer) => PeerStatus::Ahead,
+                Contact::Heard => PeerStatus::Current,
+                Contact::None => PeerStatus::Unknown,
+            };
+            (settings.group.name(peer).clone(), status)
+        });
+        Status {
+            incarnation: replica.incarnation(),
+            heads: store.heads().to_vec(),
+            peers: peers.collect(),
+        }
+    }
+}

@@ -1,0 +1,377 @@
+//! A replica with its files and its trace (spec 6.9).
+//!
+//! | file | content |
+//! |---|---|
+//! | `checkpoint` | the store, and the generation `g` of its journal; replaced atomically |
+//! | `journal.g` | the updates since the checkpoint, each with a checksum |
+//! | `clock` | the clock at the checkpoint, for other programs |
+//!
+//! Each step appends one journal entry, so a crash leaves the state before or after it.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use concord_systems::causal::replica::{Commit, Replica, Store, Update};
+use concord_systems::causal::trace::live::{self, Look};
+use concord_systems::causal::{FramedRequest, Output, Settings, SubmitError, Submitted};
+use concord_systems::replay::Answer;
+use data_encoding::HEXLOWER;
+use serde_json::{Value, json};
+
+use super::directory::Directory;
+use super::durable::{Durable, fresh_incarnation};
+use super::error::StoreError;
+use super::files::{Mark, SPARE_BYTES, Since, clock_text};
+use super::layout::{self, CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW, LIVES, LIVES_NEW};
+use super::recorder::{Found, Recorder};
+use super::scan::Scan;
+use super::{checkpoint, journal};
+
+/// A [`Replica`] whose steps are durable, and recorded on request, before their results are returned.
+///
+/// A failed write counts as a crash: every later step fails until the directory is opened again.
+#[derive(Debug)]
+pub struct DurableReplica<D> {
+    replica: Replica,
+    directory: D,
+    recorder: Option<Recorder>,
+    generation: u64,
+    journal_bytes: u64,
+    checkpoint_bytes: u64,
+    has_failed: bool,
+}
+
+impl<D: Directory> DurableReplica<D> {
+    /// Opens a directory and starts a new incarnation. A directory of an earlier release is migrated, after which that
+    /// release refuses it. The trace is continued or created.
+    ///
+    /// # Errors
+    /// If the files cannot be used.
+    ///
+    /// # Panics
+    /// If the profile is not the framed one.
+    pub fn open(
+        mut directory: D,
+        settings: Arc<Settings>,
+        trace: Option<&Path>,
+    ) -> Result<Self, StoreError> {
+        let incarnation = fresh_incarnation()?;
+        let file = Scan::new(&mut directory, &settings).read(CHECKPOINT)?;
+        let (mut opened, must_checkpoint) = match file.filter(|it| checkpoint::has_store(it)) {
+            Some(file) => Self::recover(directory, settings, trace, file.into(), incarnation)?,
+            None => (
+                Self::migrate(directory, settings, trace, incarnation)?,
+                true,
+            ),
+        };
+        let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
+        opened.begin(|| ("start", json!({ "incarnation": digits })))?;
+        if must_checkpoint {
+            opened.checkpoint()?;
+        }
+        opened.end(live::started)?;
+        Ok(opened)
+    }
+
+    fn new(replica: Replica, directory: D, recorder: Option<Recorder>, generation: u64) -> Self {
+        Self {
+            replica,
+            directory,
+            recorder,
+            generation,
+            journal_bytes: 0,
+            checkpoint_bytes: 0,
+            has_failed: false,
+        }
+    }
+
+    /// Reads an empty directory, or one of an earlier release.
+    fn migrate(
+        directory: D,
+        settings: Arc<Settings>,
+        trace: Option<&Path>,
+        incarnation: u64,
+    ) -> Result<Self, StoreError> {
+        let (member, files, recorder) =
+            Durable::open(directory, Arc::clone(&settings), trace)?.into_parts();
+        let (generation, mut directory) = (files.mark().generation, files.into_directory());
+        let store =
+            Store::migrate(member.state(), &member.incarnations().met).map_err(|error| {
+                let scan = Scan::new(&mut directory, &settings);
+                scan.damaged(
+                    CHECKPOINT,
+                    0,
+                    error.to_string(),
+                    "a state that can be migrated",
+                )
+            })?;
+        let replica = Replica::new(settings, store, incarnation);
+        Ok(Self::new(replica, directory, recorder, generation))
+    }
+
+    /// Replays the journal. Also returns whether the files must be rewritten: after a kill or a failed sync, the
+    /// journal's content may not be durable.
+    fn recover(
+        mut directory: D,
+        settings: Arc<Settings>,
+        trace: Option<&Path>,
+        file: Bytes,
+        incarnation: u64,
+    ) -> Result<(Self, bool), StoreError> {
+        let mut scan = Scan::new(&mut directory, &settings);
+        let (generation, mut store) =
+            checkpoint::decode_store(&file, &settings).map_err(|error| scan.unusable(error))?;
+        let name = layout::journal(generation);
+        let bytes = Bytes::from(scan.read_required(&name)?);
+        let mut end = 0;
+        while let Some((body, len)) = journal::first(&bytes[end..]) {
+            let update = Update::from_bytes(&bytes.slice_ref(body));
+            (update.and_then(|update| store.apply(&settings, &update)))
+                .map_err(|error| scan.damaged(&name, end as u64, error.to_string(), "an update"))?;
+            end += len;
+        }
+        if journal::has_later_entry(&bytes[end..]) {
+            let found = "an entry with a wrong checksum";
+            return Err(scan.damaged(&name, end as u64, found, "one only at the end"));
+        }
+        let has_leftovers = !leftovers(scan.files()?, generation).is_empty();
+
+        let replica = Replica::new(Arc::clone(&settings), store, incarnation);
+        let mut opened = Self::new(replica, directory, None, generation);
+        (opened.journal_bytes, opened.checkpoint_bytes) = (end as u64, file.len() as u64);
+        if let Some(path) = trace {
+            opened.recorder = Some(opened.resume_trace(path)?);
+        }
+        // A checkpoint's rename may not have been durable when the process ended.
+        opened.run(CHECKPOINT, "synced", Directory::sync_names)?;
+        Ok((opened, has_leftovers || !bytes.is_empty()))
+    }
+
+    /// Records how the previous incarnation ended, and the recovery.
+    fn resume_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
+        let (settings, now) = (self.replica.settings(), self.mark());
+        let (mut recorder, mut past) = Recorder::open(path, settings)?;
+        let began = past.mark().filter(|it| it.generation == now.generation);
+        let since = began.map(|began| {
+            let written = now.journal.saturating_sub(began.journal);
+            Since {
+                sent: written,
+                delivered: written,
+                received: if written > 0 { u64::MAX } else { 0 },
+                ..Since::default()
+            }
+        });
+        let found = Found::Used { since, tails: 0 };
+        if !past.leads_to(now) {
+            let checkpoint = self.replica.store().to_bytes(settings);
+            recorder.restore(&mut past, &HEXLOWER.encode(&checkpoint))?;
+        } else if past.replaced_all(found) {
+            recorder.finish(&mut past, &live::started(&self.replica))?;
+        }
+        recorder.begin_recovery(&past, found, now)?;
+        recorder.end(&live::started(&self.replica))?;
+        Ok(recorder)
+    }
+
+    /// Returns the replica.
+    pub const fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    /// Submits a request, and returns once its message is durable.
+    ///
+    /// # Errors
+    /// If a write fails. The outcome is then unknown.
+    pub fn submit(
+        &mut self,
+        request: &FramedRequest,
+    ) -> Result<Result<Submitted, SubmitError>, StoreError> {
+        self.check_running()?;
+        let answer = |replica: &Replica, result| {
+            live::answer(&replica.settings().group, &[Output::Submitted(result)])
+        };
+        match self.replica.submit(request) {
+            Ok((submitted, commit)) => {
+                self.begin(|| live::submit(request))?;
+                self.append(&commit.update.to_bytes(), commit.needs_sync)?;
+                self.end(|replica| answer(replica, Ok(submitted.clone())))?;
+                Ok(Ok(submitted))
+            }
+            Err(error) => {
+                self.record(|recorder, replica| {
+                    let (op, args) = live::submit(request);
+                    recorder.note(op, args, &answer(replica, Err(error.clone())))
+                })?;
+                Ok(Err(error))
+            }
+        }
+    }
+
+    /// Runs a step of the replica other than a submit, and writes its commit.
+    ///
+    /// # Errors
+    /// If a write fails. The step's result must then not be used.
+    pub fn step<T, E>(
+        &mut self,
+        step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
+    ) -> Result<Result<T, E>, StoreError> {
+        self.check_running()?;
+        match step(&mut self.replica) {
+            Ok((Some(commit), result)) => self.commit(&commit).map(|()| Ok(result)),
+            Ok((None, result)) => Ok(Ok(result)),
+            Err(error) => Ok(Err(error)),
+        }
+    }
+
+    fn commit(&mut self, commit: &Commit) -> Result<(), StoreError> {
+        let body = commit.update.to_bytes();
+        self.begin(|| ("merge", json!({"wire": HEXLOWER.encode(&body)})))?;
+        self.append(&body, commit.needs_sync)?;
+        self.end(|replica| live::merged(replica, Some(commit)))
+    }
+
+    /// Answers a query.
+    ///
+    /// # Errors
+    /// If the trace cannot be written.
+    pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
+        self.check_running()?;
+        let answer = look.answer_of(&self.replica);
+        if let Some(recorder) = &mut self.recorder {
+            let (op, args) = live::look(look);
+            recorder.note(op, args, &answer)?;
+        }
+        Ok(answer)
+    }
+
+    /// Writes a checkpoint if the journal has outgrown the last one.
+    ///
+    /// # Errors
+    /// If a write fails.
+    pub fn tidy(&mut self) -> Result<(), StoreError> {
+        match self.journal_bytes > SPARE_BYTES.max(self.checkpoint_bytes) {
+            true => self.checkpoint(),
+            false => Ok(()),
+        }
+    }
+
+    /// Shuts down gracefully, and leaves an empty journal.
+    ///
+    /// # Errors
+    /// If a write fails. No acknowledged message is lost.
+    pub fn close(mut self) -> Result<(), StoreError> {
+        if self.journal_bytes > 0 {
+            self.checkpoint()?;
+        }
+        self.begin(|| ("shutdown", json!({})))?;
+        self.end(live::stopped)
+    }
+
+    fn checkpoint(&mut self) -> Result<(), StoreError> {
+        let (settings, store) = (self.replica.settings(), self.replica.store());
+        let generation = self.generation + 1;
+        let content = checkpoint::encode_store(generation, store, settings);
+        let clock = clock_text(&settings.group, store.clock());
+        self.create(&layout::journal(generation), &[])?;
+        self.run(CHECKPOINT, "prepared", Directory::sync_names)?;
+        self.create(CHECKPOINT_NEW, &content)?;
+        self.run(CHECKPOINT, "replaced", |it| {
+            it.rename(CHECKPOINT_NEW, CHECKPOINT)
+        })?;
+        self.create(CLOCK_NEW, clock.as_bytes())?;
+        self.run(CLOCK, "replaced", |it| it.rename(CLOCK_NEW, CLOCK))?;
+        self.run(CHECKPOINT, "replaced", Directory::sync_names)?;
+        (self.generation, self.journal_bytes) = (generation, 0);
+        self.checkpoint_bytes = content.len() as u64;
+        for name in leftovers(self.run(".", "listed", Directory::files)?, generation) {
+            self.run(&name, "removed", |it| it.remove(&name))?;
+        }
+        Ok(())
+    }
+
+    fn create(&mut self, name: &str, content: &[u8]) -> Result<(), StoreError> {
+        self.run(name, "made", |it| it.create(name, content))?;
+        self.run(name, "synced", |it| it.sync(name))
+    }
+
+    fn append(&mut self, body: &[u8], needs_sync: bool) -> Result<(), StoreError> {
+        let (name, entry) = (layout::journal(self.generation), journal::seal(body));
+        self.run(&name, "written", |it| it.append(&name, &entry))?;
+        if needs_sync {
+            self.run(&name, "synced", |it| it.sync(&name))?;
+        }
+        self.journal_bytes += entry.len() as u64;
+        Ok(())
+    }
+
+    fn run<T>(
+        &mut self,
+        file: &str,
+        task: &'static str,
+        run: impl FnOnce(&mut D) -> std::io::Result<T>,
+    ) -> Result<T, StoreError> {
+        self.check_running()?;
+        run(&mut self.directory).map_err(|source| {
+            self.has_failed = true;
+            let is_journal = file == layout::journal(self.generation);
+            StoreError::Write {
+                file: super::scan::path(&self.directory, file),
+                task,
+                offset: if is_journal { self.journal_bytes } else { 0 },
+                source,
+            }
+        })
+    }
+
+    fn check_running(&self) -> Result<(), StoreError> {
+        let directory = || self.directory.name();
+        match self.has_failed {
+            true => Err(StoreError::Stopped {
+                directory: directory(),
+            }),
+            false => Ok(()),
+        }
+    }
+
+    const fn mark(&self) -> Mark {
+        Mark {
+            generation: self.generation,
+            send: 0,
+            receive: 0,
+            journal: self.journal_bytes,
+        }
+    }
+
+    fn begin(&mut self, step: impl FnOnce() -> (&'static str, Value)) -> Result<(), StoreError> {
+        self.check_running()?;
+        let mark = self.mark();
+        self.record(|recorder, _| {
+            let (op, args) = step();
+            recorder.begin(op, args, mark)
+        })
+    }
+
+    fn end(&mut self, answer: impl FnOnce(&Replica) -> Answer) -> Result<(), StoreError> {
+        self.record(|recorder, replica| recorder.end(&answer(replica)))
+    }
+
+    fn record(
+        &mut self,
+        write: impl FnOnce(&mut Recorder, &Replica) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let recorder = self.recorder.as_mut();
+        let written = recorder.map_or(Ok(()), |recorder| write(recorder, &self.replica));
+        written.inspect_err(|_| self.has_failed = true)
+    }
+}
+
+/// Returns the files of other generations and of the earlier format.
+fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> {
+    names.retain(|name| {
+        let is_outdated =
+            layout::generation_of(name).is_some() && *name != layout::journal(generation);
+        is_outdated || [LIVES, LIVES_NEW].contains(&name.as_str())
+    });
+    names
+}
