@@ -21,6 +21,7 @@ mod protobuf;
 pub mod pullsync;
 pub mod scale;
 pub mod stats;
+mod subset;
 
 pub use concord_checker::*;
 

@@ -1,9 +1,46 @@
 //! Calls of the models.
 
+use concord_systems::causal::{FramedRequest, Name, Request, TextRequest};
+
 use super::protocol::{Call, Wire};
 
-/// The user of every call.
-const USER: &str = "u";
+/// The user of every call of a workload.
+pub(super) const USER: &str = "u";
+
+/// Returns `call` for repetition `round` of its program. Each round has its own user, and thus its
+/// own mailboxes, so its calls have the preconditions and conflicts of the first round. A raw payload
+/// stays unchanged, because every submit of it is a new message.
+pub(super) fn repeated(call: &Call, round: usize) -> Call {
+    let mut call = call.clone();
+    if let Call::Submit(request) = &mut call
+        && let Some(user) = user_of(request)
+    {
+        *user = format!("{user}{round}").into();
+    }
+    call
+}
+
+fn user_of(request: &mut Request) -> Option<&mut Name> {
+    match request {
+        Request::Text(TextRequest::Send { .. }) | Request::Framed(FramedRequest::Send(_)) => None,
+        Request::Text(
+            TextRequest::Create { user, .. }
+            | TextRequest::Delete { user, .. }
+            | TextRequest::Append { user, .. }
+            | TextRequest::Expunge { user, .. }
+            | TextRequest::Store { user, .. }
+            | TextRequest::Rename { user, .. }
+            | TextRequest::Copy { user, .. },
+        )
+        | Request::Framed(
+            FramedRequest::Create { user, .. }
+            | FramedRequest::Delete { user, .. }
+            | FramedRequest::Append { user, .. }
+            | FramedRequest::Expunge { user, .. }
+            | FramedRequest::Store { user, .. },
+        ) => Some(user),
+    }
+}
 
 /// Calls of the text profile.
 pub(super) mod text {

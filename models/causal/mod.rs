@@ -11,6 +11,7 @@ pub mod oracle;
 mod properties;
 mod protocol;
 mod records;
+mod scenarios;
 mod text;
 mod wire;
 pub mod workload;
@@ -62,7 +63,8 @@ fn models() -> Vec<Box<dyn Subject>> {
         lockstep::model::<wire::Wire>(),
         crdt::model(),
     ];
-    models.map(Into::into).into()
+    let models = models.into_iter().chain(scenarios::models());
+    models.map(Into::into).collect()
 }
 
 fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
@@ -202,7 +204,7 @@ fn check(group: Causal, bounds: Bounds) -> Check<Cluster> {
     Check::declared(cluster).documented(properties)
 }
 
-/// Every operation of the text profile, where nothing fails.
+/// Every operation of the text profile except copy, without faults. Only the full budget deletes.
 fn text_operations(budget: Budget) -> Check<Cluster> {
     use calls::text::{append, create, delete, expunge, rename, send, store};
     let first = [
@@ -219,7 +221,7 @@ fn text_operations(budget: Budget) -> Check<Cluster> {
     operations(Profile::Text, &first, &second)
 }
 
-/// Every operation of the framed profile, where nothing fails.
+/// Every operation of the framed profile, without faults. Only the full budget deletes.
 fn framed_operations(budget: Budget) -> Check<Cluster> {
     use calls::framed::{append, create, delete, expunge, send_empty, store};
     let mut first = vec![create("M", "t1"), append("M", "t2"), store("M", "t2", "t3")];

@@ -15,7 +15,7 @@ use crate::cluster::{Cause, Effect, Event, Host, Protocol, Seen, changing};
 use crate::readable;
 
 use super::history::{self, History};
-use super::{records, text};
+use super::{calls, records, text};
 
 /// Causal on a cluster.
 #[derive(Clone, Debug)]
@@ -360,6 +360,10 @@ impl Protocol for Causal {
                 unreachable!("nothing is asked or published")
             }
         }
+    }
+
+    fn repeated_call(&self, call: &Call, round: usize) -> Call {
+        calls::repeated(call, round)
     }
 
     fn ticks(&self, machine: &State) -> Vec<Tick> {

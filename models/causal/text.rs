@@ -8,6 +8,7 @@ use concord_systems::causal::{
 
 use crate::cluster::letter;
 
+use super::calls::USER;
 use super::protocol::{Call, Causal, Packet};
 use super::records;
 
@@ -103,7 +104,16 @@ fn operation(operation: Option<&Operation>) -> &'static str {
 pub(super) fn call(call: &Call) -> String {
     match call {
         Call::Stranger(wire) => format!("stranger sends {:?}", String::from_utf8_lossy(&wire.0)),
-        Call::Submit(request) => request_text(request),
+        Call::Submit(request) => {
+            let user = match request {
+                Request::Text(request) => request.user(),
+                Request::Framed(request) => request.user(),
+            };
+            match user.filter(|user| *user != USER) {
+                Some(user) => format!("{} for {user}", request_text(request)),
+                None => request_text(request),
+            }
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use concord_systems::causal::strategy::{
 
 use crate::cluster::{ClientProgram, Faults, Timers};
 use crate::registry::{Status, VariantOf};
+use crate::subset;
 
 use super::properties::Cluster;
 use super::protocol::{Applies, Call};
@@ -69,7 +70,8 @@ fn common(profile: Profile) -> Vec<Variant> {
             |cluster| {
                 choose(cluster, |how| {
                     how.delivery_order = DeliveryOrder::EffectFirst
-                })
+                });
+                cluster.bounds.faults.crashes = 1;
             },
         ),
         Variant::upstream(
@@ -161,7 +163,10 @@ fn common(profile: Profile) -> Vec<Variant> {
             "ack_ahead",
             &["no_loss", "ack_honest"],
             "A transfer is confirmed before it is synced.",
-            |cluster| choose(cluster, |how| how.confirmation = Confirmation::BeforeSync),
+            |cluster| {
+                choose(cluster, |how| how.confirmation = Confirmation::BeforeSync);
+                cluster.bounds.faults.crashes = 1;
+            },
         ),
         Variant::mutant(
             "unfair",
@@ -405,7 +410,7 @@ pub(super) fn text_operations() -> Vec<Variant> {
         ("create_resets", &["convergence", "exactly_once"]),
         ("delete_drops_set", &["convergence", "exactly_once"]),
     ];
-    selected(text(), broken)
+    subset::variants(text(), broken)
 }
 
 /// Variants of `causal/framed_operations`: those of `causal/framed` that concern operations.
@@ -414,20 +419,42 @@ pub(super) fn framed_operations() -> Vec<Variant> {
         ("remove_by_tag", &["convergence"]),
         ("absent_is_fatal", &["no_poison"]),
     ];
-    selected(framed(), broken)
+    subset::variants(framed(), broken)
 }
 
-/// Variants by name, each with what it violates.
-fn selected(variants: Vec<Variant>, names: &[(&str, &'static [&'static str])]) -> Vec<Variant> {
-    let violates = |variant: &Variant| {
-        let name = variant.variant().name;
-        let selected = names.iter().find(|(selected, _)| *selected == name);
-        selected.map(|(_, violates)| *violates)
+/// Variants of the models with three writers.
+pub(super) fn three_writers(profile: Profile) -> Vec<Variant> {
+    let broken: &[(&str, &[&str])] = &[
+        ("create_resets", &["convergence"]),
+        ("remove_by_tag", &["convergence"]),
+        (
+            "apply_before_clock",
+            &["exactly_once", "clock_is_delivered"],
+        ),
+        ("ignore_other_entries", &["causal_order"]),
+        ("ack_ahead", &["no_loss", "ack_honest"]),
+    ];
+    let all = match profile {
+        Profile::Text => text(),
+        Profile::Framed => framed(),
     };
-    let selected = variants.into_iter();
-    selected
-        .filter_map(|variant| violates(&variant).map(|violates| variant.violating(violates)))
-        .collect()
+    let mut variants = subset::variants(all, broken);
+    variants.push(Variant::mutant(
+        "unfair",
+        &["eventual_delivery"],
+        "The correct group without fairness.",
+        |cluster| cluster.protocol.fair = false,
+    ));
+    variants
+}
+
+/// Variants of the models with input from outside the group.
+pub(super) fn strangers(profile: Profile) -> Vec<Variant> {
+    let broken: &[(&str, &[&str])] = &[
+        ("fatal_payload", &["no_poison"]),
+        ("unchecked_membership", &["log_drains"]),
+    ];
+    subset::variants(common(profile), broken)
 }
 
 fn keep_torn_tail(cluster: &mut Cluster) {
@@ -440,7 +467,7 @@ fn call(cluster: &mut Cluster, node: usize, call: Call) {
     cluster.bounds.clients.push(ClientProgram { node, calls });
 }
 
-fn garbage(profile: Profile) -> Call {
+pub(super) fn garbage(profile: Profile) -> Call {
     match profile {
         Profile::Text => calls::text::garbage(),
         Profile::Framed => calls::framed::garbage(),
@@ -448,7 +475,7 @@ fn garbage(profile: Profile) -> Call {
 }
 
 /// A message of a member whose clock names a stranger.
-fn foreign(profile: Profile) -> Call {
+pub(super) fn foreign(profile: Profile) -> Call {
     match profile {
         Profile::Text => calls::text::line("a|a:1;z:1|x"),
         Profile::Framed => calls::framed::foreign(),
