@@ -2,8 +2,8 @@
 
 use concord_systems::map::SortedMap;
 use concord_systems::pullsync::{
-    Chunk, Disk, Handler, HandlerState, Message, Mode, Protocol as Streams, Server, SmallData,
-    Storage as _, Worker, WorkerState, Write,
+    Chunk, Disk, Handler, HandlerState, IntervalSet, Message, Mode, Protocol as Streams, Server,
+    SmallData, Storage as _, Worker, WorkerState, Write,
 };
 use serde::Serialize;
 
@@ -12,8 +12,13 @@ use crate::cluster::{Cause, Effect, Event, Seen};
 use super::Ids;
 use super::protocol::{BIN, Body, Call, Chain, End, Member, Part, Stream};
 
-/// Numbers that any model here assigns, and some more.
-const NUMBERS: std::ops::RangeInclusive<u64> = 1..=8;
+/// The history looks for at least this many numbers in a set, whose ranges a variant may leave unsorted.
+const MIN_NUMBERS: u64 = 8;
+/// The highest number that the history tracks. A forged offer can seal up to `u64::MAX`.
+const MAX_NUMBERS: u64 = 256;
+
+/// The address of the only chunk whose first stamp is not verifiable.
+pub(super) const UNSTAMPED: u8 = 0x19;
 
 /// What properties must remember.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
@@ -83,7 +88,7 @@ pub(super) struct Broken {
 
 /// Whether the first stamp of a chunk is verifiable, which its address says in these models.
 pub(super) const fn is_stamped(address: u8) -> bool {
-    address & 8 == 0
+    address != UNSTAMPED
 }
 
 impl History {
@@ -172,8 +177,9 @@ impl History {
                 && part.stream.0 == after.core.node().settings().overlay
                 && part.stream.1 & super::protocol::FOREIGN == 0
             {
-                let mut numbers = NUMBERS.filter(|number| (*from..=*to).contains(number));
-                self.broken.requests_missing_only |= numbers.any(|number| set.contains(&number));
+                let mut sealed = set.keys();
+                self.broken.requests_missing_only |=
+                    sealed.any(|number| (from..=to).contains(&number));
             }
         }
     }
@@ -272,7 +278,7 @@ impl<'a, 'b> Step<'a, 'b> {
             match write {
                 Write::RemoveIntervals { .. } => set = SortedMap::new(),
                 Write::SetIntervals { set: next, .. } => {
-                    let next = numbers(|number| next.contains(number));
+                    let next = numbers(next);
                     let lost = set.keys().any(|number| !next.contains(number));
                     self.history.broken.intervals_grow |= lost;
                     for number in next.keys().filter(|number| !set.contains(number)) {
@@ -573,7 +579,7 @@ pub(super) fn runs(server: &Server<Ids>, stream: &Stream) -> bool {
     server.handler(stream).is_some_and(Handler::is_running)
 }
 
-pub(super) fn cursor_of(disk: &Disk<Ids>) -> u64 {
+fn cursor_of(disk: &Disk<Ids>) -> u64 {
     let cursors = disk.cursors().unwrap_or_default();
     cursors.get(usize::from(BIN)).copied().unwrap_or(0)
 }
@@ -583,9 +589,10 @@ pub(super) fn is_indexed(disk: &Disk<Ids>, address: u8) -> bool {
     disk.entries(BIN).any(|(_, indexed)| indexed == address)
 }
 
-fn numbers(contains: impl Fn(u64) -> bool) -> SortedMap<u64, ()> {
+fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
     let mut found = SortedMap::new();
-    for number in NUMBERS.filter(|number| contains(*number)) {
+    let last = set.last().clamp(MIN_NUMBERS, MAX_NUMBERS);
+    for number in (1..=last).filter(|number| set.contains(*number)) {
         found.insert(number, ());
     }
     found
@@ -595,7 +602,7 @@ fn numbers(contains: impl Fn(u64) -> bool) -> SortedMap<u64, ()> {
 pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> SortedMap<u64, ()> {
     let peer = node.checked_sub(1);
     let set = peer.and_then(|peer| disk.intervals(&(peer as u8), BIN).ok().flatten());
-    numbers(|number| set.as_ref().is_some_and(|set| set.contains(number)))
+    set.map_or_else(SortedMap::new, |set| numbers(&set))
 }
 
 /// The worker of a member, none if its bin is not active.

@@ -4,6 +4,7 @@ mod forgery;
 mod history;
 mod properties;
 mod protocol;
+mod repetition;
 mod text;
 mod variants;
 
@@ -30,7 +31,7 @@ const X: Chunk<Ids> = chunk(0x11);
 const Y: Chunk<Ids> = chunk(0x12);
 const Z: Chunk<Ids> = chunk(0x13);
 const W: Chunk<Ids> = chunk(0x14);
-const BAD: Chunk<Ids> = chunk(0x19);
+const BAD: Chunk<Ids> = chunk(history::UNSTAMPED);
 /// The same chunk with a stamp that is.
 const RESTAMPED: Chunk<Ids> = Chunk { stamp: true, ..BAD };
 
@@ -59,8 +60,12 @@ pub(super) fn models() -> Vec<Named> {
         model("pullsync/cancels", cancels, variants::cancels()),
         model("pullsync/restarts", restarts, variants::restarts()),
         model("pullsync/neighbours", neighbours, variants::neighbours()),
-        model("pullsync/stores", stores, variants::stores()),
+        model_with("pullsync/stores", stores, variants::stores()),
         model("pullsync/forgeries", forgeries, variants::forgeries()),
+        model("pullsync/uploaders", uploaders, variants::uploaders()),
+        model("pullsync/ruids", ruids, variants::ruids()),
+        model("pullsync/requests", requests, variants::requests()),
+        model("pullsync/removals", removals, variants::removals()),
     ]
 }
 
@@ -147,14 +152,12 @@ fn neighbours(budget: Budget) -> Cluster {
 
 /// Two nodes, pages of two chunks, of which one has a stamp that is not verifiable. It is uploaded again with
 /// one that is. A node crashes and gets an older copy of its store back: what it was given at the start.
-fn stores(budget: Budget) -> Cluster {
+fn stores(budget: Budget) -> Check<Cluster> {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, BAD)];
     let uploads = [RESTAMPED, Z].map(upload);
     let mut bounds = bounds(&[(0, &uploads)]);
     bounds.replicas = 2;
-    bounds.faults.crashes = 1;
     bounds.faults.data_losses = 1;
-    bounds.never = &["crash_after_delete", "crash_after_reset"];
     if budget == Budget::Full {
         bounds.faults.damages = 1;
     }
@@ -162,7 +165,26 @@ fn stores(budget: Budget) -> Cluster {
         epochs: true,
         ..chain(2, 2, &held, &variants::stores())
     };
-    cluster(chain, bounds)
+    let mut model = cluster(chain, bounds);
+    set_crashes(&mut model, 1);
+    let crashes = |model: &Cluster| model.bounds.faults.crashes.into();
+    let check = Check::declared(model).documented(properties);
+    check.parameter_fn("crashes", crashes, |model, count| {
+        set_crashes(
+            model,
+            u8::try_from(count).map_err(|error| error.to_string())?,
+        );
+        Ok(())
+    })
+}
+
+/// A puller resets its sets after its peer's crash, so only a second crash can interrupt the reset.
+fn set_crashes(model: &mut Cluster, count: u8) {
+    model.bounds.faults.crashes = count;
+    model.bounds.never = match count {
+        0 | 1 => &["crash_after_delete", "crash_after_reset"],
+        _ => &["crash_after_delete"],
+    };
 }
 
 /// Pages of two chunks. A server sends something else than it should, once.
@@ -172,6 +194,68 @@ fn forgeries(_: Budget) -> Cluster {
     bounds.faults.damages = 1;
     let mut chain = chain(3, 2, &held, &variants::forgeries());
     chain.forgeries = FORGERIES;
+    cluster(chain, bounds)
+}
+
+/// Every node uploads, and the first two upload one chunk concurrently: a chunk can arrive while it
+/// is being fetched. Stores keep epochs. In the full budget, a stream is cut.
+fn uploaders(budget: Budget) -> Cluster {
+    let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
+    let (z, w) = (upload(Z), upload(W));
+    let mut bounds = bounds(&[(0, &[z.clone()]), (1, &[w.clone(), z]), (2, &[w])]);
+    bounds.never = &["crash_after_delete", "crash_after_reset"];
+    if budget == Budget::Full {
+        bounds.faults.damages = 1;
+    }
+    let chain = Chain {
+        epochs: true,
+        ..chain(3, 2, &held, &variants::uploaders())
+    };
+    cluster(chain, bounds)
+}
+
+/// The middle node serves two peers. The first one twice uses the ruid of an exchange that the last one
+/// cancels. In the full budget, a node crashes.
+fn ruids(budget: Budget) -> Cluster {
+    let held = [(1, Mode::Upload, X), (1, Mode::Upload, Y)];
+    // The ruid of the last node's first live exchange.
+    let ruid = protocol::LIVE | 3;
+    let asks = [0, 1].map(|nth| variants::ask(nth, ruid, 1, 4, u64::MAX));
+    let mut bounds = bounds(&[(0, &asks), (2, &[EXPIRE])]);
+    bounds.never = &["idle", "crash_after_delete", "crash_after_reset"];
+    if budget == Budget::Full {
+        bounds.faults.crashes = 1;
+    }
+    cluster(chain(3, 2, &held, &variants::ruids()), bounds)
+}
+
+/// Two nodes. The first one fails a scan and sends invalid requests. The second one fails to open a
+/// stream, and is closed twice.
+fn requests(_: Budget) -> Cluster {
+    let held = [(0, Mode::Upload, X)];
+    let first = [
+        Call::Refuse(Failing::Scan),
+        variants::ask(0, 7, 257, 1, 2),
+        variants::ask(1, 7, 1, 5, 3),
+    ];
+    let second = [Call::Unreachable, Call::Close, Call::Close];
+    let mut bounds = bounds(&[(0, &first), (1, &second)]);
+    bounds.replicas = 2;
+    bounds.never = &["idle"];
+    cluster(chain(2, 1, &held, &variants::requests()), bounds)
+}
+
+/// Two nodes. The server deletes its newest chunk, and the puller evicts a chunk.
+fn removals(_: Budget) -> Cluster {
+    let held = [(0, Mode::Upload, X)];
+    let calls = [upload(Z), Call::Delete(Z.address)];
+    let mut bounds = bounds(&[(0, &calls), (1, &[Call::Evict(X.address)])]);
+    bounds.replicas = 2;
+    bounds.never = &["idle"];
+    let chain = Chain {
+        epochs: true,
+        ..chain(2, 1, &held, &variants::removals())
+    };
     cluster(chain, bounds)
 }
 

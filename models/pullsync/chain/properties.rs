@@ -1,5 +1,6 @@
 //! What pullsync claims on a chain (section 10).
 
+use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
 use crate::checker::{Fairness, Stated};
@@ -8,7 +9,7 @@ use crate::predicates::machines;
 
 use super::Forgery;
 use super::Ids;
-use super::history::{cursor_of, is_indexed, runs, set_of, worker};
+use super::history::{is_indexed, runs, set_of, worker};
 use super::protocol::{BIN, Call, Chain, FOREIGN, Member, Tick};
 
 /// Pullsync on a chain of nodes.
@@ -212,7 +213,8 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::sometimes("sealed_out_of_order", |_, state| {
             sets(state).any(|set| set.next(Some(set.last().max(1))).start < Some(set.last()))
         })
-        .stated("An interval set has a gap below what live sealed."),
+        .stated("An interval set has a gap below what live sealed.")
+        .when(chain.claimed.contains(&"eventual_replication")),
         Claim::sometimes("converged_after_cut", |cluster, state| {
             state.left().damages < cluster.bounds.faults.damages && converged(cluster, state)
         })
@@ -274,7 +276,7 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             state.ghost().happened.full && converged(cluster, state)
         })
         .stated("A storage refused a page, and all was replicated after it.")
-        .when(calls(|call| matches!(call, Call::Refuse(_)))),
+        .when(calls(|call| matches!(call, Call::Refuse(Failing::Put)))),
         Claim::sometimes("converged_after_return", converged_after_calls)
             .stated("A peer left the neighbourhood and returned, and all was replicated after it.")
             .when(calls(|call| matches!(call, Call::Return))),
@@ -283,7 +285,9 @@ fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .when(forges),
         Claim::sometimes("absurd_request", |_, state| state.ghost().happened.absurd)
             .stated("A request came for a bin that does not exist or for an inverted range.")
-            .when(calls(|call| matches!(call, Call::Ask { .. }))),
+            .when(calls(|call| {
+                matches!(call, Call::Ask { bin, from, until, .. } if *bin != i32::from(BIN) || from > until)
+            })),
         Claim::sometimes("page_with_rejected_chunk", |_, state| {
             state.ghost().happened.rejected
         })
@@ -411,7 +415,10 @@ fn replicated(_: &Cluster, state: &GlobalState) -> bool {
     };
     pairs.into_iter().all(|(node, puller, server)| {
         let set = set_of(puller.core.disk(), node);
-        let covered = (1..=cursor_of(server.core.disk())).all(|number| set.contains(&number));
+        // A live request waits for the next upload, so it does not seal deleted numbers at the top.
+        let entries = server.core.disk().entries(BIN);
+        let newest = entries.last().map_or(0, |(number, _)| number);
+        let covered = (1..=newest).all(|number| set.contains(&number));
         covered && holds_all(state, node, puller, server)
     })
 }

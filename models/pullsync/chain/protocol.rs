@@ -16,7 +16,7 @@ use crate::cluster::{Effect, Event, Protocol, Seen, changing};
 use crate::readable;
 
 use super::history::{History, is_stamped};
-use super::{forgery, text};
+use super::{forgery, repetition, text};
 
 use super::forgery::Forgery;
 
@@ -608,6 +608,10 @@ impl Protocol for Chain {
             | Call::Close
             | Call::Ask { .. } => true,
         }
+    }
+
+    fn repeated_call(&self, call: &Call, round: usize) -> Call {
+        repetition::repeated(call, round)
     }
 
     fn ticks(&self, member: &Member) -> Vec<Tick> {

@@ -78,7 +78,8 @@ pub(super) fn name(address: u8) -> String {
             4 => "w".to_owned(),
             nth @ 1..=3 => char::from(b'w' + nth).to_string(),
             7 => "?".to_owned(),
-            nth => char::from(b'W' + (nth & 7)).to_string(),
+            9 => "X".to_owned(),
+            nth => format!("n{nth}"),
         },
     }
 }

@@ -13,6 +13,7 @@ use concord_systems::pullsync::strategy::{
 
 use crate::cluster::{ClientProgram, Faults, Timers};
 use crate::registry::{Status, VariantOf};
+use crate::subset;
 
 use super::Forgery;
 use super::properties::Cluster;
@@ -45,6 +46,18 @@ fn unfair() -> Variant {
             cluster.bounds.timers = Timers::Anytime;
             cluster.protocol.held.clear();
             only(cluster, &[(0, &[upload(Z)]), (1, &[EXPIRE])]);
+        },
+    )
+}
+
+fn content_unchecked() -> Variant {
+    Variant::mutant(
+        "content_unchecked",
+        &["only_valid_stored"],
+        "Chunks are stored that are not valid.",
+        |cluster| {
+            choose(cluster, |how| how.content = Content::Unchecked);
+            forged(cluster, &[Forgery::InvalidChunk]);
         },
     )
 }
@@ -414,6 +427,7 @@ pub(super) fn neighbours() -> Vec<Variant> {
                 cluster.protocol.held = vec![(0, Mode::Upload, X)];
             },
         ),
+        content_unchecked(),
         unfair(),
     ]
 }
@@ -513,15 +527,7 @@ pub(super) fn forgeries() -> Vec<Variant> {
                 forged(cluster, &[Forgery::ShortCursors]);
             },
         ),
-        Variant::mutant(
-            "content_unchecked",
-            &["only_valid_stored"],
-            "Chunks are stored that are not valid.",
-            |cluster| {
-                choose(cluster, |how| how.content = Content::Unchecked);
-                forged(cluster, &[Forgery::InvalidChunk]);
-            },
-        ),
+        content_unchecked(),
         Variant::mutant(
             "unsolicited_accepted",
             &["deliveries_subset_wanted"],
@@ -533,6 +539,54 @@ pub(super) fn forgeries() -> Vec<Variant> {
         ),
         unfair(),
     ]
+}
+
+/// Variants of `pullsync/uploaders`.
+pub(super) fn uploaders() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("numbered_again", &["stored_once"]),
+        ("numbers_reused", &["binid_monotone"]),
+        ("partial_sealed", &["sealed_implies_present"]),
+        ("repeats_wanted", &["fetched_once"]),
+    ];
+    let mut variants = subset::variants(restarts(), violations);
+    variants.extend(subset::variants(forgeries(), violations));
+    variants.push(unfair().violating(&["eventual_replication", "chain_replication"]));
+    variants
+}
+
+/// Variants of `pullsync/ruids`.
+pub(super) fn ruids() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("shared_ruids", &["cancel_scoped", "no_leaked_handler"]),
+        ("unregister_by_key", &["registry_exact"]),
+    ];
+    subset::variants(cancels(), violations)
+}
+
+/// Variants of `pullsync/requests`.
+pub(super) fn requests() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("cancel_unsent_ruid", &["cancels_own_failures"]),
+        ("bin_truncated", &["requests_checked"]),
+        ("second_close", &["never_halts"]),
+        ("failed_scan_complete", &["topmost_backed"]),
+    ];
+    let mut variants = subset::variants(cancels(), violations);
+    variants.extend(subset::variants(restarts(), violations));
+    variants
+}
+
+/// Variants of `pullsync/removals`.
+pub(super) fn removals() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("surviving_cursor", &["cursors_monotone", "hist_terminates"]),
+        ("eviction_without_reset", &["eventual_replication"]),
+    ];
+    let mut variants = subset::variants(restarts(), violations);
+    variants.extend(subset::variants(neighbours(), violations));
+    variants.push(unfair().violating(&["hist_terminates", "eventual_replication"]));
+    variants
 }
 
 /// A workload without faults.
@@ -556,7 +610,7 @@ fn limit(cluster: &mut Cluster, max_page: usize) {
 }
 
 /// A client of the first node asks the one in the middle.
-fn ask(nth: u8, ruid: u32, bin: i32, from: u64, until: u64) -> Call {
+pub(super) fn ask(nth: u8, ruid: u32, bin: i32, from: u64, until: u64) -> Call {
     Call::Ask {
         to: 1,
         nth,
