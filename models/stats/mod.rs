@@ -57,6 +57,7 @@ fn models() -> Vec<Box<dyn Subject>> {
         model_with("stats/shipped", shipped, variants::shipped()),
         model_with("stats/repositories", repositories, repositories::variants()),
         lockstep::model::<calls::Calls>(),
+        model_with("stats/failures", failures, variants::failures()),
     ];
     models.map(Into::into).into()
 }
@@ -70,17 +71,20 @@ const TWEET: u8 = 1;
 /// A tweet whose id reads like a path below the likes of [`TWEET`].
 const NESTED: u8 = 0x21;
 
-/// The correct statistics in these bounds.
-fn cluster(layout: Layout, bounds: ClusterBounds<Stats>) -> Cluster {
-    let stats = Stats {
+fn correct(layout: Layout) -> Stats {
+    Stats {
         layout,
         strategies: Strategies::CORRECT,
         identities: Identities::Own,
         subscribed: true,
         fair: true,
-    };
+    }
+}
+
+/// The correct statistics in these bounds.
+fn cluster(layout: Layout, bounds: ClusterBounds<Stats>) -> Cluster {
     Cluster::new(
-        stats,
+        correct(layout),
         bounds,
         match layout {
             Layout::Documented => |cluster| claims(properties::documented(cluster)),
@@ -118,6 +122,25 @@ fn shipped(budget: Budget) -> Check<Cluster> {
     bounds.faults.crashes = 1;
     bounds.faults.losses = 1;
     Check::declared(cluster(Layout::Shipped, bounds)).documented(properties::shipped)
+}
+
+/// On node a, a put fails, a like is repeated and reads fail. Node b likes a tweet with a nested id.
+fn failures(budget: Budget) -> Check<Cluster> {
+    let op = |user| Op::Like { tweet: TWEET, user };
+    let mut bounds = pair(&[
+        (0, &[Call::Unwritable(op(0)), like(TWEET, 0)]),
+        (0, &[Call::Unreadable(op(1))]),
+        (1, &[like(NESTED, 0)]),
+    ]);
+    match budget {
+        Budget::Quick => bounds.never = &["give_up", "repair"],
+        Budget::Full => bounds.faults.crashes = 1,
+    }
+    let stats = correct(Layout::Documented);
+    let cluster = Cluster::new(stats, bounds, |cluster| {
+        claims(properties::failures(cluster))
+    });
+    Check::declared(cluster).documented(properties::failures)
 }
 
 fn repositories(budget: Budget) -> Check<repositories::Repositories> {

@@ -7,6 +7,7 @@ use crate::checker::{Fairness, Stated};
 use crate::cluster;
 use crate::merkle::{self, Replicated, agree, at_rest};
 use crate::predicates::{Crashed, all_returned, crashed, crashes_reached, machines};
+use crate::subset;
 
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, oracle};
@@ -33,6 +34,18 @@ pub(super) fn documented(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 /// What a cluster claims in the shipped layout: what concerns entries, and not how they are read.
 pub(super) fn shipped(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties(cluster, false)
+}
+
+/// Returns the properties that concern failed puts, repeated likes and nested ids.
+pub(super) fn failures(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+    const NAMES: &[&str] = &[
+        "per_user_once",
+        "own_entry_current",
+        "heal",
+        "key_isolation",
+        "sum_of_nodes",
+    ];
+    subset::properties(documented(cluster), NAMES)
 }
 
 fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {

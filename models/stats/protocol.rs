@@ -113,6 +113,9 @@ struct Open {
 
 type Effects = Vec<Effect<Stats>>;
 
+/// The maximum number of users in a workload.
+const MAX_USERS: usize = 3;
+
 /// Marks the calls whose put fails.
 const UNWRITABLE: CallId = 1 << 31;
 
@@ -226,6 +229,16 @@ impl Protocol for Stats {
     fn ready(&self, machine: &State<Small>, _: &Announcement) -> bool {
         let exchanging = machine.store().is_some_and(merkle::Store::is_exchanging);
         self.subscribed && !exchanging
+    }
+
+    /// Each round has its own users, so that its likes count.
+    fn repeated_call(&self, call: &Call, round: usize) -> Call {
+        let mut call = call.clone();
+        let (Call::Sound(op) | Call::Unwritable(op) | Call::Unreadable(op)) = &mut call;
+        if let Op::Like { user, .. } | Op::Unlike { user, .. } = op {
+            *user = user.wrapping_add((round * MAX_USERS) as u8);
+        }
+        call
     }
 
     fn ticks(&self, machine: &State<Small>) -> Vec<Tick> {

@@ -9,6 +9,7 @@ use concord_systems::stats::{
 
 use crate::cluster::ClientProgram;
 use crate::registry::{Status, VariantOf};
+use crate::subset;
 
 use super::properties::Cluster;
 use super::protocol::{Call, Identities};
@@ -230,4 +231,14 @@ pub(super) fn shipped() -> Vec<Variant> {
     )];
     variants.extend(common());
     variants
+}
+
+/// Variants of `stats/failures`.
+pub(super) fn failures() -> Vec<Variant> {
+    let violations: &[(&str, &[&str])] = &[
+        ("nested_ids", &["key_isolation", "sum_of_nodes"]),
+        ("entry_read_back", &["own_entry_current", "heal"]),
+        ("repeated_like_raises", &["per_user_once"]),
+    ];
+    subset::variants(documented(), violations)
 }
