@@ -316,7 +316,9 @@ fn bounded_keys(cluster: &Cluster, state: &GlobalState) -> bool {
             .entries
             .keys()
             .all(|key| key.generation < lives(key.node));
-        each_has_an_entry && each_was_drawn
+        let is_written = |key| disk.blocks.values().any(|block| block.key == key);
+        let each_was_written = disk.entries.keys().copied().all(is_written);
+        each_has_an_entry && each_was_written && each_was_drawn
     })
 }
 

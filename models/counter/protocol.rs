@@ -116,7 +116,7 @@ pub struct History {
 pub struct Owed {
     /// The node that lost its data.
     pub loser: u8,
-    /// Blocks that the peer had processed.
+    /// Blocks that the peer had merged.
     pub processed: SortedSet<SmallAddress>,
     /// Sub-counters on the peer.
     pub totals: Vec<(SmallKey, u64)>,
@@ -493,9 +493,19 @@ impl History {
             };
             let disk = machine.store().disk();
             let entries = disk.entries.iter();
+            // A crash can leave a block merged but not yet marked as processed.
+            let mut processed = disk.processed.clone();
+            for (address, block) in disk.blocks.iter() {
+                let entry = disk.entries.get(&block.key);
+                if entry.is_some_and(|entry| {
+                    (entry.priority, entry.value) == (block.height, block.value)
+                }) {
+                    processed.insert(*address, ());
+                }
+            }
             self.owed.push(Owed {
                 loser: seen.node as u8,
-                processed: disk.processed.clone(),
+                processed,
                 totals: entries.map(|(key, entry)| (*key, entry.value)).collect(),
             });
         }
