@@ -5,6 +5,7 @@
 //! All runs at quick bounds are made once and shared by the tests below.
 
 mod broadcast_cases;
+mod repeated_calls;
 mod scale;
 mod workloads;
 

@@ -1,0 +1,80 @@
+//! Raising the bound `calls` adds writes that differ from all earlier ones.
+
+use std::collections::BTreeSet;
+
+use concord::models::SYSTEMS;
+use concord::models::checker::{Limits, Walks};
+use concord::models::conformance::Cases;
+use concord::models::registry::{Budget, Subject};
+use serde_json::Value;
+
+const SEED: u64 = 1;
+
+fn model(name: &str, calls: u64) -> Box<dyn Subject> {
+    let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
+    let mut model = models.find(|model| model.name() == name).unwrap();
+    model.set_bound("calls", calls).unwrap();
+    model
+}
+
+/// Returns the steps of some random walks, each long enough to make all calls.
+fn walks(model: &dyn Subject) -> Vec<Vec<Value>> {
+    let specification = model.specification(None, Budget::Quick).unwrap();
+    let cases = Cases::none(&specification).and_walks(SEED, 10, 200);
+    cases.collect()
+}
+
+/// Returns the number of distinct calls of one kind, by client.
+fn distinct_calls(walks: &[Vec<Value>], kind: &str) -> usize {
+    let steps = walks.iter().flatten().filter(|step| step["kind"] == kind);
+    let calls: BTreeSet<String> = steps.map(|step| step["args"].to_string()).collect();
+    calls.len()
+}
+
+#[test]
+fn added_calls_are_distinct() {
+    for (name, calls, kind, writes) in [
+        ("causal/text", 4, "submit", 4),
+        ("causal/framed", 4, "submit", 4),
+        ("causal/text_three_writers", 7, "submit", 7),
+        ("pullsync/forgeries", 4, "put", 4),
+        ("pullsync/stores", 6, "put", 6),
+        ("pullsync/restarts", 6, "delete", 3),
+        ("stats/documented", 6, "like", 6),
+    ] {
+        let walks = walks(&*model(name, calls));
+        assert_eq!(distinct_calls(&walks, kind), writes, "{name}");
+    }
+}
+
+/// A repeated create would be refused, and would not advance the clock.
+#[test]
+fn added_causal_calls_are_accepted() {
+    for name in ["causal/text_three_writers", "causal/framed_three_writers"] {
+        let walks = walks(&*model(name, 6));
+        let has_all = |step: &Value| {
+            let clock = &step["after"]["a"]["clock"];
+            ["a", "b", "c"].iter().all(|member| clock[member] == 2)
+        };
+        assert!(walks.iter().flatten().any(has_all), "{name}");
+    }
+}
+
+#[test]
+fn properties_hold_with_added_calls() {
+    for (name, calls) in [
+        ("causal/text_operations", 20),
+        ("causal/framed_operations", 20),
+        ("pullsync/forgeries", 11),
+        ("pullsync/restarts", 12),
+        ("pullsync/uploaders", 12),
+        ("pullsync/ruids", 9),
+        ("pullsync/removals", 18),
+        ("stats/shipped", 9),
+    ] {
+        let walks = Walks::new(SEED, common::soak(10, 1_000), 300);
+        let walked =
+            model(name, calls).simulate(None, Budget::Quick, walks, &Limits::default(), &());
+        assert_eq!(walked.unwrap().outcome.counterexamples, [], "{name}");
+    }
+}
