@@ -197,12 +197,12 @@ fn forgeries(_: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// Every node uploads, and the first two upload one chunk concurrently: a chunk can arrive while it
-/// is being fetched. Stores keep epochs. In the full budget, a stream is cut.
+/// Every node uploads, and neighbours upload a common chunk: it can be uploaded while it is being
+/// fetched. Stores keep epochs. In the full budget, a stream is cut.
 fn uploaders(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
-    let (z, w) = (upload(Z), upload(W));
-    let mut bounds = bounds(&[(0, &[z.clone()]), (1, &[w.clone(), z]), (2, &[w])]);
+    let middle = [W, Z].map(upload);
+    let mut bounds = bounds(&[(0, &[upload(Z)]), (1, &middle), (2, &[upload(W)])]);
     bounds.never = &["crash_after_delete", "crash_after_reset"];
     if budget == Budget::Full {
         bounds.faults.damages = 1;
