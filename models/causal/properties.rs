@@ -8,7 +8,7 @@ use crate::cluster;
 use crate::predicates::{Crashed, all_equal, crashed, crashes_reached, machines};
 
 use super::history::{Id, is_actionable};
-use super::protocol::Causal;
+use super::protocol::{Call, Causal};
 
 /// Causal on a cluster.
 pub(super) type Cluster = cluster::Cluster<Causal>;
@@ -31,13 +31,20 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let stamping = cluster.protocol.settings[0].strategies.stamping;
     let is_stamped_first = stamping != Stamping::AtSend;
     let crashes = cluster.bounds.faults.crashes > 0;
+    let mut calls = cluster
+        .bounds
+        .clients
+        .iter()
+        .flat_map(|client| &client.calls);
+    let has_strangers = calls.any(|call| matches!(call, Call::Stranger(_)));
     let mut properties = vec![
         Claim::always("causal_order", |_, state| {
             !state.ghost().broken.causal_order
         })
         .stated(
             "If a message was delivered or submitted at the sender of another before that was \
-             submitted, no node delivers the other before it.",
+             submitted, no node delivers the other before it. Assumes that no disk is lost or \
+             restored.",
         )
         .named_in_spec()
         .witness("waited_for_another"),
@@ -46,7 +53,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         })
         .stated(
             "No node delivers a message twice, and its sets are those that follow from the \
-             messages it delivered, each taken once.",
+             messages it delivered, each taken once. Assumes that no disk is lost or restored.",
         )
         .named_in_spec()
         .witness("duplicate_at_hand"),
@@ -60,7 +67,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::always("clock_is_delivered", clock_is_delivered)
             .stated(
                 "At each node every clock entry is the number of messages delivered from that \
-                 member, plus the preset value.",
+                 member, plus the preset value. Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("converged_after_every_fault")
@@ -68,24 +75,34 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::always("clock_monotone", |_, state| {
             !state.ghost().broken.clock_monotone
         })
-        .stated("No clock entry ever decreases, across crash and recovery.")
+        .stated(
+            "No clock entry ever decreases, across crash and recovery. Assumes that no disk is \
+             lost or restored.",
+        )
         .named_in_spec()
         .witness("converged_after_every_fault"),
         Claim::always("stamp_unique", |_, state| {
             !state.ghost().broken.stamp_unique
         })
-        .stated("No two messages travel under one number of one sender, and none is left out.")
+        .stated(
+            "No two messages travel under one number of one sender, and none is left out. \
+             Assumes that no disk is lost or restored.",
+        )
         .named_in_spec()
         .witness("converged_after_every_fault"),
         Claim::always("no_loss", |_, state| !state.ghost().broken.no_loss)
             .stated(
                 "A message whose submit answered, or whose record is complete in the send log, \
-                 stays there until every peer has it in its receive log or has delivered it.",
+                 stays there until every peer has it in its receive log or has delivered it. \
+                 Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("converged_after_every_fault"),
         Claim::always("ack_honest", |_, state| !state.ghost().broken.ack_honest)
-            .stated("No ack cursor exceeds what its peer has durably stored.")
+            .stated(
+                "No ack cursor exceeds what its peer has durably stored. Assumes that no disk is \
+                 lost or restored.",
+            )
             .named_in_spec()
             .witness("converged_after_every_fault"),
         Claim::always("log_drains", log_drains)
@@ -96,13 +113,20 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .named_in_spec()
             .witness("duplicate_at_hand"),
         Claim::always("no_poison", no_poison)
-            .stated("No received bytes and no payload end a node.")
+            .stated(match has_strangers {
+                true => {
+                    "No payload, no malformed input and no clock with a non-member halts a node."
+                }
+                false => {
+                    "No message of a member halts a node, even if its payload is no operation."
+                }
+            })
             .named_in_spec()
             .witness("opaque_delivered"),
         Claim::always("convergence", convergence)
             .stated(
                 "Nodes with equal clocks have equal sets, and at rest all clocks and sets are \
-                 equal.",
+                 equal. Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
             .witness("concurrent_messages")
@@ -121,7 +145,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         )
         .stated(
             "Every message whose submit answered or whose record is complete is delivered \
-             everywhere.",
+             everywhere. Assumes that every stopped node, including the sender, restarts on its \
+             own intact disk.",
         )
         .named_in_spec()
         .witness("converged_after_every_fault"),
@@ -133,7 +158,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().broken.flush_offers_all
         })
         .stated(
-            "A flush offers a peer what it has not confirmed, whatever other peers confirm (6.3).",
+            "A flush sends a transfer to a peer that has unconfirmed messages, whatever other \
+             peers confirm (6.3).",
         )
         .witness("rest_after_work"),
         Claim::sometimes("waited_for_another", waited_for_another).stated(

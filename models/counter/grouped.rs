@@ -180,8 +180,8 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
         .witness("crashed_between_count_and_flush"),
         Claim::always("announced_is_durable", announced_is_durable)
             .stated(
-                "Every announced block is durable at its announcer: stored, and processed if it \
-                 wrote it.",
+                "Every block of an announcement in flight is durable at its announcer: stored, \
+                 and processed if it wrote it. Assumes that no disk is lost.",
             )
             .witness("crashed_within_flush"),
         Claim::always("live_value_is_current", live_value_is_current)

@@ -75,7 +75,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .when(!cluster.protocol.is_compact()),
         Claim::always("acknowledged_kept", acknowledged_kept)
             .stated(
-                "The own sub-counter holds every bump that was acknowledged since its store began.",
+                "The own sub-counter holds every bump that was acknowledged since its store \
+                 began. Assumes that no store is restored from a backup.",
             )
             .id("CTR-S6")
             .witness("converged_after_every_fault")
@@ -119,8 +120,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("concurrent_heads"),
         Claim::always("heads_are_tips", heads_are_tips)
             .stated(
-                "As long as every fetch succeeds and nobody crashes, no head is a parent of a \
-                 processed block, except during a walk.",
+                "As long as every fetch succeeds and no node stops or is partitioned, no head is \
+                 a parent of a processed block, except during a walk.",
             )
             .id("CTR-S16")
             .witness("concurrent_heads"),
@@ -133,9 +134,9 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness(hole),
         Claim::always("loss_is_harmless", loss_is_harmless)
             .stated(
-                "Once a replica that lost its data has processed what a peer had processed at the \
-                 time of the loss, each of its sub-counters is at least as large as on that peer \
-                 then.",
+                "Once a replica that lost its data has processed the blocks that a running peer \
+                 had merged at the time of the loss, each of its sub-counters is at least as \
+                 large as on that peer then.",
             )
             .id("CTR-S14")
             .witness("loss_healed_by_peer")
@@ -154,7 +155,10 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("rest_after_work")
             .when(awaits),
         leads_to("convergence", |_, _| true, Counter::converged)
-            .stated("Eventually all replicas run, have equal entries and equal reads.")
+            .stated(
+                "Eventually all replicas run, have equal entries and equal reads. Assumes that \
+                 every stopped node restarts and every partition heals.",
+            )
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
         leads_to("recovery", lost, recovered)
@@ -166,7 +170,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("loss_healed_by_peer")
             .when(loses_data),
         leads_to("bump_returns", Cluster::some_client_waits, all_returned)
-            .stated("Every bump returns.")
+            .stated("Every bump returns, unless its node stops.")
             .id("CTR-L4")
             .witness("rest_after_work")
             .when(returns_late),
@@ -192,7 +196,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     for (node, (name, from, to)) in (0..cluster.bounds.replicas).zip(NO_STALL) {
         properties.push(
             leads_to(name, from, to)
-                .stated("A fetch at this node ends, so that what was announced later is processed.")
+                .stated("Every fetch at this node ends, so it cannot block later announcements.")
                 .id("CTR-L3")
                 .witness("converged_after_every_fault")
                 .when(fetches(node)),

@@ -69,7 +69,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         Claim::always("own_entry_current", own_entry_current)
             .stated(
                 "With no call in progress the own entry equals the local counter, unless the \
-                 latest put failed or was cut short.",
+                 latest put failed or was cut short. Assumes that no node loses its data.",
             )
             .id("STA-S2")
             .witness("calls_queue"),
@@ -80,7 +80,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         Claim::always("read_your_writes", |_, state| !state.ghost().unraised)
             .stated(
                 "A successful like by a new user raised the sum on its node by exactly one, \
-                 unless the latest put before it failed.",
+                 unless the latest put before it failed. Assumes that no node loses its data.",
             )
             .id("STA-S4")
             .witness("rest_after_work")
@@ -89,7 +89,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             .stated(
                 "Once all nodes are synchronised, no call is in progress and no put is \
                  outstanding, every sum is the number of distinct pairs of node and user that \
-                 like the tweet.",
+                 like the tweet. Assumes that no node loses its data.",
             )
             .id("STA-S5")
             .witness("rest_after_work")
@@ -98,8 +98,9 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             !state.ghost().entry_fell
         })
         .stated(
-            "No entry falls on any replica, its own total loss apart, unless something counted in \
-             it was taken back: no crash and no total loss and return lowers a sum.",
+            "No entry falls on any replica, even across a crash, unless something counted in it \
+             was taken back. Assumes that no node loses its data: after a total loss, entries do \
+             fall (T-3).",
         )
         .id("STA-S6")
         .witness("converged_after_every_fault")
@@ -116,7 +117,10 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             .when(is_documented),
         merkle::agreement_at_rest().id("STA-L1"),
         leads_to("convergence", |_, _| true, Stats::converged)
-            .stated("Eventually all replicas run and have equal entries.")
+            .stated(
+                "Eventually all replicas run and have equal entries. Assumes that every stopped \
+                 node restarts.",
+            )
             .id("STA-L1")
             .witness("converged_after_every_fault"),
         Claim::always("heal", |_, state| !state.ghost().unhealed)
@@ -131,7 +135,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             .witness("rest_after_work")
             .when(is_documented),
         leads_to("call_returns", Cluster::some_client_waits, all_returned)
-            .stated("Every call returns.")
+            .stated("Every call returns, unless its node stops.")
             .witness("calls_queue"),
         merkle::concurrent_heads(),
         Claim::sometimes("calls_queue", calls_queue)

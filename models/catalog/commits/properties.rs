@@ -30,22 +30,30 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
         })
         .stated(
             "A commit is refused only for a key of another group, or if the node that judges \
-             never had the observed version.",
+             never had the observed version. Assumes that all versions fit into the history \
+             ring.",
         )
         .witness("refused_forgotten"),
         Claim::always("history_matches", |_, process| !process.note.history_wrong)
             .stated(
                 "A node remembers the versions that it had since it started, each with the \
-                 durable table of that version.",
+                 durable table of that version. Assumes that all versions fit into the history \
+                 ring.",
             )
             .witness("recalled"),
         Claim::always("deltas_accepted", |_, process| !process.note.delta_refused)
-            .stated("A node takes every delta that follows its version.")
+            .stated(
+                "A node takes every delta that follows its version. Assumes that no route is \
+                 registered by hand.",
+            )
             .witness("caught_up"),
         Claim::always("judged_as_routed", |_, process| {
             !process.note.routed_elsewhere
         })
-        .stated("The guard judges by the owners to whom the node routes.")
+        .stated(
+            "The guard judges by the owners to whom the node routes. Assumes that no route is \
+             registered by hand.",
+        )
         .witness("routed_to_new"),
         Claim::sometimes("refused_at_observed", |_, process| {
             process.note.refused_at_observed

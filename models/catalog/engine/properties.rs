@@ -35,7 +35,10 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
         Claim::always("single_owner", |_, process| {
             PROBES.iter().all(|key| has_single_owner(process, key))
         })
-        .stated("Every key has at most one owner, and lookups and intersecting routes agree on it.")
+        .stated(
+            "Every key has at most one owner, and lookups and intersecting routes agree on it. \
+             Assumes that no route is registered by hand.",
+        )
         .witness("hot_key_stayed"),
         Claim::always("table_disjoint_ordered", |_, process| {
             oracle::is_disjoint_and_ordered(process.engine.routes())
@@ -53,7 +56,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
         Claim::always("engine_mirrors_snapshot", mirrors)
             .stated(
                 "Every key has the owner group and state that the table of the engine's version \
-                 gives it.",
+                 gives it. Assumes that no route is registered by hand.",
             )
             .witness("halves_vanished"),
         Claim::sometimes("accesses_lost", |_, process| process.note.accesses_lost).stated(

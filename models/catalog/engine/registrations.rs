@@ -240,7 +240,7 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
             let mut places = given.iter().enumerate();
             places.all(|(at, timestamp)| !given[..at].contains(timestamp))
         })
-        .stated("A node gives no timestamp twice.")
+        .stated("A node gives no timestamp twice between restarts.")
         .witness("two_timestamps"),
         Claim::sometimes("registered_again", |_, process| {
             let mut keys = PROBES.iter();

@@ -40,41 +40,58 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         never!(version_steps_by_one, VersionStep)
             .stated(
                 "Every save, split and bootstrap that commits raises the durable version by \
-                 exactly one.",
+                 exactly one. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
             .witness("lost_against_another"),
         never!(no_lost_save, LostSave)
             .stated(
                 "Every table that is committed was built from the one directly before it, and \
-                 nobody is refused who was not slower than another.",
+                 nobody is refused who was not slower than another. Assumes that the store is \
+                 not rolled back.",
             )
             .named_in_spec()
             .witness("lost_against_another"),
         never!(commit_ts_increases, CommitTs)
             .stated(
-                "Every save and split commits at a timestamp above all that was committed before.",
+                "Every save and split commits at a timestamp above all that was committed \
+                 before. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
             .witness("write_within_a_save"),
         never!(snapshot_is_atomic, TornSnapshot)
-            .stated("Version and routes of a snapshot stem from the same commit.")
+            .stated(
+                "Version and routes of a snapshot stem from the same commit. Assumes that the \
+                 store is not rolled back.",
+            )
             .named_in_spec()
             .witness("reading_while_another_commits"),
         never!(ids_never_reused, ReusedId)
-            .stated("An id that left the catalog never comes back.")
+            .stated(
+                "An id that left the catalog never comes back. Assumes that the store is not \
+                 rolled back.",
+            )
             .named_in_spec()
             .witness("retired_id_refused"),
         never!(counter_above_ids, Counter)
-            .stated("The next id never falls, and is above every id ever stored.")
+            .stated(
+                "The next id never falls, and is above every id ever stored. Assumes no rollback \
+                 and no foreign write to reserved keys.",
+            )
             .named_in_spec()
             .witness("routes_left"),
         Claim::always("table_disjoint_ordered", is_disjoint)
-            .stated("Every table, durable or in an engine, is in order and free of overlap.")
+            .stated(
+                "Every table, durable or in an engine, is in order and free of overlap. Assumes \
+                 strict admission, and that no route is registered by hand.",
+            )
             .named_in_spec()
             .witness("two_routes"),
         Claim::always("single_owner", has_single_owners)
-            .stated("No key has two owners, neither in the durable table nor in an engine.")
+            .stated(
+                "No key has two owners, neither in the durable table nor in an engine. Assumes \
+                 strict admission, and that no route is registered by hand.",
+            )
             .named_in_spec()
             .witness("two_routes"),
         never!(engine_version_monotone, EngineVersion)
@@ -84,21 +101,24 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         Claim::always("engine_mirrors_snapshot", engines_mirror)
             .stated(
                 "Every key has in an engine the owner and state that it has in the durable table \
-                 of the engine's version.",
+                 of the engine's version. Assumes no rollback, no foreign write to reserved keys \
+                 and no route registered by hand.",
             )
             .named_in_spec()
             .witness("stale_lookup"),
         converges(model)
             .stated(
                 "Once saves stop, every engine reaches the durable version, provided that nodes \
-                 start, bootstrap, sync and go on.",
+                 start, bootstrap, sync and go on. Assumes strict admission, no rollback, no \
+                 foreign write to reserved keys and no route registered by hand.",
             )
             .named_in_spec()
             .witness("stale_lookup"),
         never!(crash_leaves_readable_catalog, Unreadable)
             .stated(
                 "After a crash between any two steps, snapshot and bootstrap succeed and yield \
-                 the last committed table.",
+                 the last committed table. Assumes no rollback, no foreign write to reserved \
+                 keys and no route registered by hand.",
             )
             .named_in_spec()
             .witness("crash_within_a_save"),
@@ -109,7 +129,7 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         never!(bootstrap_agrees, Bootstrap)
             .stated(
                 "A bootstrap never fails because another node was faster, and both end with the \
-                 same table.",
+                 same table. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
             .witness("slower_bootstrap_adopts"),
@@ -125,11 +145,18 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
             .named_in_spec()
             .witness("two_routes"),
         never!(delta_log_contiguous, DeltaGap)
-            .stated("Every version from the floor to the current one has its delta.")
+            .stated(
+                "Every version from the floor to the current one has its delta. Assumes that \
+                 every writer keeps the delta log.",
+            )
             .named_in_spec()
             .witness("two_routes"),
         Claim::always("history_matches", history_matches)
-            .stated("What an engine remembers of a version is the durable table of that version.")
+            .stated(
+                "What an engine remembers of a version is the durable table of that version. \
+                 Assumes no rollback, no foreign write to reserved keys and no route registered \
+                 by hand.",
+            )
             .named_in_spec()
             .witness("older_version_remembered"),
         Claim::always("saves_linearizable", |_, state| {
@@ -137,7 +164,7 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
         })
         .stated(
             "Saves and snapshots have an order, in keeping with real time, in which each returns \
-             what it would alone.",
+             what it would alone. Assumes no crash and no rollback.",
         )
         .named_in_spec()
         .witness("lost_against_another"),

@@ -32,7 +32,10 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .witness("converged_after_every_fault")
             .when(!model.has_block_peer),
         Claim::always("complete_has_all", complete_has_all)
-            .stated("A complete node has every increment that any node had stored before the first connection.")
+            .stated(
+                "A complete node has every increment that any node had stored before the first \
+                 connection. Assumes that no disk is lost or restored.",
+            )
             .id("CTR-S19")
             .witness("converged_after_every_fault")
             .when(is_relay),
@@ -42,7 +45,10 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .witness("converged_after_every_fault")
             .when(model.has_block_peer),
         Claim::leads_to("convergence", |_, _| true, |_, cluster| is_converged(cluster), fairness)
-            .stated("Eventually all nodes have the same increments, and all nodes with state transfer are complete.")
+            .stated(match model.has_block_peer {
+                true => "Eventually all nodes have the same increments. Assumes that every stopped node restarts.",
+                false => "Eventually all nodes have the same increments and are complete. Assumes that every stopped node restarts.",
+            })
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
         Claim::sometimes("converged_after_every_fault", |model: &Transfer, cluster| {

@@ -83,7 +83,10 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .named_in_spec()
             .witness("sealed_out_of_order"),
         Claim::always("no_lost_seal", no_lost_seal)
-            .stated("What hist and live sealed stays sealed, in whatever order they do so.")
+            .stated(
+                "A number that hist or live sealed stays sealed, in whatever order they seal, \
+                 until the set is reset or the store is lost.",
+            )
             .named_in_spec()
             .witness("sealed_out_of_order"),
         unbroken!(stored_once)
@@ -117,7 +120,10 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .named_in_spec()
             .witness("replicated_everywhere"),
         unbroken!(cursors_monotone)
-            .stated("No cursor decreases, and each number up to it was assigned.")
+            .stated(
+                "No cursor decreases during the life of a store, and each number up to it was \
+                 assigned.",
+            )
             .named_in_spec()
             .witness("replicated_everywhere"),
         unbroken!(binid_monotone)
@@ -135,7 +141,7 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::leads_to("cancel_ends_server", orphaned, not_orphaned, fairness)
             .stated(
                 "A handler whose puller gave up its exchange ends, whichever of registration and \
-                 cancel comes first, unless the cancel got lost.",
+                 cancel comes first. Assumes that no cancel is lost.",
             )
             .named_in_spec()
             .witness("handler_waits"),
@@ -148,14 +154,15 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .named_in_spec()
             .witness("replicated_everywhere"),
         Claim::leads_to("eventual_replication", unreplicated, replicated, fairness)
-            .stated(
-                "Every node ends up with every admissible chunk of the node it pulls from, and \
-                 its set covers all numbers up to the cursor.",
-            )
+            .stated(eventual_replication_statement(cluster.protocol.epochs))
             .named_in_spec()
             .witness("replicated_everywhere"),
         Claim::leads_to("chain_replication", unchained, chained, fairness)
-            .stated("Every admissible chunk of the first node reaches the last one.")
+            .stated(
+                "Every admissible chunk that the first node holds reaches the last one. Assumes \
+                 that all nodes stay neighbours, restart and are not closed, and that no later \
+                 node deletes a chunk.",
+            )
             .named_in_spec()
             .witness("replicated_everywhere"),
         unbroken!(requests_missing_only)
@@ -184,9 +191,27 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         Claim::always("never_halts", |_, state| {
             machines(state).all(|member| !member.core.node().halted())
         })
-        .stated("No input ends a node.")
+        .stated("No call or message of the workload halts a node.")
         .witness("replicated_everywhere"),
     ]
+}
+
+fn eventual_replication_statement(has_epochs: bool) -> &'static str {
+    macro_rules! statement {
+        ($stores:literal) => {
+            concat!(
+                "Every node ends up with every admissible chunk of the node it pulls from, except \
+                 those that it deleted, and seals all numbers up to that node's newest entry. Assumes \
+                 that both stay neighbours, restart and are not closed, that no offer omits a \
+                 chunk, and that ",
+                $stores
+            )
+        };
+    }
+    match has_epochs {
+        true => statement!("a lost store comes back with its initial chunks only."),
+        false => statement!("no store is lost, since these stores keep no epochs."),
+    }
 }
 
 fn witnesses(cluster: &Cluster) -> Vec<Stated<Cluster>> {
