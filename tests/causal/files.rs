@@ -1,7 +1,7 @@
 //! The files of a node, with a crash after every operation of the file system and in the middle of
 //! each write.
 
-mod sim;
+pub(crate) mod sim;
 
 use std::fs;
 use std::io::Cursor;

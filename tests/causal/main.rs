@@ -16,6 +16,7 @@ mod local;
 mod node;
 mod orset;
 mod recovery;
+mod replica;
 mod shell;
 mod take_over;
 mod tls;

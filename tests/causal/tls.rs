@@ -15,7 +15,9 @@ use concord::adapters::causal::{
     Timeouts, write_certificates,
 };
 use concord::systems::causal::trace::live::Look;
-use concord::systems::causal::{Disk, FramedRequest, Input, Name, Output, Request, State, trace};
+use concord::systems::causal::{
+    Disk, FramedRequest, Input, Name, Output, Request, State, framed, trace,
+};
 use concord::systems::machine::Machine;
 use concord::systems::replay::{Answer, Outcome};
 use serde_json::{Value, json};
@@ -387,7 +389,7 @@ fn a_node_that_comes_back_gets_what_it_missed() {
 }
 
 #[test]
-fn large_bulks_are_split_at_the_borders_of_frames() {
+fn large_updates_are_split_into_fragments() {
     let mut bench = Bench::new();
     bench.limits.bulk = 400;
     let a = bench.start("a");
@@ -399,9 +401,34 @@ fn large_bulks_are_split_at_the_borders_of_frames() {
     wait_until("ack of b", || a.acked("b") == 40);
     a.shutdown();
     b.shutdown();
-    let trace = std::fs::read_to_string(bench.path("b.jsonl")).expect("it was recorded");
-    assert!(trace.matches("\"op\":\"receive\"").count() > 5);
     bench.assert_conforms("b");
+}
+
+/// The peer confirms everything and knows no greetings, like the first release.
+#[test]
+fn large_bulks_are_split_at_the_borders_of_frames() {
+    let mut bench = Bench::new();
+    bench.limits.bulk = 400;
+    let listener = bench.listeners.remove("b").expect("a listener");
+    let a = bench.start("a");
+    for number in 0..40 {
+        a.submit(create(&format!("mailbox {number}")));
+    }
+    let (socket, _) = listener.accept().expect("a dials b");
+    let incoming = bench.identity("b").welcome(socket, Timeouts::default());
+    let mut incoming = incoming.expect("a is a member");
+    let mut seqs = Vec::new();
+    while seqs.len() < 40 {
+        let bulk = incoming.receive().expect("a bulk").expect("a goes on");
+        assert!(bulk.len() <= 400);
+        for body in framed::unframe(&bulk).expect("whole frames") {
+            seqs.push(framed::Msg::decode(&body).expect("a message").vclock["a"]);
+        }
+        incoming.confirm(0).expect("a listens");
+    }
+    assert_eq!(seqs, Vec::from_iter(1..=40));
+    wait_until("ack of b", || a.acked("b") == 40);
+    a.shutdown();
 }
 
 /// Open files of this process whose target has `part` in its name.

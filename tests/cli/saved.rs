@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use concord::adapters::catalog::MvccStore;
-use concord::adapters::causal::{Durable, Folder};
+use concord::adapters::causal::{Durable, DurableReplica, Folder};
 use concord::adapters::pullsync::ChunkStore;
 use concord::adapters::{Counter, Database, Durability, Offline, SharedCounter, StatsTables};
 use concord::systems::catalog::durable::{
@@ -91,20 +91,30 @@ fn look(question: &str) -> Look {
 
 #[test]
 fn nodes_of_causal_go_on_with_directory_and_trace() {
-    for how in ["stopped", "killed"] {
+    for (how, migrates_at) in [("stopped", 1), ("killed", 1), ("stopped", 3), ("killed", 3)] {
         let (home, expected) = copied(&format!("causal/{how}"));
         for (name, answers) in &expected {
             let trace = home.path().join(format!("{name}.jsonl"));
-            // The second time it is a directory of this release.
-            for opening in 1..=2 {
+            // Each format is opened twice, because the second time it reads its own files.
+            for opening in 1..=migrates_at + 1 {
                 let folder = Folder::open(home.path().join(name)).unwrap();
-                let mut node = Durable::open(folder, member(name), Some(&trace)).unwrap();
-                for (question, answer) in answers.as_object().unwrap() {
-                    let found = node.look(&look(question)).unwrap();
-                    let answer = Answer::Returns(answer.clone());
-                    assert_eq!(found, answer, "{how} {name}, {question}, opening {opening}");
+                let check = |ask: &mut dyn FnMut(&Look) -> Answer| {
+                    for (question, answer) in answers.as_object().unwrap() {
+                        let (found, answer) =
+                            (ask(&look(question)), Answer::Returns(answer.clone()));
+                        assert_eq!(found, answer, "{how} {name}, {question}, opening {opening}");
+                    }
+                };
+                if opening < migrates_at {
+                    let mut node = Durable::open(folder, member(name), Some(&trace)).unwrap();
+                    check(&mut |look| node.look(look).unwrap());
+                    node.close().unwrap();
+                } else {
+                    let mut node =
+                        DurableReplica::open(folder, member(name), Some(&trace)).unwrap();
+                    check(&mut |look| node.look(look).unwrap());
+                    node.close().unwrap();
                 }
-                node.close().unwrap();
             }
             let ran = concord(&["replay", "causal", trace.to_str().unwrap()], b"");
             assert_eq!(ran.code, 0, "{how} {name}: {ran:?}");

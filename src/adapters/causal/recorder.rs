@@ -461,6 +461,7 @@ fn read_intent(file: &[u8]) -> Option<Intent> {
 fn crash_point(intent: &Intent, since: Since) -> CrashPoint {
     let nth = |nth| NonZeroU64::new(nth).unwrap_or(NonZeroU64::MIN);
     match intent.op.as_str() {
+        "update" if since.received > 0 => CrashPoint::ReceiveAfterLog,
         "receive" => match since.received {
             0 => CrashPoint::Idle,
             bytes if bytes >= wire_len(&intent.args) => CrashPoint::ReceiveAfterLog,

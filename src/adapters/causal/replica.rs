@@ -158,7 +158,7 @@ impl<D: Directory> DurableReplica<D> {
             Since {
                 sent: written,
                 delivered: written,
-                received: if written > 0 { u64::MAX } else { 0 },
+                received: written,
                 ..Since::default()
             }
         });
@@ -226,9 +226,9 @@ impl<D: Directory> DurableReplica<D> {
 
     fn commit(&mut self, commit: &Commit) -> Result<(), StoreError> {
         let body = commit.update.to_bytes();
-        self.begin(|| ("merge", json!({"wire": HEXLOWER.encode(&body)})))?;
+        self.begin(|| ("update", json!({"wire": HEXLOWER.encode(&body)})))?;
         self.append(&body, commit.needs_sync)?;
-        self.end(|replica| live::merged(replica, Some(commit)))
+        self.end(|replica| live::updated(replica, Some(commit)))
     }
 
     /// Answers a query.

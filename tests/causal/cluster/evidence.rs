@@ -7,6 +7,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use concord::systems::causal::framed::unframe;
+use concord::systems::causal::replica::Update;
 use data_encoding::HEXLOWER;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -26,10 +27,14 @@ pub(super) struct Evidence {
     pub(super) crashes: BTreeMap<String, u64>,
     /// How often each message was delivered, by the results.
     pub(super) delivered: BTreeMap<Id, u64>,
-    /// Deliveries of runs that a crash cut short, which have no result.
+    /// Deliveries by snapshots and by interrupted updates, which no result lists.
     pub(super) delivered_unseen: u64,
+    /// The number of updates that carried a snapshot.
+    pub(super) snapshots: u64,
     /// Bodies of all frames that it submitted or received.
     pub(super) frames: Vec<Bytes>,
+    /// Whether the latest update was interrupted or had a snapshot.
+    may_hide: bool,
 }
 
 impl Evidence {
@@ -70,18 +75,18 @@ impl Evidence {
         match step["op"].as_str().expect("every step has one") {
             "shutdown" => self.shutdowns += 1,
             "crash" => self.add_crash(args),
-            "apply_ready" => {
-                for delivery in returns["applied"].as_array().expect("a run never fails") {
+            "update" => {
+                assert!(step.get("fails").is_none(), "nobody sends nonsense: {step}");
+                self.add_update(args);
+                for delivery in returns["applied"].as_array().expect("a list") {
                     assert_eq!(delivery[2], "ok", "{step}");
                     let sender = delivery[0].as_str().expect("a name").to_owned();
                     let seq = delivery[1].as_u64().expect("a number");
                     *self.delivered.entry((sender, seq)).or_default() += 1;
                 }
+                self.add_unseen(step);
             }
-            "receive" => {
-                assert!(step.get("fails").is_none(), "nobody sends nonsense: {step}");
-                self.add_frames(&args["wire"]);
-            }
+            "recover" => self.add_unseen(step),
             "create" | "delete" | "append" | "expunge" | "store" if !returns.is_null() => {
                 self.add_frames(&returns["wire"]);
             }
@@ -89,15 +94,34 @@ impl Evidence {
         }
     }
 
+    /// Counts the deliveries that only the step's clock shows.
+    fn add_unseen(&mut self, step: &Value) {
+        let clock = step["returns"]["clock"]
+            .as_object()
+            .expect("a clock")
+            .iter();
+        let of_peers = clock.filter(|(name, _)| step["args"]["node"] != **name);
+        let total: u64 = of_peers.filter_map(|(_, count)| count.as_u64()).sum();
+        let known = self.delivered.len() as u64 + self.delivered_unseen;
+        assert!(total == known || (total > known && self.may_hide), "{step}");
+        self.delivered_unseen += total - known;
+        self.may_hide = false;
+    }
+
     fn add_crash(&mut self, args: &Value) {
         let point = args["point"].as_str().expect("a point");
         *self.crashes.entry(point.to_owned()).or_default() += 1;
-        let nth = args["nth"].as_u64().unwrap_or(1);
-        self.delivered_unseen += match point {
-            "apply_before_state" => nth - 1,
-            "apply_after_state" => nth,
-            _ => 0,
-        };
+        if args["during"]["op"] == "update" {
+            self.may_hide = true;
+            self.add_update(&args["during"]["args"]);
+        }
+    }
+
+    fn add_update(&mut self, args: &Value) {
+        let update = Update::from_bytes(&bytes(&args["wire"])).expect("nodes record updates");
+        self.snapshots += u64::from(update.has_snapshot());
+        self.may_hide |= update.has_snapshot();
+        self.frames.extend_from_slice(update.messages());
     }
 
     fn add_frames(&mut self, wire: &Value) {

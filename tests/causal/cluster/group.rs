@@ -1,5 +1,6 @@
 //! A group of nodes as processes.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -56,9 +57,19 @@ impl Home {
 
     /// Starts the node `name`; `peers` are arguments `--peer`.
     pub(super) fn start(&self, name: &'static str, listen: &str, peers: &[String]) -> Node {
+        self.start_binary(env!("CARGO_BIN_EXE_concord").as_ref(), name, listen, peers)
+    }
+
+    pub(super) fn start_binary(
+        &self,
+        binary: &OsStr,
+        name: &'static str,
+        listen: &str,
+        peers: &[String],
+    ) -> Node {
         let complaints = self.path(&format!("{name}.stderr"));
         let [root, certificate, key] = self.certificates(name);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_concord"));
+        let mut command = Command::new(binary);
         command.args(["causal", "node", "--name", name, "--listen", listen]);
         command.args(["--metrics", "127.0.0.1:0"]);
         for peer in peers {

@@ -15,9 +15,8 @@ use std::thread;
 use bytes::Bytes;
 use common::served::scrape;
 use common::{seed, soak};
-use concord::adapters::causal::{Files, Folder};
 use concord::models::causal::oracle::{Element, Elements, Place, expected};
-use concord::systems::causal::{LogName, Message, Name, Pair, framed};
+use concord::systems::causal::{Message, Name, Pair, framed};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
@@ -115,7 +114,7 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
         "cluster: seed {seed}, {} operations, {} acknowledged, {} refused, {} unknown, {} kills, {} of \
          them in the midst of an operation, {} more while starting, {} cuts within a bulk, {} cuts before \
          a confirmation, {} delays, {} duplicates, {} refused connections, {lost} lost, {duplicated} \
-         duplicated, {} ms to convergence, steps per trace {:?}",
+         duplicated, {} ms to convergence, steps per trace {:?}, snapshots {:?}",
         sum(Told::operations),
         sum(|told| told.acknowledged.len() as u64),
         sum(|told| told.refused),
@@ -130,6 +129,7 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
         count(&mischief.refused),
         took.as_millis(),
         evidence.each_ref().map(|evidence| evidence.steps),
+        evidence.each_ref().map(|evidence| evidence.snapshots),
     );
     println!("{}", table(&evidence));
 
@@ -276,6 +276,104 @@ fn a_node_that_lost_its_directory_gets_back_what_others_hold() {
     for name in NAMES {
         assert_eq!(replayed(&home.trace(name))["verdict"], "conforms", "{name}");
     }
+    check_together(&home);
+}
+
+/// The nodes first run `CONCORD_PREVIOUS`, a binary of release ce9eec1, if it is set.
+#[test]
+fn a_rolling_upgrade_under_load_converges() {
+    let home = Home::new();
+    let addresses = free_addresses();
+    let previous = std::env::var_os("CONCORD_PREVIOUS");
+    let previous = previous.unwrap_or_else(|| env!("CARGO_BIN_EXE_concord").into());
+    let mut nodes = Vec::from(std::array::from_fn::<_, 3, _>(|at| {
+        let peers = NAMES
+            .iter()
+            .zip(&addresses)
+            .filter(|(peer, _)| **peer != NAMES[at]);
+        let peers: Vec<String> = peers.map(|(peer, to)| format!("{peer}={to}")).collect();
+        let mut node = home.start_binary(&previous, NAMES[at], &addresses[at], &peers);
+        listening(&mut node);
+        node
+    }));
+    let write = |nodes: &mut [Node], round: &str| {
+        for number in 0..10 {
+            for node in &mut *nodes {
+                let mailbox = format!("{} {round} {number}", node.name());
+                node.ask(
+                    "create",
+                    &json!({"user": "u0", "mailbox": mailbox, "tag": "t"}),
+                );
+                if number % 2 == 0 {
+                    node.ask("delete", &json!({"user": "u0", "mailbox": mailbox}));
+                }
+            }
+        }
+    };
+    for (at, name) in NAMES.into_iter().enumerate() {
+        write(&mut nodes, &format!("before {name}"));
+        nodes.remove(at).kill();
+        nodes.insert(at, start_at(&home, &addresses, name));
+        write(&mut nodes, &format!("after {name}"));
+        let count = 30 * (at + 1);
+        assert_eq!(
+            converged(&mut nodes).0,
+            json!({"a": count, "b": count, "c": count})
+        );
+        let all: Vec<Elements> = nodes.iter_mut().map(sets).collect();
+        assert!(all.iter().all(|sets| *sets == all[0]) && all[0].len() == count);
+        assert!(all[0].values().all(|element| element.dots.len() == 1));
+    }
+    nodes.into_iter().for_each(Node::close);
+    check_together(&home);
+}
+
+/// The trace is not part of the backup, so it records that the directory went back.
+#[cfg(unix)]
+#[test]
+fn a_restored_backup_forks_and_merges() {
+    let home = Home::new();
+    let addresses = free_addresses();
+    let start = |name| start_at(&home, &addresses, name);
+    let mut nodes = NAMES.map(start);
+    let create = |mailbox: &str| json!({"user": "u", "mailbox": mailbox, "tag": "t"});
+    nodes[0].ask("create", &create("m1"));
+    converged(&mut nodes);
+    let backup = home.path("backup");
+    std::fs::create_dir(&backup).expect("there is space");
+    nodes[0].freeze(|| {
+        for file in std::fs::read_dir(home.node("a"))
+            .expect("it exists")
+            .flatten()
+        {
+            std::fs::copy(file.path(), backup.join(file.file_name())).expect("there is space");
+        }
+    });
+    nodes[0].ask("create", &create("m2"));
+    converged(&mut nodes);
+    nodes.into_iter().for_each(Node::close);
+    std::fs::remove_dir_all(home.node("a")).expect("it exists");
+    std::fs::rename(backup, home.node("a")).expect("it exists");
+
+    let mut a = start("a");
+    assert_eq!(a.ask("create", &create("m3"))["seq"], 2);
+    let status = a.ask("status", &json!({}));
+    assert_eq!(status["state"], "unverified");
+    assert_eq!(status["peers"], json!({"b": "unknown", "c": "unknown"}));
+    let mut nodes = [a, start("b"), start("c")];
+    for node in &mut nodes {
+        until(|| {
+            let status = node.ask("status", &json!({}));
+            let is_done = status["state"] == "current" && status["clock"]["a"] == 3;
+            is_done.then_some(()).ok_or_else(|| status.to_string())
+        });
+        assert_eq!(
+            node.ask("values", &json!({"user": "u"})),
+            json!(["m1", "m2", "m3"])
+        );
+    }
+    converged(&mut nodes);
+    nodes.into_iter().for_each(Node::close);
     check_together(&home);
 }
 
@@ -506,16 +604,17 @@ fn check_traces(home: &Home, evidence: &[Evidence], seed: u64) {
     }
 }
 
-/// The files are as short as they can be: neither log has an entry, nor a torn one, and the state needs
-/// no reading of changes.
+/// The journal is empty, and no other generation is left.
 fn has_nothing_to_recover(home: &Home, name: &str) {
-    let folder = Folder::open(home.node(name)).expect("nobody uses it");
-    let (files, opened) = Files::open(folder, settings(name), None).expect("they are usable");
-    assert_eq!(files.mark().journal, 0, "{name}");
-    for log in [LogName::Send, LogName::Receive] {
-        assert!(opened.disk.log(log).bytes().is_empty(), "{name}: {log:?}");
-        assert!(opened.disk.log(log).tail().is_empty(), "{name}: {log:?}");
-    }
+    let files = std::fs::read_dir(home.node(name))
+        .expect("the node made it")
+        .flatten();
+    let journals = files.filter(|file| file.file_name().to_string_lossy().contains('.'));
+    let lengths: Vec<u64> = journals
+        .flat_map(|file| file.metadata())
+        .map(|it| it.len())
+        .collect();
+    assert_eq!(lengths, [0], "{name}");
 }
 
 /// How often each node crashed where.

@@ -33,14 +33,30 @@ pub(super) fn check_swapped(cluster: &Cluster) {
     let home = &cluster.home;
     ask_and_answer(cluster);
     let mut traces = NAMES.map(|name| home.trace(name));
-    assert_eq!(judged(&traces)["verdict"], "conforms");
+    let found = judged(&traces);
+    assert_eq!(found["verdict"], "conforms", "{found}");
 
     let trace = fs::read_to_string(&traces[0]).expect("the node made it");
     let mut lines: Vec<&str> = trace.lines().collect();
     let look = lines.iter().position(|line| line.contains("nobody"));
     let look = look.expect("a looked");
-    let receipt = (look..lines.len()).find(|at| lines[*at].contains("\"receive\""));
-    lines.swap(look, receipt.expect("b answered"));
+    let find = |text: &str| {
+        lines[look..]
+            .iter()
+            .copied()
+            .find(|line| line.contains(text))
+    };
+    let question = find(r#""op":"create""#).expect("a asked");
+    let answer = find(r#""applied":[["b""#).expect("b answered");
+    // Before the question, the answer waits for it.
+    let mut answer: Value = serde_json::from_str(answer).expect("every step is JSON");
+    let mut clock = answer["returns"]["clock"].take();
+    for name in ["a", "b"] {
+        clock[name] = (clock[name].as_u64().expect("a count") - 1).into();
+    }
+    answer["returns"] = json!({"applied": [], "log": 1, "clock": clock});
+    let answer = answer.to_string();
+    lines.splice(look.., [&answer, question]);
     traces[0] = home.path("swapped.jsonl");
     fs::write(&traces[0], lines.join("\n")).expect("there is space");
 
@@ -56,14 +72,6 @@ pub(super) fn check_swapped(cluster: &Cluster) {
 /// Continues the traces: `a` looks and submits, then `b` submits what depends on that.
 fn ask_and_answer(cluster: &Cluster) {
     let [mut a, mut b, c] = NAMES.map(|name| cluster.ready(name));
-    // The run of apply at its start shows the receive log, so it must not come between the two steps.
-    until(|| {
-        let trace = fs::read_to_string(cluster.home.trace("a")).expect("the node made it");
-        let has_applied = trace.rfind("\"apply_ready\"") > trace.rfind("\"recover\"");
-        has_applied
-            .then_some(())
-            .ok_or_else(|| "no run of apply".to_owned())
-    });
     a.ask("values", &json!({"user": "nobody"}));
     tell(&mut a, &mut b, "question");
     tell(&mut b, &mut a, "answer");

@@ -357,8 +357,8 @@ fn report(settings: &Settings, peer: Node, heads: &[MessageId], incarnation: u64
     wire::Peer {
         name: settings.group.name(peer).to_string(),
         heads: wire::Id::all(&settings.group, heads),
-        confirmed: Vec::new(),
         legacy: Some(incarnation),
+        ..wire::Peer::default()
     }
 }
 

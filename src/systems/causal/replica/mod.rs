@@ -119,7 +119,8 @@ impl Replica {
 
     /// Returns a request that carries only this replica's heads.
     pub fn probe(&self, peer: Node) -> Update {
-        self.store.update_for(&self.settings, peer, Kind::Request)
+        self.store
+            .update_for(&self.settings, self.incarnation, peer, Kind::Request)
     }
 
     /// Returns a request with the heads and the own messages that `peer` lacks. Liveness requires that requests are
@@ -149,7 +150,9 @@ impl Replica {
             Kind::IncompleteReply => Kind::Request,
             Kind::Reply | Kind::Local => return Ok((commit, None)),
         };
-        let mut answer = self.store.update_for(&self.settings, peer, kind);
+        let mut answer = self
+            .store
+            .update_for(&self.settings, self.incarnation, peer, kind);
         // An unknown incarnation hides which older messages the peer has. Its next request makes that known.
         if kind == Kind::Request || self.store.knows_incarnations_of(peer) {
             self.store.add_missing(&self.settings, peer, &mut answer);

@@ -27,7 +27,7 @@ pub struct Store {
     pub(super) peers: Vec<Peer>,
 }
 
-/// The latest report of a peer. It replaces the previous one, because a restored peer goes backwards.
+/// The latest report of a peer. That of another incarnation replaces it, because a restored peer goes backwards.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Peer {
     pub(super) heads: Vec<MessageId>,
@@ -35,6 +35,10 @@ pub(super) struct Peer {
     confirmed: Vec<MessageId>,
     /// For a peer of an earlier release, its last known incarnation, or 0.
     pub(super) legacy: Option<u64>,
+    /// The reporting incarnation, or 0 for an earlier release.
+    incarnation: u64,
+    /// The number of messages that the peer had delivered. It orders the reports of one incarnation.
+    delivered: u64,
 }
 
 /// The most important change that an update made.
@@ -85,14 +89,8 @@ impl Store {
         };
 
         let mut progress = Progress::None;
-        if let Some((node, peer)) = sender {
-            let old = mem::replace(&mut self.peers[node.index()], peer);
-            let new = &self.peers[node.index()];
-            if new.legacy.is_some() && new.legacy != old.legacy {
-                progress = Progress::Data;
-            } else if *new != old {
-                progress = Progress::Heads;
-            }
+        if let Some((node, report)) = sender {
+            progress = self.peers[node.index()].replace(report);
         }
         if let Some(joined) = joined {
             let old = mem::replace(&mut self.snapshot, joined).history;
@@ -221,7 +219,13 @@ impl Store {
     }
 
     /// Returns an update with this replica's heads and no data.
-    pub(super) fn update_for(&self, settings: &Settings, peer: Node, kind: Kind) -> Update {
+    pub(super) fn update_for(
+        &self,
+        settings: &Settings,
+        incarnation: u64,
+        peer: Node,
+        kind: Kind,
+    ) -> Update {
         let history = &self.snapshot.history;
         let mut confirmed = self.peers[peer.index()].heads.clone();
         confirmed.retain(|id| {
@@ -232,6 +236,8 @@ impl Store {
             heads: history.heads().to_vec(),
             confirmed,
             legacy: None,
+            incarnation,
+            delivered: history.counts().entries().iter().sum(),
         };
         Update(wire::Fields {
             kind: kind.into(),
@@ -382,12 +388,29 @@ impl Store {
 }
 
 impl Peer {
+    fn replace(&mut self, new: Self) -> Progress {
+        // Two connections join each pair, so reports overtake each other. A stale one would cost a snapshot.
+        let is_stale = new.incarnation == self.incarnation && new.delivered < self.delivered;
+        let is_same =
+            (&new.heads, &new.confirmed, new.legacy) == (&self.heads, &self.confirmed, self.legacy);
+        if is_stale || is_same {
+            return Progress::None;
+        }
+        let old = mem::replace(self, new);
+        match self.legacy.is_some() && self.legacy != old.legacy {
+            true => Progress::Data,
+            false => Progress::Heads,
+        }
+    }
+
     fn encode(&self, settings: &Settings, node: Node) -> wire::Peer {
         wire::Peer {
             name: settings.group.name(node).to_string(),
             heads: wire::Id::all(&settings.group, &self.heads),
             confirmed: wire::Id::all(&settings.group, &self.confirmed),
             legacy: self.legacy,
+            incarnation: self.incarnation,
+            delivered: self.delivered,
         }
     }
 
@@ -396,6 +419,8 @@ impl Peer {
             heads: wire::Id::read_all(&settings.group, &wire.heads)?,
             confirmed: wire::Id::read_all(&settings.group, &wire.confirmed)?,
             legacy: wire.legacy,
+            incarnation: wire.incarnation,
+            delivered: wire.delivered,
         };
         Ok((wire::peer(settings, &wire.name)?, peer))
     }

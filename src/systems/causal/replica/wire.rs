@@ -64,6 +64,10 @@ pub(super) struct Peer {
     pub(super) confirmed: Vec<Id>,
     #[prost(fixed64, optional, tag = "4")]
     pub(super) legacy: Option<u64>,
+    #[prost(fixed64, tag = "5")]
+    pub(super) incarnation: u64,
+    #[prost(uint64, tag = "6")]
+    pub(super) delivered: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]

@@ -39,7 +39,7 @@ pub(super) enum Call {
     /// Begins an incarnation.
     Start(u64),
     /// Applies an encoded update.
-    Merge(Bytes),
+    Update(Bytes),
     /// Replaces the disk by an encoded checkpoint.
     Restore(Bytes),
 }
@@ -129,7 +129,7 @@ pub(super) fn reader(op: &str, profile: Profile) -> Option<Read> {
                 .map(Call::Start)
                 .ok_or_else(|| args.flaw("incarnation", expected))
         },
-        "merge" if profile == Profile::Framed => |_, args| bytes(args, "wire").map(Call::Merge),
+        "update" if profile == Profile::Framed => |_, args| bytes(args, "wire").map(Call::Update),
         "restore" if profile == Profile::Framed => {
             |_, args| bytes(args, "checkpoint").map(Call::Restore)
         }
@@ -317,7 +317,7 @@ fn interrupted(point: CrashPoint) -> Option<Kind> {
 /// Of which kind an operation is, if a crash can interrupt it.
 fn kind(op: &str, profile: Profile) -> Option<Kind> {
     match op {
-        "receive" | "merge" => Some(Kind::Receive),
+        "receive" | "update" => Some(Kind::Receive),
         "apply_ready" => Some(Kind::Apply),
         "ack" => Some(Kind::Ack),
         _ => submit_reader(op, profile).map(|_| Kind::Submit),

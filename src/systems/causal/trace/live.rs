@@ -15,7 +15,7 @@ pub use super::call::Look;
 use super::call::{self, Call};
 use super::json::{self, hex};
 use super::node;
-pub use super::replica::{merged, started, stopped};
+pub use super::replica::{started, stopped, updated};
 
 /// What somebody asks a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -180,7 +180,7 @@ impl Nodes {
                 Ok(store) => host.start(store, incarnation),
                 Err(_) => Answer::Fails("invalid_checkpoint"),
             },
-            Call::Merge(_) => Answer::Fails(replica::UNSUPPORTED),
+            Call::Update(_) => Answer::Fails(replica::UNSUPPORTED),
             Call::Backup => {
                 host.backup = state.disk().clone();
                 Answer::Returns(Value::Null)

@@ -25,8 +25,8 @@ pub(super) fn call(replica: &mut Replica, call: Call) -> Answer {
             };
             node::answer(&replica.settings().group, &[Output::Submitted(result)])
         }
-        Call::Merge(wire) => match Update::from_bytes(&wire).and_then(|it| replica.apply(it)) {
-            Ok(commit) => merged(replica, commit.as_ref()),
+        Call::Update(wire) => match Update::from_bytes(&wire).and_then(|it| replica.apply(it)) {
+            Ok(commit) => updated(replica, commit.as_ref()),
             Err(_) => Answer::Fails("invalid_update"),
         },
         Call::Look(look) => look.answer_of(replica),
@@ -50,8 +50,8 @@ pub(super) fn restored(settings: &Arc<Settings>, checkpoint: &Bytes) -> Result<R
     Ok(Replica::new(Arc::clone(settings), store, 0))
 }
 
-/// Returns the result of `merge`.
-pub fn merged(replica: &Replica, commit: Option<&Commit>) -> Answer {
+/// Returns the result of `update`.
+pub fn updated(replica: &Replica, commit: Option<&Commit>) -> Answer {
     let (group, store) = (&replica.settings().group, replica.store());
     let delivered = commit.map_or(&[][..], |commit| &commit.delivered);
     Answer::Returns(json!({

@@ -187,9 +187,9 @@ impl Recorder {
                     self.add_submission(Arc::clone(message));
                 }
             }
-            Call::Merge(wire) => {
+            Call::Update(wire) => {
                 if let Ok(update) = Update::from_bytes(wire) {
-                    self.merged(before, replica, &update);
+                    self.updated(before, replica, &update);
                 }
             }
             Call::Crash {
@@ -200,7 +200,7 @@ impl Recorder {
         }
     }
 
-    fn merged(&mut self, before: &Before, replica: &Replica, update: &Update) {
+    fn updated(&mut self, before: &Before, replica: &Replica, update: &Update) {
         let (settings, store) = (replica.settings(), replica.store());
         let (node, line) = (self.history.node, self.history.last_line);
         // Either sign shows that an earlier log may have been lost with the directory.
