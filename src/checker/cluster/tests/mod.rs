@@ -13,6 +13,7 @@ use super::{
 use crate::checker::{Checkable, Claim, Fairness, Goal, Job, Limits, Verdict, check};
 use crate::readable;
 
+mod outages;
 mod register;
 
 type Toy = Cluster<Register>;

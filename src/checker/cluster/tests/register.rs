@@ -31,6 +31,10 @@ pub(super) struct Register {
     pub(super) forgets_to_write: bool,
     /// Whether lost disks come back from backups.
     pub(super) has_backups: bool,
+    /// Whether a call writes every number up to its value.
+    pub(super) counts_up: bool,
+    /// The value at which a node stops with a fatal error.
+    pub(super) fails_at: Option<u8>,
 }
 
 impl Register {
@@ -41,6 +45,8 @@ impl Register {
         plain: false,
         forgets_to_write: false,
         has_backups: false,
+        counts_up: false,
+        fails_at: None,
     };
 }
 
@@ -90,6 +96,8 @@ type Effects = Vec<Effect<Register>>;
 impl Register {
     fn set(&self, node: &mut Node, token: u32, value: u8, effects: &mut Effects) {
         if value > node.image.value {
+            let between = (node.image.value + 1..value).filter(|_| self.counts_up);
+            effects.extend(between.map(|value| Effect::Write(Record::Value(value))));
             node.image.value = value;
             if !self.forgets_to_write {
                 effects.push(Effect::Write(Record::Value(value)));
@@ -147,6 +155,10 @@ impl Protocol for Register {
 
     fn has_backups(&self) -> bool {
         self.has_backups
+    }
+
+    fn has_failed(&self, node: &Node) -> bool {
+        self.fails_at == Some(node.image.value)
     }
 
     fn disk<'a>(&self, machine: &'a Node) -> &'a Image {
