@@ -1,8 +1,11 @@
-//! Nodes whose directories are lost or set back: the part of causal that greets, on a cluster (6.8).
+//! The handshake of earlier releases (spec 6.8), under the assumptions that it needs. [`super::replicas`] shows that
+//! it fails without them.
 
 use std::sync::Arc;
 
-use concord_systems::causal::incarnation::{Greeting, Incarnations, Member, Save, Welcome};
+use concord_systems::causal::incarnation::{
+    Greeting, Incarnations, Member, Save, TakeOverError, Welcome,
+};
 use concord_systems::causal::{self, Disk, Input, Node, Output, Profile, Settings, State};
 use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
@@ -10,7 +13,7 @@ use serde_json::Value;
 
 use super::calls::framed::create;
 use super::protocol::{Call, Wire};
-use super::{group, text};
+use super::{calls, group, text};
 use crate::check::Check;
 use crate::checker::{Claim, Fairness, Stated, claims};
 use crate::cluster::{
@@ -27,7 +30,9 @@ type Effects = Vec<Effect<Lives>>;
 /// Members of a group that greet each other.
 #[derive(Clone, Debug)]
 pub(super) struct Lives {
-    settings: Vec<Arc<Settings>>,
+    pub(super) settings: Vec<Arc<Settings>>,
+    /// The number of starts in a row that one restart stands for.
+    pub(super) starts: u64,
     /// Whether nodes greet each other; else each takes its peers for ones of an older release.
     greets: bool,
     /// Whether all have met each other when the first lives begin.
@@ -38,8 +43,8 @@ pub(super) struct Lives {
 /// What a node keeps.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Kept {
-    image: Disk,
-    incarnations: Incarnations,
+    pub(super) image: Disk,
+    pub(super) incarnations: Incarnations,
 }
 
 /// A running node, with what its disk holds.
@@ -121,10 +126,8 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
         ..ClusterBounds::default()
     };
     let lives = Lives {
-        settings: group(Profile::Framed, replicas, 0).settings,
-        greets: true,
         acquainted: budget == Budget::Full,
-        fair: true,
+        ..Lives::new(group(Profile::Framed, replicas, 0).settings)
     };
     let cluster = Cluster::new(lives, bounds, |cluster| claims(properties(cluster)));
     Check::declared(cluster).documented(properties)
@@ -142,8 +145,9 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     vec![
         Claim::always("convergence", convergence)
             .stated(
-                "Nodes that greeted all others and have equal clocks have equal sets, though a node lost its \
-                 directory or runs on an older copy of it.",
+                "Under the handshake of earlier releases, nodes that greeted all others and have equal clocks \
+                 have equal sets. Assumes one lost directory, which is empty or a copy from before a start, and \
+                 that all members have met if there are more than two.",
             )
             .witness("took_over"),
         Claim::leads_to(
@@ -153,8 +157,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             fairness,
         )
         .stated(
-            "What a node acknowledges after it lost its directory reaches every other, and it gets back \
-             what they hold.",
+            "Every message acknowledged by a directory that was not lost reaches all nodes. Has the \
+             assumptions of `convergence`, and assumes that no member dies.",
         )
         .witness("resubmitted"),
         Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| state.ghost().took_over)
@@ -185,13 +189,9 @@ pub(super) fn variants() -> Vec<VariantOf<Cluster>> {
 }
 
 fn convergence(_: &Cluster, state: &GlobalState) -> bool {
-    let members = state.machines().map(|(_, machine)| &machine.member);
-    let has_met_all = |member: &&Member| {
-        let settings = member.state().settings();
-        let mut peers = settings.group.peers(settings.me);
-        !member.is_behind() && peers.all(|peer| !member.must_greet(peer))
-    };
-    let welcomed: Vec<&Member> = members.filter(has_met_all).collect();
+    let machines = state.machines().map(|(_, machine)| machine);
+    let welcomed = machines.filter(|machine| machine.has_met_all());
+    let welcomed: Vec<&Member> = welcomed.map(|machine| &machine.member).collect();
     welcomed.windows(2).all(|two| {
         let [one, other] = [two[0], two[1]].map(|member| member.state().record());
         one.clock != other.clock || one.payload == other.payload
@@ -201,11 +201,13 @@ fn convergence(_: &Cluster, state: &GlobalState) -> bool {
 fn acknowledged_is_everywhere(cluster: &Cluster, state: &GlobalState) -> bool {
     cluster.all_running(state)
         && state.machines().all(|(_, machine)| {
-            let sets = machine.member.state().record().payload.user(&"u".into());
+            let payload = &machine.member.state().record().payload;
             state.ghost().acknowledged.iter().all(|token| {
                 let (client, index) = call_of(*token);
                 let mailbox = text::mailbox_of(&cluster.bounds.clients[client].calls[index]);
-                sets.is_some_and(|sets| mailbox.is_some_and(|name| sets.is_visible(name)))
+                mailbox.is_some_and(|(user, name)| {
+                    payload.user(user).is_some_and(|it| it.is_visible(name))
+                })
             })
         })
 }
@@ -221,7 +223,80 @@ fn present(member: &Member) -> u64 {
     *own.last().expect("a running node has begun a life")
 }
 
+impl Running {
+    /// Returns whether every peer has welcomed this incarnation.
+    pub(super) fn has_met_all(&self) -> bool {
+        let settings = self.member.state().settings();
+        let mut peers = settings.group.peers(settings.me);
+        !self.member.is_behind() && peers.all(|peer| !self.member.must_greet(peer))
+    }
+}
+
 impl Lives {
+    pub(super) const fn new(settings: Vec<Arc<Settings>>) -> Self {
+        Self {
+            settings,
+            starts: 1,
+            greets: true,
+            acquainted: false,
+            fair: true,
+        }
+    }
+
+    /// Takes a step. An error stops a real node.
+    pub(super) fn try_step(
+        &self,
+        running: &mut Running,
+        event: Event<Self>,
+        effects: &mut Effects,
+    ) -> Result<(), TakeOverError> {
+        match event {
+            Event::Call { token, call } => {
+                let input = match call {
+                    Call::Submit(request) => Input::Submit(request),
+                    Call::Stranger(wire) => Input::Receive { wire: wire.0 },
+                };
+                let answer = self.drive(running, input, effects);
+                let reply = matches!(answer, Output::Submitted(Ok(_)));
+                effects.push(Effect::Reply { token, reply });
+            }
+            Event::Deliver { from, message } => self.deliver(running, from, message, effects)?,
+            Event::Tick(Tick::Greet(peer)) => {
+                let greeting = running.member.greeting(peer).to_bytes();
+                let message = Packet::Greeting(Wire(greeting));
+                let to = peer.index();
+                effects.push(Effect::Send { to, message });
+            }
+            Event::Tick(Tick::Flush(peer)) => {
+                let answer = self.drive(running, Input::Flush { peer }, effects);
+                let Output::Flushed(Ok(flushed)) = answer else {
+                    return Ok(());
+                };
+                let (from, to) = match self.greets {
+                    true => {
+                        let met = &running.member.incarnations().met;
+                        (present(&running.member), met[peer.index()])
+                    }
+                    false => (0, 0),
+                };
+                if let Some(wire) = flushed.wire.into_iter().next() {
+                    let message = Packet::Transfer {
+                        from,
+                        to,
+                        upto: flushed.upto,
+                        wire: Wire(wire),
+                    };
+                    let to = peer.index();
+                    effects.push(Effect::Send { to, message });
+                }
+            }
+            Event::Close | Event::Answered { .. } | Event::Published { .. } => {
+                unreachable!("nothing is closed, asked or published")
+            }
+        }
+        Ok(())
+    }
+
     /// Steps the core and carries out what it asks for.
     fn drive(&self, running: &mut Running, input: Input, effects: &mut Effects) -> Output {
         let mut outputs = Vec::new();
@@ -256,17 +331,20 @@ impl Lives {
         }
     }
 
-    fn deliver(&self, running: &mut Running, from: usize, packet: Packet, effects: &mut Effects) {
+    fn deliver(
+        &self,
+        running: &mut Running,
+        from: usize,
+        packet: Packet,
+        effects: &mut Effects,
+    ) -> Result<(), TakeOverError> {
         let peer = Node(from as u16);
         let present = present(&running.member);
         let is_open = |to: u64| to == 0 || to == present;
         match packet {
             Packet::Greeting(Wire(wire)) => {
                 let greeting = Greeting::from_bytes(&wire).expect("a member wrote it");
-                let (welcome, saves) = running
-                    .member
-                    .greeted(&greeting)
-                    .expect("it is of the group");
+                let (welcome, saves) = running.member.greeted(&greeting)?;
                 self.save(running, saves, effects);
                 let to = *greeting.incarnations.last().expect("it began");
                 let wire = Wire(welcome.to_bytes());
@@ -275,12 +353,8 @@ impl Lives {
             }
             Packet::Welcome { to, wire } if is_open(to) => {
                 let welcome = Welcome::from_bytes(&wire.0).expect("a member wrote it");
-                let saves = running.member.welcomed(peer, Some(&welcome));
-                self.save(
-                    running,
-                    saves.expect("it hands over what it holds"),
-                    effects,
-                );
+                let saves = running.member.welcomed(peer, Some(&welcome))?;
+                self.save(running, saves, effects);
             }
             Packet::Transfer {
                 from: speaker,
@@ -293,7 +367,7 @@ impl Lives {
                 if !is_open(to) || !is_heard {
                     let message = Packet::Closed { to: speaker };
                     effects.push(Effect::Send { to: from, message });
-                    return;
+                    return Ok(());
                 }
                 let answer = self.drive(running, Input::Receive { wire: wire.0 }, effects);
                 if let Output::Received(Ok(_)) = answer {
@@ -308,6 +382,7 @@ impl Lives {
             Packet::Closed { to } if is_open(to) => running.member.disconnected(peer),
             Packet::Welcome { .. } | Packet::Stored { .. } | Packet::Closed { .. } => {}
         }
+        Ok(())
     }
 }
 
@@ -337,7 +412,11 @@ impl Protocol for Lives {
         let recovered = State::recover(settings, kept.image.clone(), &mut outputs);
         let (state, _) = recovered.expect("a node reads what it wrote");
         let incarnation = incarnation(node, life);
-        let incarnations = kept.incarnations.clone();
+        let mut incarnations = kept.incarnations.clone();
+        for earlier in (1..self.starts).filter(|_| life > 0) {
+            let member = Member::new(state.clone(), incarnations, incarnation + 1000 * earlier);
+            incarnations = member.incarnations().clone();
+        }
         let mut running = Running {
             member: Member::new(state, incarnations, incarnation),
             kept: kept.clone(),
@@ -386,50 +465,12 @@ impl Protocol for Lives {
     }
 
     fn step(&self, running: &mut Running, event: Event<Self>, effects: &mut Effects) {
-        match event {
-            Event::Call { token, call } => {
-                let input = match call {
-                    Call::Submit(request) => Input::Submit(request),
-                    Call::Stranger(wire) => Input::Receive { wire: wire.0 },
-                };
-                let answer = self.drive(running, input, effects);
-                let reply = matches!(answer, Output::Submitted(Ok(_)));
-                effects.push(Effect::Reply { token, reply });
-            }
-            Event::Deliver { from, message } => self.deliver(running, from, message, effects),
-            Event::Tick(Tick::Greet(peer)) => {
-                let greeting = running.member.greeting(peer).to_bytes();
-                let message = Packet::Greeting(Wire(greeting));
-                let to = peer.index();
-                effects.push(Effect::Send { to, message });
-            }
-            Event::Tick(Tick::Flush(peer)) => {
-                let answer = self.drive(running, Input::Flush { peer }, effects);
-                let Output::Flushed(Ok(flushed)) = answer else {
-                    return;
-                };
-                let (from, to) = match self.greets {
-                    true => {
-                        let met = &running.member.incarnations().met;
-                        (present(&running.member), met[peer.index()])
-                    }
-                    false => (0, 0),
-                };
-                if let Some(wire) = flushed.wire.into_iter().next() {
-                    let message = Packet::Transfer {
-                        from,
-                        to,
-                        upto: flushed.upto,
-                        wire: Wire(wire),
-                    };
-                    let to = peer.index();
-                    effects.push(Effect::Send { to, message });
-                }
-            }
-            Event::Close | Event::Answered { .. } | Event::Published { .. } => {
-                unreachable!("nothing is closed, asked or published")
-            }
-        }
+        let stepped = self.try_step(running, event, effects);
+        stepped.expect("the handshake succeeds under the assumptions of this model");
+    }
+
+    fn repeated_call(&self, call: &Call, round: usize) -> Call {
+        calls::repeated(call, round)
     }
 
     fn ticks(&self, running: &Running) -> Vec<Tick> {

@@ -11,6 +11,7 @@ pub mod oracle;
 mod properties;
 mod protocol;
 mod records;
+mod replicas;
 mod scenarios;
 mod text;
 mod wire;
@@ -63,7 +64,10 @@ fn models() -> Vec<Box<dyn Subject>> {
         lockstep::model::<wire::Wire>(),
         crdt::model(),
     ];
-    let models = models.into_iter().chain(scenarios::models());
+    let models = models
+        .into_iter()
+        .chain(scenarios::models())
+        .chain(replicas::models());
     models.map(Into::into).collect()
 }
 

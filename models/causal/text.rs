@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use concord_systems::causal::incarnation::{Greeting, Holdings, Welcome};
 use concord_systems::causal::{
-    FramedRequest, Node, Operation, Request, Settings, TextRequest, framed,
+    FramedRequest, Name, Node, Operation, Request, Settings, TextRequest, framed,
 };
 
 use crate::cluster::letter;
@@ -78,10 +78,12 @@ fn held(text: &mut String, holdings: Option<&Holdings>) {
     }
 }
 
-/// The mailbox that a call is about, if any.
-pub(super) fn mailbox_of(call: &Call) -> Option<&str> {
+/// Returns the user and mailbox that a call creates.
+pub(super) fn mailbox_of(call: &Call) -> Option<(&Name, &Name)> {
     match call {
-        Call::Submit(Request::Framed(FramedRequest::Create { mailbox, .. })) => Some(mailbox),
+        Call::Submit(Request::Framed(FramedRequest::Create { user, mailbox, .. })) => {
+            Some((user, mailbox))
+        }
         _ => None,
     }
 }

@@ -1,0 +1,151 @@
+//! The replica that nodes run, under backups, lost disks, death and one-way links (spec 6.9).
+//!
+//! The variant `handshake` runs the earlier design (spec 6.8) under the same bounds.
+
+mod properties;
+mod protocol;
+
+use concord_systems::causal::Profile;
+
+use super::calls::framed::{create, delete};
+use super::incarnations::Lives;
+use super::{Call, group};
+use crate::check::{Check, Named, model_with};
+use crate::checker::claims;
+use crate::cluster::{self, ClientProgram, ClusterBounds, Faults, Timers};
+use crate::registry::{Budget, VariantOf};
+use properties::properties;
+use protocol::{Design, Replicas};
+
+type Cluster = cluster::Cluster<Replicas>;
+
+pub(super) fn models() -> [Named; 4] {
+    let with_losses = |statement| {
+        vec![
+            handshake(&["convergence"], statement),
+            VariantOf::mutant(
+                "reused_incarnation",
+                &["convergence", "causal_exactly_once"],
+                "Every start uses the same incarnation, so an outdated disk reuses an identifier.",
+                |cluster: &mut Cluster| cluster.protocol.design = Design::ReusedIncarnation,
+            ),
+            unfair(),
+        ]
+    };
+    let backup_variants = with_losses(
+        "The handshake misses a backup of a running node: its peer confirms the next message and drops it.",
+    );
+    let loss_variants =
+        with_losses("A peer that never met the lost directory accepts reused sequence numbers.");
+    let relay_variant = handshake(
+        &["delivered_reaches_all"],
+        "Only its sender transfers a message, so it never reaches a member that the sender cannot reach.",
+    );
+    let restart_variant = handshake(
+        &["no_false_alarm"],
+        "A node remembers 64 incarnations, so a peer that met none of them takes its directory for lost.",
+    );
+    [
+        model_with("causal/backups", backups, backup_variants),
+        model_with("causal/lost_disks", lost_disks, loss_variants),
+        model_with("causal/relay", relay, vec![relay_variant, unfair()]),
+        model_with("causal/restarts", restarts, vec![restart_variant, unfair()]),
+    ]
+}
+
+fn handshake(violates: &'static [&'static str], statement: &'static str) -> VariantOf<Cluster> {
+    let make = |cluster: &mut Cluster| cluster.protocol.design = Design::Handshake;
+    VariantOf::mutant("handshake", violates, statement, make)
+}
+
+fn unfair() -> VariantOf<Cluster> {
+    VariantOf::mutant(
+        "unfair",
+        &["delivered_reaches_all"],
+        "The scheduler is unfair: a node may never contact one of its peers.",
+        |cluster: &mut Cluster| cluster.protocol.fair = false,
+    )
+}
+
+/// A backup taken at any instant is restored. The full budget adds an element again that a peer removes.
+fn backups(budget: Budget) -> Check<Cluster> {
+    let (first, second) = match budget {
+        Budget::Quick => (vec![create("A", "1"), create("B", "2")], vec![]),
+        Budget::Full => (
+            vec![create("A", "1"), create("B", "2"), create("A", "1")],
+            vec![delete("A")],
+        ),
+    };
+    checked(cluster(2, &[&first, &second], 1, 1).with_backups(1))
+}
+
+/// Disks are lost in a group whose members need not have met. The full budget has two losses and three writers.
+fn lost_disks(budget: Budget) -> Check<Cluster> {
+    let (a, b, c) = (
+        [create("A", "1"), create("B", "2")],
+        [delete("A")],
+        [create("A", "1")],
+    );
+    let mut cluster = match budget {
+        Budget::Quick => cluster(3, &[&a], 1, 1),
+        Budget::Full => cluster(3, &[&a, &b, &c], 2, 2),
+    };
+    cluster.protocol.dialers = 1;
+    checked(cluster.with_restarts(1))
+}
+
+/// A member dies. The full budget also has a one-way link, and a message that depends on the dead member's.
+fn relay(budget: Budget) -> Check<Cluster> {
+    let (first, second) = ([create("A", "1")], [create("B", "2")]);
+    checked(match budget {
+        Budget::Quick => cluster(3, &[&first], 1, 0).with_deaths(1),
+        Budget::Full => (cluster(3, &[&first, &second], 1, 0).with_deaths(1)).with_one_way_links(1),
+    })
+}
+
+/// Each restart stands for 65 in a row. Exchanges overlap, and their messages may be lost or duplicated.
+fn restarts(budget: Budget) -> Check<Cluster> {
+    let (first, second) = ([create("A", "1"), create("B", "2")], [delete("A")]);
+    let mut cluster = match budget {
+        Budget::Quick => cluster(2, &[&first], 1, 0),
+        Budget::Full => {
+            let mut cluster = cluster(2, &[&first, &second], 2, 0);
+            cluster.bounds.timers = Timers::AfterOwnDelivery;
+            (
+                cluster.bounds.faults.losses,
+                cluster.bounds.faults.duplicates,
+            ) = (1, 1);
+            cluster
+        }
+    };
+    cluster.protocol.handshake.starts = 65;
+    checked(cluster)
+}
+
+fn cluster(replicas: usize, programs: &[&[Call]], crashes: u8, data_losses: u8) -> Cluster {
+    let programs: Vec<_> = programs.iter().copied().enumerate().collect();
+    let bounds = ClusterBounds {
+        replicas,
+        started: true,
+        timers: Timers::AfterDelivery,
+        clients: ClientProgram::of(&programs),
+        faults: Faults {
+            crashes,
+            data_losses,
+            ..Faults::default()
+        },
+        ..ClusterBounds::default()
+    };
+    let protocol = Replicas {
+        handshake: Lives::new(group(Profile::Framed, replicas, 0).settings),
+        design: Design::Replica,
+        dialers: replicas,
+        syncs_heads: replicas > 2,
+        fair: true,
+    };
+    Cluster::new(protocol, bounds, |cluster| claims(properties(cluster)))
+}
+
+fn checked(cluster: Cluster) -> Check<Cluster> {
+    Check::declared(cluster).documented(properties)
+}

@@ -1,0 +1,189 @@
+//! Properties of a group of replicas.
+
+use std::collections::BTreeSet;
+
+use concord_systems::causal::FramedRequest;
+use concord_systems::causal::replica::Store;
+
+use super::Cluster;
+use super::protocol::{Core, Disk, Replicas, Running, Submitted, request};
+use crate::checker::{Claim, Fairness, Stated};
+use crate::cluster::{self, Protocol as _, call_of};
+
+type State = cluster::State<Replicas>;
+
+pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
+    let fairness = match cluster.protocol.fair {
+        true => Fairness {
+            weak: &["start"],
+            strong: &["contact", "deliver"],
+        },
+        false => Fairness::default(),
+    };
+    let reaches_all = Claim::leads_to("delivered_reaches_all", Cluster::clients_done, agree, fairness).stated(
+        "Eventually all live nodes have the same messages, including every acknowledged one whose disk was not \
+         lost. Assumes that two-way links connect the live nodes, directly or through others.",
+    );
+    if cluster.bounds.faults.data_losses > 0 {
+        vec![
+            Claim::always("convergence", convergence)
+                .stated("Running nodes with equal heads have equal sets, whichever disks were lost or restored.")
+                .witness("fork_merged"),
+            Claim::always("causal_exactly_once", causal_exactly_once)
+                .stated(
+                    "A node's messages are causally closed, and its clock and sets result from each of them once.",
+                )
+                .witness("fork_merged"),
+            reaches_all.witness("fork_merged"),
+            Claim::sometimes("fork_merged", |cluster: &Cluster, state: &State| {
+                stores(cluster, state).all(|store| !store.is_linear())
+            })
+            .stated("Every node has delivered two messages with the same sender and sequence number."),
+        ]
+    } else if cluster.protocol.handshake.starts > 1 {
+        vec![
+            Claim::always("no_false_alarm", no_false_alarm)
+                .stated("No node takes its directory for lost or restored when it is intact.")
+                .witness("wrote_after_restart"),
+            reaches_all.witness("wrote_after_restart"),
+            Claim::sometimes("wrote_after_restart", |_: &Cluster, state: &State| {
+                let mut messages = state.ghost().messages.iter();
+                messages.any(|it| it.id.incarnation > 1 && !it.past.is_empty())
+            })
+            .stated("A restarted node submits a message that follows an earlier one."),
+        ]
+    } else {
+        vec![
+            reaches_all.witness("sender_died"),
+            Claim::sometimes("sender_died", sender_died)
+                .stated("A dead member's message has reached one live node and not the other."),
+        ]
+    }
+}
+
+fn stores<'a>(cluster: &'a Cluster, state: &'a State) -> impl Iterator<Item = &'a Store> {
+    cluster.images(state).filter_map(|disk| match disk {
+        Disk::Replica(store) => Some(&**store),
+        Disk::Handshake(_) => None,
+    })
+}
+
+fn request_of(cluster: &Cluster, token: u32) -> Option<&FramedRequest> {
+    let (client, index) = call_of(token);
+    request(&cluster.bounds.clients[client].calls[index])
+}
+
+fn has_same_sets(one: &Disk, other: &Disk) -> bool {
+    match (one, other) {
+        (Disk::Replica(one), Disk::Replica(other)) => one.sets() == other.sets(),
+        _ => one.mailboxes() == other.mailboxes(),
+    }
+}
+
+fn has_same_heads(one: &Disk, other: &Disk) -> bool {
+    match (one, other) {
+        (Disk::Replica(one), Disk::Replica(other)) => one.heads() == other.heads(),
+        _ => one.clock() == other.clock(),
+    }
+}
+
+/// The earlier design claims nothing for a restarted node until every peer has welcomed it.
+fn convergence(cluster: &Cluster, state: &State) -> bool {
+    let is_settled = |(node, running): &(usize, &Running)| match &running.core {
+        Core::Replica(_) => true,
+        Core::Handshake(member) => state.hosts[*node].lives == 1 || member.has_met_all(),
+    };
+    let settled = state.machines().filter(is_settled).map(|(_, it)| it);
+    let disks: Vec<&Disk> = settled.map(|it| cluster.protocol.disk(it)).collect();
+    let mut pairs = disks
+        .iter()
+        .flat_map(|one| disks.iter().map(move |other| (one, other)));
+    pairs.all(|(one, other)| !has_same_heads(one, other) || has_same_sets(one, other))
+}
+
+/// Compares each store with an OR-set that is computed from the calls and their recorded causal order.
+fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
+    stores(cluster, state).all(|store| {
+        let messages = state.ghost().messages.iter();
+        let delivered: Vec<&Submitted> = messages.filter(|it| store.contains(it.id)).collect();
+        let is_delivered = |call: &u32| delivered.iter().any(|it| it.call == *call);
+        let expected = delivered.iter().filter_map(|add| {
+            let FramedRequest::Create { user, mailbox, .. } = request_of(cluster, add.call)? else {
+                return None;
+            };
+            let removal = FramedRequest::Delete {
+                user: user.clone(),
+                mailbox: mailbox.clone(),
+            };
+            let mut later = delivered.iter().filter(|it| it.past.contains(&add.call));
+            let is_removed = later.any(|it| request_of(cluster, it.call) == Some(&removal));
+            (!is_removed).then_some((user, mailbox, add.id))
+        });
+        let mut actual = BTreeSet::new();
+        for (user, set) in store.sets().iter() {
+            for (pair, dots) in set.iter() {
+                actual.extend(dots.keys().map(|id| (user, &pair.value, *id)));
+            }
+        }
+        delivered.iter().all(|it| it.past.iter().all(is_delivered))
+            && store.clock().entries().iter().sum::<u64>() == delivered.len() as u64
+            && actual == expected.collect()
+    })
+}
+
+fn agree(cluster: &Cluster, state: &State) -> bool {
+    if !is_connected(cluster, state) {
+        return true;
+    }
+    let disks: Vec<&Disk> = cluster.images(state).collect();
+    let history = state.ghost();
+    let has_call = |disk: &Disk, token: &u32| match (disk, request_of(cluster, *token)) {
+        (Disk::Replica(store), _) => {
+            let mut messages = history.messages.iter();
+            messages.any(|it| it.call == *token && store.contains(it.id))
+        }
+        (_, Some(FramedRequest::Create { user, mailbox, .. })) => {
+            disk.mailboxes().contains(&(user, mailbox))
+        }
+        _ => true,
+    };
+    cluster.all_running(state)
+        && disks.iter().all(|disk| {
+            has_same_heads(disk, disks[0])
+                && has_same_sets(disk, disks[0])
+                && history.acknowledged.iter().all(|it| has_call(disk, it))
+        })
+}
+
+/// Returns whether two-way links connect all live nodes.
+fn is_connected(cluster: &Cluster, state: &State) -> bool {
+    let live = (0..cluster.bounds.replicas).filter(|node| !cluster.is_dead(state, *node));
+    let mut apart: Vec<usize> = live.collect();
+    let mut open = Vec::from_iter(apart.pop());
+    while let Some(node) = open.pop() {
+        let is_linked = |other: &mut usize| {
+            !cluster.is_cut(state, node, *other) && !cluster.is_cut(state, *other, node)
+        };
+        open.extend(apart.extract_if(.., is_linked));
+    }
+    apart.is_empty()
+}
+
+fn no_false_alarm(_: &Cluster, state: &State) -> bool {
+    state.machines().all(|(_, running)| match &running.core {
+        Core::Replica(replica) => {
+            let (settings, store) = (replica.settings(), replica.store());
+            let mut heads = settings.group.nodes().flat_map(|peer| store.heads_of(peer));
+            heads.all(|head| head.member != settings.me || store.contains(*head))
+        }
+        Core::Handshake(_) => !state.ghost().has_taken_over,
+    })
+}
+
+fn sender_died(cluster: &Cluster, state: &State) -> bool {
+    let mut messages = state.ghost().messages.iter();
+    messages.any(|message| {
+        let holders = stores(cluster, state).filter(|store| store.contains(message.id));
+        cluster.is_dead(state, message.id.member.index()) && holders.count() == 1
+    })
+}

@@ -1,0 +1,503 @@
+//! Drives a replica, or a member of the earlier design, on a cluster.
+
+use std::sync::Arc;
+
+use concord_systems::causal::replica::{Commit, MessageId, Replica, Store, Update};
+use concord_systems::causal::{Clock, FramedRequest, Node, Request, Settings};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::causal::incarnations::{self, Lives};
+use crate::causal::{Call, Wire, calls, text};
+use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
+
+type Effects = Vec<Effect<Replicas>>;
+
+#[derive(Debug)]
+pub(super) struct Replicas {
+    pub(super) design: Design,
+    /// The protocol of [`Design::Handshake`], which also holds the settings.
+    pub(super) handshake: Lives,
+    /// The number of nodes that dial their peers. The others only reply.
+    pub(super) dialers: usize,
+    /// Whether writes that only record a peer's heads are synced too. Nodes do not sync them.
+    pub(super) syncs_heads: bool,
+    pub(super) fair: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Design {
+    Replica,
+    ReusedIncarnation,
+    Handshake,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) struct Running {
+    pub(super) core: Core,
+    /// The result of replaying the node's writes.
+    disk: Disk,
+    pub(super) has_failed: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) enum Core {
+    Replica(Box<Replica>),
+    Handshake(Box<incarnations::Running>),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) enum Disk {
+    Replica(Box<Store>),
+    Handshake(Box<incarnations::Kept>),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub(super) enum Write {
+    /// A journal entry of `node`. `submitted` only informs the history.
+    Update {
+        node: Node,
+        wire: Wire,
+        submitted: Option<MessageId>,
+    },
+    Handshake(incarnations::Write),
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Packet {
+    Update(Wire),
+    Handshake(incarnations::Packet),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Tick {
+    Offer(Node),
+    /// An attempt to connect fails.
+    Retry,
+    Handshake(incarnations::Tick),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
+pub(super) struct History {
+    /// Every message that a replica submitted, by call.
+    pub(super) messages: Vec<Submitted>,
+    /// The calls that were acknowledged by a disk that has not been lost since.
+    pub(super) acknowledged: Vec<u32>,
+    /// Whether a member of the earlier design replaced its state by its peers'.
+    pub(super) has_taken_over: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+pub(super) struct Submitted {
+    pub(super) call: u32,
+    pub(super) id: MessageId,
+    /// The calls whose messages the sender had delivered.
+    pub(super) past: Vec<u32>,
+}
+
+impl Disk {
+    pub(super) fn clock(&self) -> &Clock {
+        match self {
+            Self::Replica(store) => store.clock(),
+            Self::Handshake(kept) => &kept.image.record.clock,
+        }
+    }
+
+    /// Returns the user and name of each visible mailbox.
+    pub(super) fn mailboxes(&self) -> Vec<(&str, &str)> {
+        let mut mailboxes = Vec::new();
+        match self {
+            Self::Replica(store) => {
+                for (user, set) in store.sets().iter() {
+                    mailboxes.extend(set.values().map(|name| (user.as_str(), name.as_str())));
+                }
+            }
+            Self::Handshake(kept) => {
+                for (user, sets) in kept.image.record.payload.users() {
+                    let names = sets.structure.values();
+                    mailboxes.extend(names.map(|name| (user.as_str(), name.as_str())));
+                }
+            }
+        }
+        mailboxes
+    }
+}
+
+/// Returns the request of a call. These models have no other calls.
+pub(super) const fn request(call: &Call) -> Option<&FramedRequest> {
+    match call {
+        Call::Submit(Request::Framed(request)) => Some(request),
+        _ => None,
+    }
+}
+
+fn id_text(id: MessageId) -> String {
+    format!("{}{}@{}", text::name(id.member), id.seq, id.incarnation)
+}
+
+impl Replicas {
+    fn settings(&self, node: usize) -> &Arc<Settings> {
+        &self.handshake.settings[node]
+    }
+
+    fn step_replica(&self, replica: &mut Replica, event: Event<Self>, effects: &mut Effects) {
+        let node = replica.settings().me;
+        let mut write = |commit: Commit, submitted| {
+            let wire = Wire(commit.update.to_bytes());
+            effects.push(Effect::Write(Write::Update {
+                node,
+                wire,
+                submitted,
+            }));
+            effects.extend((commit.needs_sync || self.syncs_heads).then_some(Effect::Sync));
+        };
+        let send = |to, update: Update| Effect::Send {
+            to,
+            message: Packet::Update(Wire(update.to_bytes())),
+        };
+        let last = match event {
+            Event::Call { token, call } => {
+                let commit = request(&call).and_then(|it| replica.submit(it).ok());
+                let reply = commit.is_some();
+                if let Some((_, commit)) = commit {
+                    let origin = (node, replica.incarnation());
+                    let mut heads = replica.store().heads().iter().copied();
+                    write(
+                        commit,
+                        heads.find(|it| (it.member, it.incarnation) == origin),
+                    );
+                }
+                Some(Effect::Reply { token, reply })
+            }
+            Event::Deliver {
+                from,
+                message: Packet::Update(wire),
+            } => {
+                // A node answers an invalid update with a refusal, which changes nothing.
+                let received = Update::from_bytes(&wire.0).and_then(|it| replica.receive(it));
+                let (commit, answer) = received.unwrap_or_default();
+                commit.into_iter().for_each(|it| write(it, None));
+                answer.map(|answer| send(from, answer))
+            }
+            Event::Tick(Tick::Offer(peer)) => Some(send(peer.index(), replica.offer(peer))),
+            _ => None,
+        };
+        effects.extend(last);
+    }
+
+    /// Returns whether the member can go on.
+    fn step_handshake(
+        &self,
+        member: &mut incarnations::Running,
+        event: Event<Self>,
+        effects: &mut Effects,
+    ) -> bool {
+        let event = match event {
+            Event::Call { token, call } => Event::Call { token, call },
+            Event::Deliver {
+                from,
+                message: Packet::Handshake(message),
+            } => Event::Deliver { from, message },
+            Event::Tick(Tick::Handshake(tick)) => Event::Tick(tick),
+            _ => return true,
+        };
+        let mut inner = Vec::new();
+        let result = self.handshake.try_step(member, event, &mut inner);
+        effects.extend(inner.into_iter().map(lift));
+        result.is_ok()
+    }
+
+    fn replay(&self, disk: &mut Disk, effects: &[Effect<Self>]) {
+        for effect in effects {
+            if let Effect::Write(write) = effect {
+                self.apply(disk, write);
+            }
+        }
+    }
+}
+
+fn lift(effect: Effect<Lives>) -> Effect<Replicas> {
+    match effect {
+        Effect::Write(write) => Effect::Write(Write::Handshake(write)),
+        Effect::Sync => Effect::Sync,
+        Effect::Send { to, message } => Effect::Send {
+            to,
+            message: Packet::Handshake(message),
+        },
+        Effect::Broadcast(message) => Effect::Broadcast(Packet::Handshake(message)),
+        Effect::Reply { token, reply } => Effect::Reply { token, reply },
+    }
+}
+
+impl Protocol for Replicas {
+    type Machine = Running;
+    type Disk = Disk;
+    type Write = Write;
+    type Message = Packet;
+    type Call = Call;
+    type Reply = bool;
+    type Query = ();
+    type Answer = ();
+    type Tick = Tick;
+    type Ghost = History;
+
+    fn blank(&self, node: usize) -> Disk {
+        match self.design {
+            Design::Handshake => Disk::Handshake(self.handshake.blank(node).into()),
+            _ => Disk::Replica(Store::new(self.settings(node)).into()),
+        }
+    }
+
+    fn start(&self, node: usize, life: u8, disk: &Disk, effects: &mut Effects) -> Running {
+        let core = match disk {
+            Disk::Replica(store) => {
+                let settings = self.settings(node);
+                let checkpoint = store.to_bytes(settings).into();
+                let store = Store::from_bytes(settings, &checkpoint);
+                let store = store.expect("a store reads its own checkpoint");
+                let incarnation = match self.design {
+                    Design::ReusedIncarnation => 1,
+                    _ => 1 + u64::from(life) * self.handshake.starts,
+                };
+                Core::Replica(Replica::new(Arc::clone(settings), store, incarnation).into())
+            }
+            Disk::Handshake(kept) => {
+                let mut inner = Vec::new();
+                let member = self.handshake.start(node, life, kept, &mut inner);
+                effects.extend(inner.into_iter().map(lift));
+                Core::Handshake(member.into())
+            }
+        };
+        let mut disk = disk.clone();
+        self.replay(&mut disk, effects);
+        Running {
+            core,
+            disk,
+            has_failed: false,
+        }
+    }
+
+    fn disk<'a>(&self, running: &'a Running) -> &'a Disk {
+        &running.disk
+    }
+
+    fn apply(&self, disk: &mut Disk, write: &Write) {
+        match (disk, write) {
+            (Disk::Replica(store), Write::Update { node, wire, .. }) => {
+                let update = Update::from_bytes(&wire.0);
+                let applied = update.and_then(|it| store.apply(self.settings(node.index()), &it));
+                applied.expect("a store accepts its own journal");
+            }
+            (Disk::Handshake(kept), Write::Handshake(write)) => self.handshake.apply(kept, write),
+            _ => unreachable!("all nodes of a cluster have one design"),
+        }
+    }
+
+    fn step(&self, running: &mut Running, event: Event<Self>, effects: &mut Effects) {
+        match &mut running.core {
+            Core::Replica(replica) => self.step_replica(replica, event, effects),
+            Core::Handshake(member) => {
+                running.has_failed = !self.step_handshake(member, event, effects)
+            }
+        }
+        self.replay(&mut running.disk, effects);
+        if let (Core::Replica(replica), Disk::Replica(store)) = (&running.core, &running.disk) {
+            assert_eq!(replica.store(), &**store, "the journal rebuilds the store");
+        }
+    }
+
+    fn has_failed(&self, running: &Running) -> bool {
+        running.has_failed
+    }
+
+    fn repeated_call(&self, call: &Call, round: usize) -> Call {
+        calls::repeated(call, round)
+    }
+
+    fn ticks(&self, running: &Running) -> Vec<Tick> {
+        let mut ticks = vec![Tick::Retry];
+        match &running.core {
+            Core::Replica(replica) => {
+                let Settings { group, me, .. } = replica.settings();
+                let peers = group.peers(*me).filter(|_| me.index() < self.dialers);
+                ticks.extend(peers.map(Tick::Offer));
+            }
+            Core::Handshake(member) => {
+                ticks.extend(
+                    self.handshake
+                        .ticks(member)
+                        .into_iter()
+                        .map(Tick::Handshake),
+                );
+            }
+        }
+        ticks
+    }
+
+    fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {
+        if let Cause::DataLoss = seen.cause {
+            // Each client has the number of its node.
+            (history.acknowledged).retain(|token| crate::cluster::call_of(*token).0 != seen.node);
+        }
+        history.has_taken_over |= seen.effects.iter().any(|effect| {
+            matches!(
+                effect,
+                Effect::Write(Write::Handshake(incarnations::Write::Disk(_)))
+            )
+        });
+        let (Cause::Event(Event::Call { token, .. }), Some(before)) = (seen.cause, seen.before)
+        else {
+            return;
+        };
+        for effect in seen.effects {
+            match (effect, &before.disk) {
+                (Effect::Reply { reply: true, .. }, _) => history.acknowledged.push(*token),
+                (
+                    Effect::Write(Write::Update {
+                        submitted: Some(id),
+                        ..
+                    }),
+                    Disk::Replica(store),
+                ) => {
+                    let past = history.messages.iter().filter(|it| store.contains(it.id));
+                    history.messages.push(Submitted {
+                        call: *token,
+                        id: *id,
+                        past: past.map(|it| it.call).collect(),
+                    });
+                }
+                _ => {}
+            }
+        }
+        history.acknowledged.sort_unstable();
+        history.messages.sort_unstable();
+    }
+
+    fn claims_note_reads(&self) -> bool {
+        true
+    }
+
+    fn write_name(&self, _: &Write) -> &'static str {
+        "crash_write"
+    }
+
+    fn call_name(&self, _: &Call) -> &'static str {
+        "submit"
+    }
+
+    fn tick_name(&self, tick: &Tick) -> &'static str {
+        match tick {
+            Tick::Retry => "retry",
+            _ => "contact",
+        }
+    }
+
+    fn crash_points(&self) -> Vec<&'static str> {
+        vec!["crash_write"]
+    }
+
+    fn tick_names(&self) -> Vec<&'static str> {
+        vec!["contact", "retry"]
+    }
+
+    fn has_queries(&self) -> bool {
+        false
+    }
+
+    fn has_publications(&self) -> bool {
+        false
+    }
+
+    fn bounds(&self) -> Vec<(&'static str, Value)> {
+        vec![
+            ("dialers", self.dialers.into()),
+            ("starts_per_restart", self.handshake.starts.into()),
+            ("syncs_heads", self.syncs_heads.into()),
+        ]
+    }
+
+    fn call_text(&self, call: &Call) -> String {
+        text::call(call)
+    }
+
+    fn tick_text(&self, tick: &Tick) -> String {
+        match tick {
+            Tick::Offer(peer) => format!("offer to {}", text::name(*peer)),
+            Tick::Retry => "fail to connect".to_owned(),
+            Tick::Handshake(tick) => self.handshake.tick_text(tick),
+        }
+    }
+
+    fn message_text(&self, packet: &Packet) -> String {
+        let update = match packet {
+            Packet::Update(wire) => Update::from_bytes(&wire.0),
+            Packet::Handshake(packet) => return self.handshake.message_text(packet),
+        };
+        update.map_or_else(
+            |error| error.to_string(),
+            |update| {
+                let kind = if update.is_request() {
+                    "request"
+                } else {
+                    "reply"
+                };
+                let messages = update.messages().iter();
+                let messages = messages.flat_map(|it| self.settings(0).message_of(it));
+                let parts = messages.map(|it| format!(" {}{}", text::name(it.sender), it.seq()));
+                let snapshot = if update.has_snapshot() {
+                    " snapshot"
+                } else {
+                    ""
+                };
+                format!("{kind}{}{snapshot}", parts.collect::<String>())
+            },
+        )
+    }
+
+    fn readable_disk(&self, disk: &Disk) -> Value {
+        let mailboxes = disk
+            .mailboxes()
+            .into_iter()
+            .map(|(user, name)| format!("{user}/{name}"));
+        let mut parts = vec![
+            ("clock".to_owned(), list(disk.clock().entries())),
+            ("mailboxes".to_owned(), list(mailboxes)),
+        ];
+        let mut add = |name: &str, value| parts.push((name.to_owned(), value));
+        match disk {
+            Disk::Replica(store) => {
+                add("heads", list(store.heads().iter().copied().map(id_text)));
+                add("waiting", list(store.waiting().map(id_text)));
+                for peer in self.settings(0).group.nodes() {
+                    let heads = store.heads_of(peer).iter().copied().map(id_text);
+                    add(&format!("heads of {}", text::name(peer)), list(heads));
+                }
+            }
+            Disk::Handshake(kept) => {
+                add("incarnation", json!(kept.incarnations.own.last()));
+                add("met", list(&kept.incarnations.met));
+                add("acked", list(kept.image.record.cursors.entries()));
+                add("waiting", kept.image.receive_log.len().into());
+            }
+        }
+        parts
+            .into_iter()
+            .filter(|(_, value)| value != "[]")
+            .collect()
+    }
+
+    fn readable_memory(&self, running: &Running) -> Value {
+        match &running.core {
+            Core::Replica(replica) => json!({"incarnation": replica.incarnation()}),
+            Core::Handshake(member) => json!({"welcomed by all": member.has_met_all()}),
+        }
+    }
+}
+
+/// Formats a list as one value, so that a change shows it whole.
+fn list(items: impl IntoIterator<Item: ToString>) -> Value {
+    let items: Vec<String> = items.into_iter().map(|it| it.to_string()).collect();
+    format!("[{}]", items.join(" ")).into()
+}
