@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
 
 use rand::{RngExt, SeedableRng};
@@ -108,6 +108,70 @@ impl Drop for Proxy {
         if TcpStream::connect(self.address).is_ok() {
             let joined = self.acceptor.take().map(JoinHandle::join);
             assert!(thread::panicking() || !matches!(joined, Some(Err(_))));
+        }
+    }
+}
+
+/// A fixed address that forwards to a changing target, so that nodes can listen on any free port.
+pub struct Link {
+    proxy: Proxy,
+    route: Arc<Mutex<Route>>,
+}
+
+#[derive(Default)]
+struct Route {
+    target: Option<SocketAddr>,
+    clients: Vec<Weak<TcpStream>>,
+}
+
+impl Default for Link {
+    /// Returns a link without a target.
+    fn default() -> Self {
+        let route = Arc::new(Mutex::new(Route::default()));
+        let shared = Arc::clone(&route);
+        let proxy = Proxy::new(move |client| {
+            let client = Arc::new(client);
+            let mut route = shared.lock().expect("not poisoned");
+            let Some(target) = route.target else {
+                return Ok(());
+            };
+            // Under the lock, because another process may get the port once the target has changed.
+            let server = TcpStream::connect(target)?;
+            route.clients.push(Arc::downgrade(&client));
+            drop(route);
+            let forward = |mut from: &TcpStream, mut to: &TcpStream| {
+                // The nodes see any error as a closed connection.
+                let _ = to.set_nodelay(true);
+                let _ = io::copy(&mut from, &mut to);
+                let _ = to.shutdown(Shutdown::Both);
+            };
+            thread::scope(|scope| {
+                scope.spawn(|| forward(&client, &server));
+                forward(&server, &client);
+            });
+            Ok(())
+        });
+        Self { proxy, route }
+    }
+}
+
+impl Link {
+    pub fn address(&self) -> SocketAddr {
+        self.proxy.address()
+    }
+
+    /// Sets the target of new connections. Without a target, they are closed at once.
+    pub fn set_target(&self, target: Option<SocketAddr>) {
+        self.route.lock().expect("not poisoned").target = target;
+    }
+
+    /// Sets the target and closes all open connections.
+    pub fn reset(&self, target: Option<SocketAddr>) {
+        let mut route = self.route.lock().expect("not poisoned");
+        route.target = target;
+        for client in route.clients.drain(..).filter_map(|weak| weak.upgrade()) {
+            // This fails only if the connection is already closed.
+            let _ = client.shutdown(Shutdown::Both);
         }
     }
 }

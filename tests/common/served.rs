@@ -1,12 +1,12 @@
 //! Nodes as processes: the command that ships, spoken to line by line.
 
 use std::fs::{self, File};
-use std::io::{BufReader, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::PathBuf;
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::thread::{self, sleep};
+use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -23,16 +23,31 @@ pub struct Node {
     input: Option<ChildStdin>,
     lines: Receiver<String>,
     complaints: PathBuf,
+    /// Copies standard error to `complaints`, if the process does not write that file itself.
+    copier: Option<JoinHandle<io::Result<u64>>>,
 }
 
 impl Node {
     /// Runs `concord` with the arguments of `command`; what it complains about is appended to a file.
-    pub fn start(name: &'static str, mut command: Command, complaints: PathBuf) -> Self {
-        let stderr = File::options().create(true).append(true).open(&complaints);
+    pub fn start(name: &'static str, command: Command, complaints: PathBuf) -> Self {
+        let stderr = append_to(&complaints);
+        Self::spawn(name, command, stderr.into(), complaints)
+    }
+
+    /// Like [`Node::start`], but standard error passes through a pipe, which a file size limit does not affect.
+    pub fn start_piped(name: &'static str, command: Command, complaints: PathBuf) -> Self {
+        let mut file = append_to(&complaints);
+        let mut node = Self::spawn(name, command, Stdio::piped(), complaints);
+        let mut stderr = node.child.stderr.take().expect("it is piped");
+        node.copier = Some(thread::spawn(move || io::copy(&mut stderr, &mut file)));
+        node
+    }
+
+    fn spawn(name: &'static str, mut command: Command, stderr: Stdio, complaints: PathBuf) -> Self {
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(stderr.expect("a file in a new folder"));
+            .stderr(stderr);
         let mut child = command.spawn().expect("the command starts");
         let mut output = BufReader::new(child.stdout.take().expect("it is piped"));
         let (sender, lines) = channel();
@@ -50,6 +65,7 @@ impl Node {
             child,
             lines,
             complaints,
+            copier: None,
         }
     }
 
@@ -79,14 +95,23 @@ impl Node {
         self.say(&json!({"op": op, "args": args}).to_string());
     }
 
+    /// Like [`Node::tell`], but returns an error if the process has exited.
+    pub fn try_tell(&mut self, op: &str, args: &Value) -> io::Result<()> {
+        self.try_say(&json!({"op": op, "args": args}).to_string())
+    }
+
     /// Writes a line to its input.
     pub fn say(&mut self, line: &str) {
+        let told = self.try_say(line);
+        told.unwrap_or_else(|error| panic!("{}: {error}: {}", self.name, self.complaints()));
+    }
+
+    fn try_say(&mut self, line: &str) -> io::Result<()> {
         let input = self
             .input
             .as_mut()
             .expect("it is open until the node is closed");
-        let told = input.write_all(format!("{line}\n").as_bytes());
-        told.unwrap_or_else(|error| panic!("{}: {error}: {}", self.name, self.complaints()));
+        input.write_all(format!("{line}\n").as_bytes())
     }
 
     /// The next line that it says.
@@ -94,16 +119,24 @@ impl Node {
         serde_json::from_str(&self.hear_line()).expect("every line is JSON")
     }
 
+    /// Like [`Node::hear`], but returns `None` if the process has exited.
+    pub fn try_hear(&mut self) -> Option<Value> {
+        Some(serde_json::from_str(&self.try_hear_line()?).expect("every line is JSON"))
+    }
+
     /// The next line that it says, as text without its end.
     pub fn hear_line(&mut self) -> String {
+        let line = self.try_hear_line();
+        line.unwrap_or_else(|| panic!("{} is gone: {}", self.name, self.complaints()))
+    }
+
+    fn try_hear_line(&mut self) -> Option<String> {
         match self.lines.recv_timeout(PATIENCE) {
-            Ok(line) => line.trim_end().to_owned(),
+            Ok(line) => Some(line.trim_end().to_owned()),
             Err(RecvTimeoutError::Timeout) => {
                 panic!("{} is silent: {}", self.name, self.complaints())
             }
-            Err(RecvTimeoutError::Disconnected) => {
-                panic!("{} is gone: {}", self.name, self.complaints())
-            }
+            Err(RecvTimeoutError::Disconnected) => None,
         }
     }
 
@@ -146,6 +179,14 @@ impl Node {
     /// Runs `run` while the process is frozen, as it is for a snapshot of its volume.
     #[cfg(unix)]
     pub fn freeze(&self, run: impl FnOnce()) {
+        self.pause();
+        run();
+        self.send("-CONT");
+    }
+
+    /// Sends SIGSTOP, and waits until every thread has stopped or exited.
+    #[cfg(unix)]
+    pub fn pause(&self) {
         self.send("-STOP");
         until(|| {
             let threads = fs::read_dir(format!("/proc/{}/task", self.id()))
@@ -155,15 +196,14 @@ impl Node {
             let mut states =
                 threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
             states
-                .find(|state| !state.contains(") T "))
+                .find(|state| !state.contains(") T ") && !state.contains(") Z "))
                 .map_or(Ok(()), Err)
         });
-        run();
-        self.send("-CONT");
     }
 
+    /// Sends a signal, as `kill` names it.
     #[cfg(unix)]
-    fn send(&self, signal: &str) {
+    pub fn send(&self, signal: &str) {
         let sent = Command::new("kill")
             .args([signal, &self.id().to_string()])
             .status();
@@ -180,17 +220,33 @@ impl Node {
         self.ended_with(0);
     }
 
-    fn ended_with(&mut self, expected: i32) -> String {
-        let code = until(|| {
+    /// Returns whether the process has exited. If so, it must not be sent a signal any more.
+    pub fn has_exited(&mut self) -> bool {
+        self.child.try_wait().expect("it is ours").is_some()
+    }
+
+    /// Waits until the process has exited and its standard error is in the file.
+    pub fn wait(&mut self) -> ExitStatus {
+        let status = until(|| {
             let ended = self.child.try_wait().expect("it is ours");
             ended.ok_or_else(|| format!("{} is still running", self.name))
         });
+        if let Some(copier) = self.copier.take() {
+            let copied = copier.join().expect("copying does not panic");
+            copied.expect("the file can be written");
+        }
+        status
+    }
+
+    fn ended_with(&mut self, expected: i32) -> String {
+        let code = self.wait();
         let complaints = self.complaints();
         assert_eq!(code.code(), Some(expected), "{}: {complaints}", self.name);
         complaints
     }
 
-    fn complaints(&self) -> String {
+    /// Returns the contents of the file for standard error.
+    pub fn complaints(&self) -> String {
         fs::read_to_string(&self.complaints).unwrap_or_default()
     }
 }
@@ -201,6 +257,11 @@ impl Drop for Node {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+fn append_to(path: &Path) -> File {
+    let file = File::options().create(true).append(true).open(path);
+    file.expect("a file in a new folder")
 }
 
 /// The metrics of a node that said where it serves them, when it was ready.

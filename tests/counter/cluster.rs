@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::env;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, BufReader};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::io::BufReader;
+use std::net::SocketAddr;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use common::proxy::Link;
 use common::served::{Node, until};
 use common::{seed, soak};
 use concord::systems::counter::trace::replay;
@@ -32,65 +32,6 @@ fn trace(name: &str) -> String {
     format!("{name}.jsonl")
 }
 
-/// The way from one node to another, which can be cut.
-#[derive(Clone)]
-struct Link(Arc<Mutex<State>>);
-
-struct State {
-    /// Where the other node listens now; none while the link is cut.
-    to: Option<SocketAddr>,
-    open: Vec<TcpStream>,
-}
-
-impl Link {
-    /// A link, and where it is entered.
-    fn new() -> (Self, SocketAddr) {
-        let entry = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = entry.local_addr().unwrap();
-        let state = State {
-            to: None,
-            open: Vec::new(),
-        };
-        let link = Self(Arc::new(Mutex::new(state)));
-        let passing = link.clone();
-        // It ends with the process.
-        thread::spawn(move || {
-            for socket in entry.incoming().flatten() {
-                // Whoever cannot be passed on is let go.
-                let _ = passing.pass(&socket);
-            }
-        });
-        (link, address)
-    }
-
-    fn pass(&self, near: &TcpStream) -> io::Result<()> {
-        let mut state = self.0.lock().unwrap();
-        let Some(to) = state.to else {
-            return near.shutdown(Shutdown::Both);
-        };
-        let far = TcpStream::connect(to)?;
-        for (from, to) in [(near, &far), (&far, near)] {
-            state.open.push(from.try_clone()?);
-            let (mut from, mut to) = (from.try_clone()?, to.try_clone()?);
-            thread::spawn(move || {
-                let _ = io::copy(&mut from, &mut to);
-                let _ = to.shutdown(Shutdown::Both);
-            });
-        }
-        Ok(())
-    }
-
-    /// Leads to another address, or nowhere. What is on its way is lost.
-    fn lead(&self, to: Option<SocketAddr>) {
-        let mut state = self.0.lock().unwrap();
-        state.to = to;
-        for socket in state.open.drain(..) {
-            // One that has ended already cannot be shut down.
-            let _ = socket.shutdown(Shutdown::Both);
-        }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Fault {
     Kill,
@@ -105,8 +46,8 @@ struct Cluster {
     rng: ChaCha8Rng,
     previous: Option<OsString>,
     folder: TempDir,
-    /// By the numbers of sender and receiver, with their entries.
-    links: BTreeMap<(usize, usize), (Link, SocketAddr)>,
+    /// By the numbers of sender and receiver.
+    links: BTreeMap<(usize, usize), Link>,
     nodes: Vec<Node>,
     listening: Vec<SocketAddr>,
     /// Increments of each key that were answered, and those that a kill left without an answer.
@@ -122,7 +63,7 @@ impl Cluster {
             rng: ChaCha8Rng::seed_from_u64(seed),
             previous: env::var_os("CONCORD_PREVIOUS"),
             folder: TempDir::new().unwrap(),
-            links: pairs.map(|pair| (pair, Link::new())).collect(),
+            links: pairs.map(|pair| (pair, Link::default())).collect(),
             nodes: Vec::new(),
             listening: Vec::new(),
             answered: vec![0; keys],
@@ -147,11 +88,11 @@ impl Cluster {
         if node != 1 {
             command.arg("--resume");
         }
-        for ((from, to), (_, entry)) in &self.links {
+        for ((from, to), link) in &self.links {
             // Only the links to `b` are certain, so the others are often one-sided or missing.
             let is_certain = *to == 1 || (self.previous.is_some() && (*from == 0 || *to == 0));
             if *from == node && (is_certain || self.rng.random_ratio(1, 3)) {
-                command.args(["--peer", &format!("{}={entry}", NAMES[*to])]);
+                command.args(["--peer", &format!("{}={}", NAMES[*to], link.address())]);
             }
         }
         let complaints = self.folder.path().join(format!("{name}.err"));
@@ -162,9 +103,9 @@ impl Cluster {
 
     /// Leads all links to and from a node where they should.
     fn join(&self, node: usize) {
-        for ((from, to), (link, _)) in &self.links {
+        for ((from, to), link) in &self.links {
             if *from == node || *to == node {
-                link.lead(self.listening.get(*to).copied());
+                link.reset(self.listening.get(*to).copied());
             }
         }
     }
@@ -172,7 +113,7 @@ impl Cluster {
     fn cut(&self, node: usize) {
         let of_node = |pair: &(usize, usize)| pair.0 == node || pair.1 == node;
         let links = self.links.iter().filter(|(pair, _)| of_node(pair));
-        links.for_each(|(_, (link, _))| link.lead(None));
+        links.for_each(|(_, link)| link.reset(None));
     }
 
     fn increment(&mut self, node: usize, keys: &[usize]) {
