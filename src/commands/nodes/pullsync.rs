@@ -200,6 +200,10 @@ fn tell(event: &Event<'_>, owns_process: bool) {
             "note: chunks of {peer:?} are left out, for their stamps are of no batch of this node; start it with \
              their --batch, too"
         ),
+        Event::Cloned { peer, alias } => eprintln!(
+            "warning: two running nodes have the overlay {peer:?}; pulling from both, and listing one as {alias:?}. \
+             Give each node its own overlay"
+        ),
         Event::Failed(error) => {
             eprintln!("error: {error}");
             if owns_process {

@@ -57,6 +57,37 @@ fn a_store_that_was_lost_or_set_back_and_filled_again_reaches_its_peer() {
 }
 
 #[test]
+fn a_node_pulls_from_a_peer_and_its_clone_and_warns() {
+    let home = Home::new();
+    pull(&home, 1, 6, 6);
+    fs::copy(home.store("source"), home.store("clone")).expect("the node has ended");
+    let (mut source, listen) = home.source();
+    let mut clone = home.start("clone", SOURCE, &[]);
+    let ready = clone.ready();
+    let clone_listen = ready["listen"].as_str().expect("an address");
+    let peers = ["--peer", &listen, "--peer", clone_listen];
+    let mut puller = home.start("puller", PULLER, &peers);
+    puller.ready();
+    // Both assign the same ids to different chunks.
+    generate(&mut source, 6, 2);
+    generate(&mut clone, 6, 3);
+    holds(&mut puller, 18);
+    let warning = format!("warning: two running nodes have the overlay {SOURCE:?}");
+    until(|| {
+        let stderr = puller.complaints();
+        stderr.contains(&warning).then_some(()).ok_or(stderr)
+    });
+    clone.close();
+    generate(&mut source, 6, 4);
+    holds(&mut puller, 24);
+    until(|| {
+        let peers = puller.ask("status", &json!({}))["peers"].take();
+        let has_no_alias = peers[0]["overlay"] == json!(SOURCE) && peers[1].is_null();
+        has_no_alias.then_some(()).ok_or_else(|| peers.to_string())
+    });
+}
+
+#[test]
 fn chunks_that_were_left_out_for_their_batch_come_once_it_is_accepted() {
     let home = Home::new();
     let (mut source, listen) = home.source();

@@ -1,14 +1,20 @@
 //! Connections: those that come in, those that are kept to peers, and what runs on them.
 
+use std::future::pending;
 use std::sync::Arc;
 
+use concord_systems::pullsync::Protocol;
+use concord_systems::pullsync::wire::{Kind, Message, Reader, frame};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::select;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::topology::Incarnation;
 use super::{Event, Shared, streams};
 use crate::net::tls::Peer;
-use crate::pullsync::transport::{Connection, Side, TransportError, connect};
+use crate::pullsync::transport::{Connection, Opener, Side, TransportError, connect, receive};
 
 /// Accepts connections until the node stops, whatever fails meanwhile.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
@@ -100,17 +106,49 @@ async fn establish(
 async fn serve(shared: &Arc<Shared>, mut connection: Connection) -> Result<(), TransportError> {
     let peer = connection.peer();
     (shared.tell)(Event::Connected { peer });
-    let number = shared.connected(peer, connection.opener().clone());
-    let ended = loop {
-        match shared.stop.run_until_cancelled(connection.accept()).await {
-            Some(Ok(stream)) => {
-                tokio::spawn(streams::accepted(Arc::clone(shared), peer, stream));
+    let number = shared.next_number();
+    let opener = connection.opener().clone();
+    // Streams are accepted meanwhile, because the peer identifies this node too.
+    let joining = async move {
+        let incarnation = loop {
+            match identify(&opener).await {
+                Some(incarnation) => break incarnation,
+                None => sleep(shared.limits.pause).await,
             }
-            Some(Err(error)) => break Err(error),
-            None => break Ok(()),
+        };
+        shared.connected(peer, incarnation, number, opener);
+        pending().await
+    };
+    let accepting = async {
+        loop {
+            match shared.stop.run_until_cancelled(connection.accept()).await {
+                Some(Ok(stream)) => {
+                    tokio::spawn(streams::accepted(Arc::clone(shared), peer, stream));
+                }
+                Some(Err(error)) => break Err(error),
+                None => break Ok(()),
+            }
         }
+    };
+    let ended = select! {
+        ended = accepting => ended,
+        never = joining => never,
     };
     shared.disconnected(peer, number);
     connection.close().await;
     ended
+}
+
+/// Asks the process at the other end of a connection for its latest epoch. Returns `None` if the stream fails.
+async fn identify(opener: &Opener) -> Option<Incarnation> {
+    let mut stream = opener.open(Protocol::Cursors).await.ok()?;
+    stream.write_all(&frame(&Message::Syn).ok()?).await.ok()?;
+    stream.flush().await.ok()?;
+    let answer = receive(&mut stream, &mut Reader::default(), Kind::Ack).await;
+    // The answer is valid even if the stream cannot be closed.
+    let _ = stream.shutdown().await;
+    match answer.ok()? {
+        Message::AckWithEpochs { epochs, .. } => Some(epochs.last().map(|epoch| epoch.id)),
+        _ => Some(None),
+    }
 }

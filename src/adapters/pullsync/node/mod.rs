@@ -151,6 +151,9 @@ pub enum Event<'a> {
     /// The chunk store failed while the node pulled: it can do nothing more. Whoever asks for something that
     /// fails so is told by the answer.
     Failed(&'a StoreError),
+    /// Two running processes have the overlay `peer`. The node pulls from both, and [`Status`] lists the one that
+    /// connected earlier as `alias`.
+    Cloned { peer: Address, alias: Address },
 }
 
 /// Why a node cannot be started, or was not stopped in order.
@@ -189,8 +192,8 @@ struct Shared {
     limits: Limits,
     /// Locked before the shell, never after.
     topology: Mutex<Topology>,
-    /// Number of the next stream.
-    streams: AtomicU64,
+    /// The number of the next stream or connection.
+    numbers: AtomicU64,
     tally: Mutex<Tally>,
     /// Peers of which chunks were left out for their stamps.
     rejected: Mutex<BTreeSet<Address>>,
@@ -270,7 +273,7 @@ impl Node {
             identity,
             limits,
             topology: Mutex::new(Topology::new(config.depth)),
-            streams: AtomicU64::new(0),
+            numbers: AtomicU64::new(0),
             tally: Mutex::default(),
             rejected: Mutex::default(),
             messages: Messages::default(),
@@ -376,9 +379,9 @@ impl Requests {
 }
 
 impl Shared {
-    /// The number of a new stream.
-    fn stream(&self) -> u64 {
-        self.streams.fetch_add(1, Ordering::Relaxed)
+    /// Returns an unused number for a stream or a connection.
+    fn next_number(&self) -> u64 {
+        self.numbers.fetch_add(1, Ordering::Relaxed)
     }
 
     fn tally(&self) -> MutexGuard<'_, Tally> {

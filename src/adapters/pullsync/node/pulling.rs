@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use concord_systems::pullsync::shell::{Driver, Event as Task};
+use concord_systems::pullsync::shell::{Driver, Event as Task, Routines};
 use concord_systems::pullsync::{
     Address, CursorsError, ExchangeError, Exchanged, Failure, Protocol, Purpose, Real, SealError,
     Storage, StoreError, WorkerState,
@@ -10,6 +10,7 @@ use concord_systems::pullsync::{
 use serde::Serialize;
 use tokio::time::{sleep, timeout};
 
+use super::topology::Incarnation;
 use super::{Event, Shared, streams};
 use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::transport::Stream;
@@ -56,6 +57,7 @@ pub struct Status {
 /// A peer that is pulled from.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Peer {
+    /// Its overlay, or the alias of [`Event::Cloned`].
     pub overlay: Address,
     /// Its cursors as they were fetched, if they were.
     pub cursors: Option<Vec<u64>>,
@@ -124,14 +126,7 @@ async fn open(shared: Arc<Shared>, peer: Address, purpose: Purpose) {
     let opening = timeout(patience, stream_to(&shared, peer, purpose.protocol()));
     let opened = shared.stop.run_until_cancelled(opening).await;
     let opened = opened.and_then(Result::ok).flatten();
-    // A random number for each, as 7 has it.
-    let Some((stream, ruid)) = opened.zip(getrandom::u32().ok()) else {
-        // A node that has ended needs not be told.
-        let _ = shared.shell.unopened(peer, purpose);
-        return;
-    };
-    let number = shared.stream();
-    let Ok(routines) = shared.shell.opened(peer, purpose, number, ruid) else {
+    let Some((stream, routines)) = shared.register(peer, purpose, opened) else {
         return;
     };
     let serving = streams::serve(&shared, routines, stream, Some(purpose));
@@ -141,11 +136,41 @@ async fn open(shared: Arc<Shared>, peer: Address, purpose: Purpose) {
     }
 }
 
-async fn stream_to(shared: &Shared, peer: Address, protocol: Protocol) -> Option<Stream> {
-    shared.opener(&peer)?.open(protocol).await.ok()
+async fn stream_to(
+    shared: &Shared,
+    peer: Address,
+    protocol: Protocol,
+) -> Option<(Incarnation, Stream)> {
+    let (incarnation, opener) = shared.opener(&peer)?;
+    Some((incarnation, opener.open(protocol).await.ok()?))
 }
 
 impl Shared {
+    /// Gives the core a stream that it asked for, or reports that none could be opened.
+    fn register(
+        &self,
+        peer: Address,
+        purpose: Purpose,
+        opened: Option<(Incarnation, Stream)>,
+    ) -> Option<(Stream, Routines<Real, ChunkStore>)> {
+        // The name may have passed to another process while the stream was opened. The lock keeps it from doing so now.
+        let topology = self.topology();
+        let opened = opened.filter(|(process, _)| topology.incarnation(&peer) == Some(*process));
+        // A random number for each, as 7 has it.
+        let Some(((_, stream), ruid)) = opened.zip(getrandom::u32().ok()) else {
+            // A node that has ended needs not be told.
+            let _ = self.shell.unopened(peer, purpose);
+            return None;
+        };
+        let routines = self.shell.opened(peer, purpose, self.next_number(), ruid);
+        drop(topology);
+        // The core pulls only from a peer that has sent its cursors.
+        if matches!(purpose, Purpose::Pull { .. }) {
+            self.report_clone(&peer);
+        }
+        Some((stream, routines.ok()?))
+    }
+
     fn exchanged(&self, exchanged: &Exchanged<Real>) {
         let mut tally = self.tally();
         tally.stored += exchanged.stored.len() as u64;

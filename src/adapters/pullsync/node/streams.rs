@@ -55,7 +55,7 @@ pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Str
     let Ok(protocol) = stream.protocol(limits.bounds.patience).await else {
         return;
     };
-    if let Ok(routines) = shared.shell.accepted(peer, shared.stream(), protocol) {
+    if let Ok(routines) = shared.shell.accepted(peer, shared.next_number(), protocol) {
         serve(&shared, routines, stream, None).await;
     }
 }

@@ -1,30 +1,57 @@
-//! Who is connected.
+//! The connected peers, and the names under which the core pulls from them.
+//!
+//! The core keeps one sequence of ids for each peer. Two processes with the same overlay, such as a node and its clone,
+//! assign the same ids to different chunks, so the core must see them as two peers (spec 9.6).
 
 use std::collections::BTreeMap;
 use std::sync::MutexGuard;
 
 use concord_systems::pullsync::chunk::proximity;
 use concord_systems::pullsync::{Address, Neighbour, Real};
+use sha2::{Digest as _, Sha256};
 
-use super::Shared;
+use super::{Event, Shared};
 use crate::pullsync::transport::Opener;
 use crate::threads::locked;
 
-/// The depth, and the connections to each peer, oldest first. A peer may have several: both sides may
-/// have dialled, and an old one may not have been found to be lost yet.
+/// The latest epoch of a peer's store, which identifies its process. `None` if the peer keeps no epochs.
+pub(super) type Incarnation = Option<u64>;
+
+/// The depth, and the connected processes.
 pub(super) struct Topology {
     depth: u8,
-    connections: BTreeMap<Address, Vec<(u64, Opener)>>,
-    /// Number of the next connection.
-    next: u64,
+    /// By the name under which the core knows them: see [`name`].
+    processes: BTreeMap<Address, Process>,
+}
+
+struct Process {
+    overlay: Address,
+    incarnation: Incarnation,
+    /// By number, oldest first, never empty. Both sides may have dialled, and the loss of an old connection may not
+    /// have been noticed yet.
+    connections: Vec<(u64, Opener)>,
+    /// Whether [`Event::Cloned`] was reported for it.
+    is_reported: bool,
+}
+
+/// Returns the core's name for a process of `overlay`. The process that connected last has rank 0 and keeps the overlay,
+/// so a restarted peer finds its interval sets while its old connections linger.
+fn name(overlay: Address, rank: u64) -> Address {
+    if rank == 0 {
+        return overlay;
+    }
+    let hash = Sha256::new().chain_update(overlay.0);
+    let mut alias: [u8; 32] = hash.chain_update(rank.to_be_bytes()).finalize().into();
+    // The first 32 bits determine the proximity order.
+    alias[..4].copy_from_slice(&overlay.0[..4]);
+    Address(alias)
 }
 
 impl Topology {
     pub(super) const fn new(depth: u8) -> Self {
         Self {
             depth,
-            connections: BTreeMap::new(),
-            next: 0,
+            processes: BTreeMap::new(),
         }
     }
 
@@ -32,44 +59,96 @@ impl Topology {
     pub(super) const fn depth(&self) -> u8 {
         self.depth
     }
+
+    /// Returns the process that the core currently knows by this name.
+    pub(super) fn incarnation(&self, peer: &Address) -> Option<Incarnation> {
+        Some(self.processes.get(peer)?.incarnation)
+    }
 }
 
 impl Shared {
-    /// Counts a connection, and gives its number.
-    pub(super) fn connected(&self, peer: Address, opener: Opener) -> u64 {
+    /// Adds a connection whose process is identified.
+    pub(super) fn connected(
+        &self,
+        overlay: Address,
+        incarnation: Incarnation,
+        number: u64,
+        opener: Opener,
+    ) {
         let mut topology = self.topology();
-        let number = topology.next;
-        topology.next += 1;
-        let of_peer = topology.connections.entry(peer).or_default();
-        of_peer.push((number, opener));
-        self.change(&topology);
-        number
+        let mut processes = topology.processes.values_mut();
+        if let Some(known) =
+            processes.find(|known| (known.overlay, known.incarnation) == (overlay, incarnation))
+        {
+            known.connections.push((number, opener));
+            return self.change(&topology);
+        }
+        let process = Process {
+            overlay,
+            incarnation,
+            connections: vec![(number, opener)],
+            is_reported: false,
+        };
+        self.rename(&mut topology, overlay, |all| all.insert(0, process));
     }
 
-    /// A connection is lost.
-    pub(super) fn disconnected(&self, peer: Address, number: u64) {
+    /// Removes a connection, whether or not its process was identified.
+    pub(super) fn disconnected(&self, overlay: Address, number: u64) {
         let mut topology = self.topology();
-        let Some(of_peer) = topology.connections.get_mut(&peer) else {
+        if !topology.processes.contains_key(&overlay) {
+            // Ends the handlers of the connection. A node that has ended need not be told.
+            let _ = self.shell.disconnected(overlay);
+        }
+        self.rename(&mut topology, overlay, |all| {
+            all.retain_mut(|process| {
+                process.connections.retain(|(other, _)| *other != number);
+                !process.connections.is_empty()
+            });
+        });
+    }
+
+    /// Edits the processes of an overlay, ordered by rank. The core drops all of them and fetches their cursors again,
+    /// because a name may now stand for another store.
+    fn rename(
+        &self,
+        topology: &mut Topology,
+        overlay: Address,
+        edit: impl FnOnce(&mut Vec<Process>),
+    ) {
+        let names = || (0..).map(|rank| name(overlay, rank));
+        let removed = names().map_while(|name| topology.processes.remove_entry(&name));
+        let (old_names, mut processes): (Vec<_>, Vec<_>) = removed.unzip();
+        for name in old_names {
+            // A node that has ended need not be told.
+            let _ = self.shell.disconnected(name);
+        }
+        self.change(topology);
+        edit(&mut processes);
+        topology.processes.extend(names().zip(processes));
+        self.change(topology);
+    }
+
+    /// Returns the process behind a name of the core, and its newest connection.
+    pub(super) fn opener(&self, peer: &Address) -> Option<(Incarnation, Opener)> {
+        let topology = self.topology();
+        let process = topology.processes.get(peer)?;
+        let (_, opener) = process.connections.last()?;
+        Some((process.incarnation, opener.clone()))
+    }
+
+    /// Reports a clone, once, if `peer` is an alias. Call it only after `peer` has answered under that name: a process
+    /// that has died also gets an alias if its successor connects before its connections time out.
+    pub(super) fn report_clone(&self, peer: &Address) {
+        let mut topology = self.topology();
+        let Some(process) = topology.processes.get_mut(peer) else {
             return;
         };
-        of_peer.retain(|(other, _)| *other != number);
-        let others = topology.connections.remove(&peer);
-        // A node that has ended needs not be told.
-        let _ = self.shell.disconnected(peer);
-        self.change(&topology);
-        // One that is left may be to a peer that was started again, on another store perhaps: its cursors are
-        // fetched anew.
-        if let Some(others) = others.filter(|others| !others.is_empty()) {
-            topology.connections.insert(peer, others);
-            self.change(&topology);
+        if process.overlay != *peer && !process.is_reported {
+            process.is_reported = true;
+            let (peer, alias) = (process.overlay, *peer);
+            drop(topology);
+            (self.tell)(Event::Cloned { peer, alias });
         }
-    }
-
-    /// Where to open streams to a peer: on its newest connection.
-    pub(super) fn opener(&self, peer: &Address) -> Option<Opener> {
-        let topology = self.topology();
-        let (_, opener) = topology.connections.get(peer)?.last()?;
-        Some(opener.clone())
     }
 
     pub(super) fn set_depth(&self, depth: u8) {
@@ -89,7 +168,7 @@ impl Shared {
             peer: *peer,
             order: proximity(&self.overlay, peer),
         };
-        let peers = topology.connections.keys().map(neighbour).collect();
+        let peers = topology.processes.keys().map(neighbour).collect();
         // A node that has ended needs not be told.
         let _ = self.shell.change(topology.depth, peers);
     }
