@@ -168,6 +168,10 @@ impl<S: System> Cluster<S> {
                 self.hosts[CLONE].member = of;
                 self.hosts[CLONE].exits = 0;
                 self.clone_link = dialed_by.map(|from| (from, of));
+                if let Some(link) = self.clone_link {
+                    // A connection to the original would keep the member from dialing the clone.
+                    self.links[&link].reset(None);
+                }
             }
         }
         self.route();
@@ -242,13 +246,14 @@ impl<S: System> Cluster<S> {
         let status = process.node.wait();
         if signal != "-KILL" && !status.success() {
             check_error_exit(status, &process.node.complaints()).map_err(blame(host))?;
+            self.check_may_refuse(host)?;
         }
         self.collect(host, writes);
         self.hosts[host].process = None;
         Ok(())
     }
 
-    /// Stops a process and deletes its store. Every other process shuts down gracefully.
+    /// Stops a process, by SIGKILL and SIGTERM in turn, and deletes its store.
     fn discard_store(&mut self, host: usize) -> Outcome {
         let signal = ["-KILL", "-TERM"][self.hosts[host].starts % 2];
         self.stop(host, signal, 0)?;
@@ -296,14 +301,20 @@ impl<S: System> Cluster<S> {
         check_error_exit(status, &stderr).map_err(blame(host))
     }
 
+    /// Checks that a node has a reason to refuse: some store was lost, restored or cloned.
+    fn check_may_refuse(&self, host: usize) -> Outcome {
+        use Fault::{Clone, LostDisk, LostDisks, Restore};
+        let reasons = BTreeSet::from([Clone, LostDisk, LostDisks, Restore]);
+        match self.injected.is_disjoint(&reasons) {
+            true => Err(format!("host {host} failed although all stores are intact")),
+            false => Ok(()),
+        }
+    }
+
     /// Restarts a process that failed without provocation, as a supervisor would, unless it failed at its last start too.
     fn handle_exit(&mut self, host: usize) -> Outcome {
-        use Fault::{Clone, LostDisk, LostDisks, Restore};
         self.reap(host)?;
-        let excuses = BTreeSet::from([Clone, LostDisk, LostDisks, Restore]);
-        if self.injected.is_disjoint(&excuses) {
-            return Err(format!("host {host} exited although all stores are intact"));
-        }
+        self.check_may_refuse(host)?;
         self.hosts[host].exits += 1;
         match self.hosts[host].exits {
             1 => self.start(host),

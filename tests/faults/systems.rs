@@ -118,8 +118,9 @@ impl System for Counter {
         for key in 0..sent.div_ceil(self.digits) {
             let mut value = number(&ask(node, "read", &json!({"key": format!("/K/{key}")}))?);
             for id in key * self.digits..(key + 1) * self.digits {
-                if value % 4 > 0 {
-                    view.counts.insert(id, value % 4);
+                let count = value % 4;
+                if count > 0 {
+                    view.counts.insert(id, count);
                 }
                 value /= 4;
             }
