@@ -115,15 +115,23 @@ pub struct Faults {
 
 impl<P: Protocol> ClusterBounds<P> {
     /// The numbers that can be changed by name. More calls repeat those of each client in turn.
-    pub(super) fn changeable<'a>(&'a mut self, protocol: &'a P) -> Vec<(&'static str, Bound<'a>)> {
+    pub(super) fn changeable<'a>(
+        &'a mut self,
+        protocol: &'a P,
+        are_identical: bool,
+    ) -> Vec<(&'static str, Bound<'a>)> {
         let least = self
             .clients
             .iter()
             .fold(1, |least, client| least.max(client.node as u64 + 1));
         let clients = &mut self.clients;
+        let repeat = move |call: &P::Call, round| match are_identical {
+            true => call.clone(),
+            false => protocol.repeated_call(call, round),
+        };
         let mut changeable = vec![(
             "calls",
-            Bound::by(|calls| set_calls(protocol, clients, calls)),
+            Bound::by(move |calls| set_calls(clients, calls, repeat)),
         )];
         let faults = &mut self.faults;
         changeable.extend([
@@ -163,9 +171,9 @@ impl<P: Protocol> ClusterBounds<P> {
 
 /// Gives clients so many calls together: they take turns, and each begins its own anew after the last.
 fn set_calls<P: Protocol>(
-    protocol: &P,
     clients: &mut [ClientProgram<P>],
     calls: u64,
+    repeat: impl Fn(&P::Call, usize) -> P::Call,
 ) -> Result<(), String> {
     let programs: Vec<Vec<P::Call>> = clients.iter().map(|client| client.calls.clone()).collect();
     let busy: Vec<usize> = (0..clients.len())
@@ -189,7 +197,7 @@ fn set_calls<P: Protocol>(
         let at = shortest.expect("somebody calls");
         let (calls, program) = (&mut clients[at].calls, &programs[at]);
         let (round, next) = (calls.len() / program.len(), calls.len() % program.len());
-        calls.push(protocol.repeated_call(&program[next], round));
+        calls.push(repeat(&program[next], round));
         made += 1;
     }
     Ok(())

@@ -71,6 +71,8 @@ pub struct Cluster<P: Protocol> {
     /// The nodes that the search takes for interchangeable.
     listeners: Vec<u8>,
     outages: Outages,
+    /// Nonzero if added calls repeat earlier ones unchanged, as in files of earlier releases.
+    identical_calls: u8,
 }
 
 impl<P: Protocol> Cluster<P> {
@@ -100,6 +102,7 @@ impl<P: Protocol> Cluster<P> {
             crash_points,
             listeners: Vec::new(),
             outages: Outages::default(),
+            identical_calls: 0,
         }
     }
 }
@@ -228,7 +231,10 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
-        let mut changeable = self.bounds.changeable(&self.protocol);
+        let mut changeable = self
+            .bounds
+            .changeable(&self.protocol, self.identical_calls > 0);
+        changeable.push(("identical_calls", Bound::number(&mut self.identical_calls)));
         changeable
             .extend((self.outages.named()).map(|(name, budget)| (name, Bound::number(budget))));
         changeable
@@ -244,9 +250,19 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn snapshot_bounds(&self) -> Option<Restore<Self>> {
-        let saved = (self.bounds.clone(), self.listeners.clone(), self.outages);
+        let saved = (
+            self.bounds.clone(),
+            self.listeners.clone(),
+            self.outages,
+            self.identical_calls,
+        );
         Some(Box::new(move |cluster| {
-            (cluster.bounds, cluster.listeners, cluster.outages) = saved.clone()
+            (
+                cluster.bounds,
+                cluster.listeners,
+                cluster.outages,
+                cluster.identical_calls,
+            ) = saved.clone()
         }))
     }
 

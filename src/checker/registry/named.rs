@@ -301,7 +301,14 @@ impl Named {
                     .properties
                     .iter()
                     .all(|known| known.name != NO_DEADLOCK);
-            let changes = differences(&source.configured(&settings)).into_iter();
+            let changes = differences(&source.configured(&settings));
+            // Clusters without the bound `backups` are from releases whose added calls were identical.
+            let is_earlier = found.bounds.contains_key("failed_publications")
+                && !found.bounds.contains_key("backups");
+            if is_earlier && changes.contains_key("calls") {
+                settings.bounds.push(("identical_calls".to_owned(), 1));
+            }
+            let changes = changes.into_iter();
             let changes = changes.filter_map(|(name, to)| Some((name, to.as_u64()?)));
             settings.bounds.extend(changes);
             let configured = source.configured(&settings);
