@@ -8,6 +8,9 @@
 //! Source: `docs/spec/causal.md`, whose sections are cited by number. Models: `causal/text`,
 //! `causal/framed`.
 //!
+//! [`State`] is the reference for these sections. Nodes run [`replica::Replica`], which also survives lost and
+//! restored disks and dead members (6.9).
+//!
 //! The core works on the bytes that travel and that stand in the logs, since the spec's crash points
 //! are counted in bytes: models run the codecs, too. Nodes are places in their group.
 
@@ -54,5 +57,5 @@ pub use strategy::{Dependencies, Duplicates, Strategies};
 /// Names of nodes, users, mailboxes, values and tags. Short ones are held in place.
 pub type Name = smol_str::SmolStr;
 
-/// Bytes of a send log beyond which a node acks its messages itself, and owes its state instead (11.5).
+/// The maximum bytes of messages that a node keeps for its peers. A peer that lacks more gets the whole state.
 pub const BACKLOG: usize = 64 << 20;

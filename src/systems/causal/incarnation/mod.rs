@@ -1,9 +1,8 @@
 //! Which of its lives a node is in, so that one whose directory was lost or set back is not taken for the one
 //! that its peers knew (6.8).
 //!
-//! Claim: a node transfers nothing to a peer that knows a later life of it. It takes over what its peers
-//! hold first, and submits again what it acknowledged meanwhile. Assumed: incarnations are drawn at random,
-//! and of a node that was set back some peer that met its latest life is reached before those that did not.
+//! This is the handshake of release ce9eec1. It misses a copy of a running node, and a loss that is first heard by a
+//! peer that never met the lost directory. Nodes run [`Replica`](super::replica::Replica) instead.
 
 mod member;
 mod wire;

@@ -281,7 +281,7 @@ impl Store {
         self.snapshot.history.counts()
     }
 
-    /// Returns the messages that no other message of their member's later incarnations follows. Stores with equal
+    /// Returns the latest messages of each member: one, unless its incarnations have forked. Stores with equal
     /// heads have delivered the same messages.
     pub fn heads(&self) -> &[MessageId] {
         self.snapshot.history.heads()
