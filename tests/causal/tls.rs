@@ -422,7 +422,8 @@ fn large_bulks_are_split_at_the_borders_of_frames() {
         let bulk = incoming.receive().expect("a bulk").expect("a goes on");
         assert!(bulk.len() <= 400);
         for body in framed::unframe(&bulk).expect("whole frames") {
-            seqs.push(framed::Msg::decode(&body).expect("a message").vclock["a"]);
+            let msg = framed::Msg::decode(&body).expect("a message");
+            seqs.extend(msg.create.map(|_| msg.vclock["a"]));
         }
         incoming.confirm(0).expect("a listens");
     }

@@ -316,14 +316,16 @@ fn a_rolling_upgrade_under_load_converges() {
         nodes.insert(at, start_at(&home, &addresses, name));
         write(&mut nodes, &format!("after {name}"));
         let count = 30 * (at + 1);
-        assert_eq!(
-            converged(&mut nodes).0,
-            json!({"a": count, "b": count, "c": count})
-        );
+        for node in &mut nodes {
+            for peer in NAMES {
+                until(|| has(node, peer, count as u64));
+            }
+        }
         let all: Vec<Elements> = nodes.iter_mut().map(sets).collect();
         assert!(all.iter().all(|sets| *sets == all[0]) && all[0].len() == count);
         assert!(all[0].values().all(|element| element.dots.len() == 1));
     }
+    converged(&mut nodes);
     nodes.into_iter().for_each(Node::close);
     check_together(&home);
 }

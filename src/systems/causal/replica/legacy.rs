@@ -1,24 +1,23 @@
 //! Directories and peers of earlier releases, which identify a message by member and number alone (spec 6.10).
 //!
 //! Such a peer drops the incarnations of the messages that it delivers. So that they are known again when the peer is
-//! upgraded or hands over its state, they are stored there as annotations: elements that no message can remove.
+//! upgraded or hands over its state, they are stored there as annotations: messages that wait in its receive log
+//! forever. They are not sent as holdings, because release ce9eec1 fails at its next delivery after a join.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::history::{MessageId, Origin};
+use super::history::MessageId;
 use super::message::Message;
 use super::wire::{self, Update, UpdateError};
 use super::{Commit, Replica, Store};
 use crate::causal::incarnation::{Element, Greeting, Holdings, Welcome};
-use crate::causal::{Node, ReceiveError, Settings, State, framed};
+use crate::causal::{Name, Node, ReceiveError, Settings, State, framed};
 
-/// The dot of an annotation. No clock reaches it.
-pub(in crate::causal) const ANNOTATION_SEQ: u64 = u64::MAX;
-
-const ANNOTATION_USER: &str = "concord:incarnations";
+/// The start of an annotation's operation word.
+const ANNOTATION: &str = "concord:incarnation ";
 
 /// The state of one connection to a peer of an earlier release.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +26,7 @@ pub struct Bridge {
     stage: Stage,
     /// The incarnation of this member that the peer expects in a greeting.
     expected: u64,
-    /// The own incarnations that are annotated at the peer.
+    /// The own incarnations that were annotated at the peer when its holdings were fetched.
     annotated: BTreeSet<u64>,
 }
 
@@ -90,7 +89,7 @@ impl Store {
         let checkpoint = wire::Checkpoint {
             snapshot: snapshot_of(&holdings),
             log: state.unconfirmed().map(|it| it.record.clone()).collect(),
-            waiting: holdings.log,
+            waiting: messages_of(&holdings),
             peers: peers.collect(),
         };
         Self::restore(settings, &checkpoint)
@@ -169,7 +168,7 @@ impl Replica {
         if let Some(holdings) = holdings {
             let snapshot = snapshot_of(holdings);
             sender.heads = heads_of(&snapshot);
-            (update.0.messages, update.0.snapshot) = (holdings.log.clone(), Some(snapshot));
+            (update.0.messages, update.0.snapshot) = (messages_of(holdings), Some(snapshot));
         }
         update.0.sender = Some(sender);
         self.apply(update)
@@ -181,10 +180,12 @@ impl Replica {
             return Err(Incompatible::Forked);
         }
         let names = self.settings.group.names().iter().map(ToString::to_string);
+        let spans = self.store.snapshot.history.spans().iter();
+        let firsts = spans.map(|(origin, span)| MessageId::new(*origin, span.first));
         Ok(Holdings {
             clock: names.zip(self.store.clock().entries().to_vec()).collect(),
-            elements: self.elements().chain(self.annotations(|_| true)).collect(),
-            log: Vec::new(),
+            elements: self.elements().collect(),
+            log: firsts.filter_map(|id| self.annotation(id)).collect(),
         })
     }
 
@@ -202,18 +203,27 @@ impl Replica {
         })
     }
 
-    fn annotations(&self, is_wanted: impl Fn(Origin) -> bool) -> Vec<Element> {
-        let spans = self.store.snapshot.history.spans().iter();
-        let spans = spans.filter(|(origin, _)| origin.1 != 0 && is_wanted(**origin));
-        let annotations = spans.map(|((member, incarnation), span)| Element {
-            user: ANNOTATION_USER.to_owned(),
-            value: incarnation.to_string(),
-            tag: span.first.to_string(),
-            node: self.settings.group.name(*member).to_string(),
-            seq: ANNOTATION_SEQ,
-            ..Element::default()
-        });
-        annotations.collect()
+    /// Returns the annotation that precedes a message, if it is the first of its incarnation.
+    fn annotation(&self, id: MessageId) -> Option<Bytes> {
+        let span = self.store.snapshot.history.spans().get(&id.origin())?;
+        if id.incarnation == 0 || id.seq != span.first {
+            return None;
+        }
+        let group = &self.settings.group;
+        let mut msg = framed::Msg {
+            replica: group.name(id.member).clone(),
+            vclock: group
+                .names()
+                .iter()
+                .map(|name| (name.clone(), u32::MAX))
+                .collect(),
+            operation: format!("{ANNOTATION}{}", id.incarnation).into(),
+            ..framed::Msg::default()
+        };
+        // Numbers are at least 1, so this is never 0. A take-over keeps one message per number.
+        msg.vclock
+            .insert(msg.replica.clone(), u32::MAX - (id.seq - 1) as u32);
+        Some(msg.encode())
     }
 }
 
@@ -259,33 +269,23 @@ impl Bridge {
             None if self.stage == Stage::Plain => return Err(Incompatible::NoSnapshots),
             None => return greeting(Some(replica.holdings()?)),
         };
-        let elements = replica.annotations(|(member, incarnation)| {
-            member == settings.me && !self.annotated.contains(&incarnation)
-        });
-        match self.stage {
-            Stage::Plain => {}
-            _ if !elements.is_empty() => {
-                return greeting(Some(Holdings {
-                    elements,
-                    ..Holdings::default()
-                }));
-            }
-            Stage::Greet => return greeting(None),
-            _ => {}
+        if self.stage == Stage::Greet {
+            return greeting(None);
         }
         let (mut frames, mut last) = (Vec::new(), None);
         for record in &records {
-            let frame = framed::frame(record);
-            if last.is_some() && frames.len() + frame.len() > max_bytes {
+            let id = Message::decode(settings, record)?.id;
+            let annotation = replica.annotation(id).map(|it| framed::frame(&it));
+            let more = [annotation.unwrap_or_default(), framed::frame(record)].concat();
+            if last.is_some() && frames.len() + more.len() > max_bytes {
                 break;
             }
-            frames.extend_from_slice(&frame);
-            last = Some(record);
+            frames.extend(more);
+            last = Some(id);
         }
-        let last = last.map(|it| Message::decode(settings, it)).transpose()?;
         Ok(last.map(|last| LegacyRequest::Bulk {
             frames: frames.into(),
-            last: last.id,
+            last,
         }))
     }
 
@@ -298,7 +298,8 @@ impl Bridge {
             met: replica.met(self.peer),
             asks: self.stage == Stage::Fetch,
             holdings: None,
-            given: replica.store.clock().get(settings.me),
+            // The peer would take an annotation for a lost message.
+            given: u32::MAX.into(),
         }
     }
 
@@ -322,18 +323,15 @@ impl Bridge {
         }
         let settings = replica.settings();
         let me = settings.group.name(settings.me).clone();
-        let own = |holdings| annotations_of(holdings, &me).into_values();
         let sent = greeting.holdings.as_ref().filter(|_| welcome.took_over);
         self.expected = welcome.met;
         self.stage = Stage::Ready;
-        self.annotated.extend(sent.into_iter().flat_map(own));
         if let Some(holdings) = &welcome.holdings {
             self.stage = Stage::Greet;
-            self.annotated = own(holdings).collect();
+            self.annotated = annotations_of(holdings, &me).into_values().collect();
         }
         // After a join, the peer has at least the state that it was sent.
-        let joined = sent.filter(|holdings| !holdings.clock.is_empty());
-        let holdings = welcome.holdings.as_ref().or(joined);
+        let holdings = welcome.holdings.as_ref().or(sent);
         replica.record_peer(self.peer, welcome.incarnation, holdings)
     }
 
@@ -362,12 +360,28 @@ fn report(settings: &Settings, peer: Node, heads: &[MessageId], incarnation: u64
     }
 }
 
+/// Returns an incarnation's member, first sequence number and number, if the record is an annotation.
+pub(in crate::causal) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u64)> {
+    let msg = framed::Msg::decode(record).ok()?;
+    let incarnation = msg.operation.strip_prefix(ANNOTATION)?.parse().ok()?;
+    let first = u64::from(u32::MAX - msg.vclock.get(&msg.replica)?) + 1;
+    let mut others = msg.vclock.iter().filter(|(name, _)| **name != msg.replica);
+    let is_unreachable = others.any(|(_, seq)| *seq == u32::MAX);
+    is_unreachable.then_some((msg.replica, first, incarnation))
+}
+
 /// Returns a member's annotated incarnations by their first sequence number.
 fn annotations_of(holdings: &Holdings, member: &str) -> BTreeMap<u64, u64> {
-    let elements = holdings.elements.iter();
-    let annotations = elements.filter(|it| it.seq == ANNOTATION_SEQ && it.node == member);
-    let parsed = annotations.filter_map(|it| Some((it.tag.parse().ok()?, it.value.parse().ok()?)));
-    parsed.collect()
+    let annotations = holdings.log.iter().filter_map(read_annotation);
+    let own = annotations.filter(|(name, ..)| name == member);
+    own.map(|(_, first, incarnation)| (first, incarnation))
+        .collect()
+}
+
+/// Returns the waiting messages without the annotations.
+fn messages_of(holdings: &Holdings) -> Vec<Bytes> {
+    let records = holdings.log.iter().cloned();
+    records.filter(|it| read_annotation(it).is_none()).collect()
 }
 
 /// Labels the messages of an earlier release's state with their incarnations.
@@ -398,7 +412,6 @@ fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
         }));
     }
     let elements = holdings.elements.iter();
-    let elements = elements.filter(|element| element.seq != ANNOTATION_SEQ);
     let elements = elements.map(|element| wire::Element {
         user: element.user.clone(),
         value: element.value.clone(),

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 pub use history::MessageId;
-pub(super) use legacy::ANNOTATION_SEQ;
+pub(super) use legacy::read_annotation;
 pub use legacy::{Bridge, Incompatible, LegacyRequest};
 pub use store::{Progress, Store};
 pub use wire::{Update, UpdateError};

@@ -13,7 +13,7 @@ use crate::causal::group::{Group, Profile};
 use crate::causal::incarnation::Element;
 use crate::causal::message::{Applied, Delivery, Input, Output};
 use crate::causal::orset::{AnyDot, Set, UserSets};
-use crate::causal::replica::{ANNOTATION_SEQ, Replica, Store};
+use crate::causal::replica::{Replica, Store};
 use crate::causal::state::{Disk, Recovered, Settings, State};
 use crate::causal::strategy::Strategies;
 use crate::machine::Machine;
@@ -77,14 +77,12 @@ impl<'a> Core<'a> {
         }
     }
 
-    /// Returns the elements of all sets in order, without incarnations and their annotations.
+    /// Returns the elements of all sets in order, without incarnations.
     pub(super) fn elements(self) -> Vec<Element> {
-        let mut elements = match self {
+        match self {
             Self::State(state) => state.holdings().elements,
             Self::Replica(replica) => replica.elements().collect(),
-        };
-        elements.retain(|element| element.seq != ANNOTATION_SEQ);
-        elements
+        }
     }
 
     pub(super) fn has_sets_of(self, other: Self) -> bool {
@@ -92,10 +90,8 @@ impl<'a> Core<'a> {
             (Self::Replica(one), Self::Replica(other)) => {
                 one.store().sets() == other.store().sets()
             }
-            (Self::State(one), Self::State(other))
-                if one.record().payload == other.record().payload =>
-            {
-                true
+            (Self::State(one), Self::State(other)) => {
+                one.record().payload == other.record().payload
             }
             _ => self.elements() == other.elements(),
         }

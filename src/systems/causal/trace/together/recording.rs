@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::history::{Effect, History, Line, Submission, dot_of};
 use crate::causal::incarnation::Rejoin;
 use crate::causal::log::framed_record;
-use crate::causal::replica::{Replica, Update};
+use crate::causal::replica::{Replica, Update, read_annotation};
 use crate::causal::trace::call::Call;
 use crate::causal::trace::node::{Core, Nodes};
 use crate::causal::trace::{Op, Replay, Step, Words, replica};
@@ -291,6 +291,7 @@ impl Recorder {
         let stored = records
             .iter()
             .take(state.disk().receive_log.len() - before.received);
+        let stored = stored.filter(|record| read_annotation(record).is_none());
         for message in stored.flat_map(|record| settings.message_of(record)) {
             self.add_receipt(message);
         }
