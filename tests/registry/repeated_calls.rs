@@ -12,14 +12,18 @@ const SEED: u64 = 1;
 
 fn model(name: &str, calls: u64) -> Box<dyn Subject> {
     let mut models = SYSTEMS.iter().flat_map(|system| (system.models)());
-    let mut model = models.find(|model| model.name() == name).unwrap();
-    model.set_bound("calls", calls).unwrap();
+    let mut model = models
+        .find(|model| model.name() == name)
+        .expect("it is registered");
+    model.set_bound("calls", calls).expect("it is a cluster");
     model
 }
 
 /// Returns the steps of some random walks, each long enough to make all calls.
 fn walks(model: &dyn Subject) -> Vec<Vec<Value>> {
-    let specification = model.specification(None, Budget::Quick).unwrap();
+    let specification = model
+        .specification(None, Budget::Quick)
+        .expect("it is a cluster");
     let cases = Cases::none(&specification).and_walks(SEED, 10, 200);
     cases.collect()
 }

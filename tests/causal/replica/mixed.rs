@@ -11,6 +11,7 @@ use super::{NAMES, create, exchange, random_request, start};
 use crate::files::settings;
 use crate::incarnations::{ask, catch_up, fresh, mailboxes};
 
+#[expect(clippy::large_enum_variant, reason = "a group has three nodes")]
 enum Release {
     Old(Box<Member>),
     New(Replica),
