@@ -175,7 +175,11 @@ fn counterexamples_can_be_explained() {
         let changes = explanation.changes();
         assert_eq!(changes.len(), found.steps.len(), "{name}");
         steps += changes.len();
-        silent += changes.iter().filter(|changes| changes.is_empty()).count();
+        // A step that returns to the same state has nothing to show.
+        let is_loop = |at: usize| at > 0 && found.steps[at].state == found.steps[at - 1].state;
+        silent += (0..changes.len())
+            .filter(|at| changes[*at].is_empty() && !is_loop(*at))
+            .count();
     }
     // Nearly every step changes something that is shown.
     assert!(silent * 50 < steps, "{silent} of {steps} steps");
