@@ -13,7 +13,9 @@ use concord::adapters::causal::{
     Config, Identity, Incoming, Limits, Node, Peer, Timeouts, write_certificates,
 };
 use concord::systems::causal::trace::live::Look;
-use concord::systems::causal::{Clock, FramedRequest, Group, Name, Profile, Settings, Strategies};
+use concord::systems::causal::{
+    Clock, FramedRequest, Group, Name, Profile, Settings, Strategies, framed,
+};
 use concord::systems::replay::Answer;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -63,7 +65,7 @@ impl Pair {
         Ok(())
     }
 
-    /// What a node transfers now. It flushes only once its greeting is answered.
+    /// Returns the node's next transfer. The node flushes only after its probe and greeting, which read as empty bulks.
     pub(crate) fn flush(&mut self, from: usize) -> Result<Bytes> {
         let socket = until("a connection", || {
             match self.members[from].outbox.accept() {
@@ -73,11 +75,14 @@ impl Pair {
         })?;
         socket.set_nonblocking(false)?;
         let mut connection = self.members[1 - from].identity.welcome(socket, TIMEOUTS)?;
-        connection.receive()?.context("no greeting")?;
-        connection.confirm(0)?;
-        let bulk = connection.receive()?.context("no transfer")?;
-        self.members[from].waiting = Some(connection);
-        Ok(bulk)
+        loop {
+            let bulk = connection.receive()?.context("no transfer")?;
+            if !bulk.is_empty() {
+                self.members[from].waiting = Some(connection);
+                return without_incarnations(&bulk);
+            }
+            connection.confirm(0)?;
+        }
     }
 
     /// A transfer arrives, and is applied.
@@ -158,6 +163,18 @@ impl Member {
             waiting: None,
         })
     }
+}
+
+/// Drops the annotations and identities of spec 6.10, which the model does not have.
+fn without_incarnations(bulk: &Bytes) -> Result<Bytes> {
+    let mut frames = Vec::new();
+    for body in framed::unframe(bulk)? {
+        let message = framed::Msg::decode(&body)?;
+        if !message.operation.starts_with("concord:incarnation") {
+            frames.extend(framed::frame(&message.encode()));
+        }
+    }
+    Ok(frames.into())
 }
 
 /// Waits for what a node does on a thread of its own.
