@@ -200,15 +200,16 @@ fn a_fork_is_withheld_from_old_members_until_they_are_upgraded() {
     let mut group = mixed_group();
     group[0] = New(start("a", None, 9));
     assert!(group[0].submit(create("later")));
-    for incarnation in [10, 11] {
-        assert_eq!(dial(&mut group, 0, 1), Err(Incompatible::Forked));
-        group[0].upgrade(incarnation);
-    }
+    assert_eq!(dial(&mut group, 0, 1), Err(Incompatible::Forked));
+    // The next incarnation merges the two heads, but the numbers stay ambiguous.
+    group[0].upgrade(10);
+    assert!(group[0].submit(create("merged")));
+    assert_eq!(dial(&mut group, 0, 1), Err(Incompatible::Forked));
     assert_eq!(group[1].mailboxes(), NAMES);
     group[1..].iter_mut().for_each(|node| node.upgrade(12));
     settle(&mut group).unwrap();
-    assert_all_hold(&group, &["a", "b", "c", "later"]);
-    assert_eq!(group[2].store().clock().entries(), [2, 1, 1]);
+    assert_all_hold(&group, &["a", "b", "c", "later", "merged"]);
+    assert_eq!(group[2].store().clock().entries(), [3, 1, 1]);
 }
 
 /// The models start from [`Store::new`], and nodes from a migrated empty directory.

@@ -129,7 +129,9 @@ impl History {
     /// Returns whether no two messages have the same member and number.
     pub(super) fn is_linear(&self) -> bool {
         let mut heads = self.heads.iter();
+        // A fork leaves two heads, or two parents once a later incarnation has merged it.
         heads.all(|head| head.seq == self.counts.get(head.member))
+            && self.spans.values().all(|span| span.parents.len() <= 1)
     }
 
     /// Returns the identifier of an incarnation's next message.
