@@ -3,7 +3,7 @@
 use common::cases;
 use concord::adapters::causal::{Durable, Relief};
 use concord::models::causal::workload::Cluster;
-use concord::systems::causal::incarnation::{Incarnations, Member, Save, TakeOverError};
+use concord::systems::causal::incarnation::{Greeting, Incarnations, Member, Save, TakeOverError};
 use concord::systems::causal::strategy::Strategies;
 use concord::systems::causal::{
     Change, Disk, FramedRequest, Input, Node, Output, Profile, Record, Request, State,
@@ -216,6 +216,44 @@ fn a_peer_that_is_away_for_long_is_handed_the_state() {
     a.welcomed(B, Some(&welcome)).expect("no write fails");
     assert!(!a.member().must_greet(B));
     assert_eq!(b.state().record().payload, a.state().record().payload);
+}
+
+/// The receive log of `b` has a gap in its record numbers at the join, and the first of its two entries is delivered next.
+#[test]
+fn deliveries_after_a_join_remove_their_own_entries() {
+    let directory = Sim::default();
+    let open = || Durable::open(directory.clone(), settings("b"), None).expect("it is intact");
+    let [mut a, mut c] = [fresh("a", 1), fresh("c", 3)];
+    let mut b = open();
+    let last_message = |c: &mut Member, mailbox| match ask(c, create(mailbox)) {
+        Output::Submitted(Ok(submitted)) => submitted.wire,
+        other => panic!("{other:?}"),
+    };
+    let first = last_message(&mut c, "c1");
+    ask(&mut a, create("a1"));
+    catch_up(&mut a, &mut c);
+    let [second, third, fourth] = ["c2", "c3", "c4"].map(|name| last_message(&mut c, name));
+    let receive = |b: &mut Durable<Sim>, wires: Vec<_>| {
+        let inputs = wires.into_iter().map(|wire| Input::Receive { wire });
+        for input in inputs.chain([Input::Apply { limit: None }]) {
+            b.step(input).expect("no write fails");
+        }
+    };
+    receive(&mut b, vec![first, second, fourth]);
+
+    greet(&mut a, &mut fresh("b", 2)).expect("nothing is lost");
+    assert!(a.owe(B));
+    let greeting = Greeting {
+        met: 0,
+        ..a.greeting(B)
+    };
+    assert!(b.greeted(&greeting).expect("no write fails").took_over);
+    receive(&mut b, Vec::new());
+    assert_eq!(mailboxes(b.member()), ["a1", "c1", "c2"]);
+
+    let mut b = open();
+    receive(&mut b, vec![third]);
+    assert_eq!(mailboxes(b.member()), ["a1", "c1", "c2", "c3", "c4"]);
 }
 
 proptest! {

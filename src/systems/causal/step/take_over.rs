@@ -28,6 +28,8 @@ impl State {
         }
         let mut disk = self.disk.clone();
         disk.record.join(&held.clock, &held.payload);
+        // The disk is saved as new files, whose records are numbered from 0. Later purges refer to those numbers.
+        disk.receive_log = Log::read(settings.profile, disk.receive_log.bytes());
         for entry in &held.log {
             if entry.message.sender != settings.me {
                 let framed = framed_record(settings.profile, &entry.record);
