@@ -1,7 +1,7 @@
 //! Groups of replicas and members of the earlier design (spec 6.10).
 
 use common::{seed, soak};
-use concord::systems::causal::incarnation::Member;
+use concord::systems::causal::incarnation::{Incarnations, Member};
 use concord::systems::causal::replica::{Bridge, Incompatible, LegacyRequest, Replica, Store};
 use concord::systems::causal::{FramedRequest, Input, Node, Output, Request};
 use rand::{RngExt, SeedableRng};
@@ -210,6 +210,42 @@ fn a_fork_is_withheld_from_old_members_until_they_are_upgraded() {
     settle(&mut group).unwrap();
     assert_all_hold(&group, &["a", "b", "c", "later", "merged"]);
     assert_eq!(group[2].store().clock().entries(), [3, 1, 1]);
+}
+
+/// `c` has not met the old member `b`, whose message reaches it through `a` before the greeting does.
+#[test]
+fn a_relayed_message_does_not_make_an_old_member_behind() {
+    for is_migrated in [false, true] {
+        let mut group = [New(start("a", None, 1)), old(1, 2), old(2, 3)];
+        if is_migrated {
+            assert!(group[2].submit(create("c")));
+        }
+        group[2].upgrade(4);
+        let Old(b) = &group[1] else { unreachable!() };
+        let greeting = b.greeting(Node(2));
+        assert!(group[1].submit(create("b")));
+        dial(&mut group, 1, 0).unwrap();
+        dial(&mut group, 2, 0).unwrap();
+        let New(c) = &mut group[2] else {
+            unreachable!()
+        };
+        assert_eq!(c.store().clock().get(Node(1)), 1);
+        assert!(!c.greeted(&greeting).unwrap().1.behind);
+    }
+}
+
+/// Release 0bc96e4 kept no incarnations, so only the messages of `b` show that it lost its directory.
+#[test]
+fn messages_from_before_greetings_reveal_a_lost_directory() {
+    let [mut b, mut c] = [fresh("b", 2), fresh("c", 3)];
+    ask(&mut b, Input::Submit(Request::Framed(create("b"))));
+    catch_up(&mut b, &mut c);
+    let mut c = start("c", Some(&Store::migrate(c.state(), &[]).unwrap()), 4);
+    let intact = Member::new(b.state().clone(), Incarnations::new(3), 5);
+    for (member, behind) in [(fresh("b", 6), true), (intact, false)] {
+        let (_, welcome) = c.greeted(&member.greeting(Node(2))).unwrap();
+        assert_eq!(welcome.behind, behind);
+    }
 }
 
 /// The models start from [`Store::new`], and nodes from a migrated empty directory.

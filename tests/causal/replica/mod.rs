@@ -268,6 +268,7 @@ fn an_overtaken_request_costs_no_snapshot() {
 fn a_peer_beyond_the_backlog_gets_a_snapshot() {
     let [mut a, mut b, mut c] = NAMES.map(|name| start(name, None, 1));
     a.submit(&create("M")).unwrap();
+    let mut late = Vec::new();
     for tag in ["1", "2", "3"] {
         let append = FramedRequest::Append {
             user: "u".into(),
@@ -276,11 +277,12 @@ fn a_peer_beyond_the_backlog_gets_a_snapshot() {
             content: vec![7; BACKLOG / 3].into(),
         };
         assert!(!a.store().is_late(a.settings(), Node(2)));
-        a.submit(&append).unwrap();
+        late.push(a.submit(&append).unwrap().1.late);
         let offer = a.offer(Node(1));
         assert!(!offer.messages().is_empty());
         a.receive(b.receive(offer).unwrap().1.unwrap()).unwrap();
     }
+    assert_eq!(late, [vec![], vec![], vec![Node(2)]]);
     assert!(a.store().is_late(a.settings(), Node(2)));
     assert_eq!(a.store().unconfirmed(a.settings()), [0; 0]);
     let reply = a.receive(c.offer(Node(0))).unwrap().1.unwrap();

@@ -266,11 +266,7 @@ impl Member {
             self.fall_behind();
         }
         let met = self.incarnations.met[peer.index()];
-        // Of one that was never met there may be messages from before it knew of incarnations.
-        let behind = match met {
-            0 => self.last_of(peer) > greeting.given,
-            _ => !greeting.incarnations.contains(&met),
-        };
+        let behind = greeting.is_behind(met, || self.last_of(peer));
         // Until it has caught up nobody speaks for it: not it, and not what is left of its former lives.
         let speaks = !behind && !greeting.asks;
         self.speaking[peer.index()] = if speaks { present } else { 0 };

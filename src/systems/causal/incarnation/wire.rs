@@ -137,6 +137,17 @@ macro_rules! codec {
 
 codec!(Greeting Welcome Holdings);
 
+impl Greeting {
+    /// Returns whether the sender's directory is outdated. `met` is its last known incarnation. If that is 0, `last`
+    /// returns its highest message from before it had incarnations.
+    pub(in crate::causal) fn is_behind(&self, met: u64, last: impl FnOnce() -> u64) -> bool {
+        match met {
+            0 => last() > self.given,
+            _ => !self.incarnations.contains(&met),
+        }
+    }
+}
+
 impl State {
     /// All that this node has of its group's messages. O(size of the state).
     pub fn holdings(&self) -> Holdings {

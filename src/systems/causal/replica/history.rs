@@ -44,6 +44,9 @@ pub(super) struct History {
     heads: Vec<MessageId>,
     /// The number of messages of each member.
     counts: Clock,
+    /// Whether a span has several parents.
+    #[serde(skip)]
+    has_merge: bool,
 }
 
 impl MessageId {
@@ -85,6 +88,7 @@ impl History {
             spans: SortedMap::new(),
             heads: Vec::new(),
             counts: Clock::zero(members),
+            has_merge: false,
         }
     }
 
@@ -99,6 +103,7 @@ impl History {
                 .extend((!parents.contains(&last)).then_some(last));
             let count = self.counts.get(last.member) + span.last - span.first + 1;
             self.counts.set(last.member, count);
+            self.has_merge |= span.parents.len() > 1;
         }
         self.heads.sort_unstable();
         self
@@ -130,8 +135,7 @@ impl History {
     pub(super) fn is_linear(&self) -> bool {
         let mut heads = self.heads.iter();
         // A fork leaves two heads, or two parents once a later incarnation has merged it.
-        heads.all(|head| head.seq == self.counts.get(head.member))
-            && self.spans.values().all(|span| span.parents.len() <= 1)
+        !self.has_merge && heads.all(|head| head.seq == self.counts.get(head.member))
     }
 
     /// Returns the identifier of an incarnation's next message.
@@ -167,6 +171,7 @@ impl History {
                     parents: parents.copied().collect(),
                 };
                 self.heads.retain(|head| !span.parents.contains(head));
+                self.has_merge |= span.parents.len() > 1;
                 self.spans.insert(origin, span);
             }
         }

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::history::MessageId;
-use super::message::Message;
 use super::wire::{self, Update, UpdateError};
 use super::{Commit, Replica, Store};
 use crate::causal::incarnation::{Element, Greeting, Holdings, Welcome};
@@ -92,7 +91,17 @@ impl Store {
             waiting: messages_of(&holdings),
             peers: peers.collect(),
         };
-        Self::restore(settings, &checkpoint)
+        let mut store = Self::restore(settings, &checkpoint)?;
+        // Without a known incarnation, only the messages that a peer sent can reveal that it lost its directory.
+        for peer in settings.group.peers(settings.me) {
+            let ids = store.waiting().chain(store.heads().iter().copied());
+            let last = ids.filter(|id| id.member == peer).max();
+            let report = &mut store.peers[peer.index()];
+            if report.legacy.unwrap_or(0) == 0 {
+                report.heads.extend(last);
+            }
+        }
+        Ok(store)
     }
 }
 
@@ -108,14 +117,12 @@ impl Replica {
         let peer = wire::peer(&self.settings, &greeting.node)?;
         let present = greeting.incarnations.last().copied().unwrap_or(0);
         let met = self.met(peer);
-        let behind = match met {
-            0 => {
-                let waiting = self.store.waiting().filter(|id| id.member == peer);
-                let mut seqs = waiting.map(|id| id.seq);
-                self.store.clock().get(peer) > greeting.given || seqs.any(|it| it > greeting.given)
-            }
-            _ => !greeting.incarnations.contains(&met),
-        };
+        // Relayed messages do not count: they may be newer than the greeting, and a false alarm can stop the peer.
+        let behind = greeting.is_behind(met, || {
+            let reported = self.store.heads_of(peer).iter();
+            let own = reported.filter(|id| id.member == peer);
+            own.map(|id| id.seq).max().unwrap_or(0)
+        });
         let mut welcome = Welcome {
             incarnation: self.incarnation,
             met,
@@ -191,15 +198,15 @@ impl Replica {
 
     /// Returns the elements of all sets without their incarnations.
     pub(in crate::causal) fn elements(&self) -> impl Iterator<Item = Element> {
-        let elements = self.store.snapshot.encode(&self.settings.group).elements;
-        elements.into_iter().map(|element| Element {
-            user: element.user,
+        let dots = self.store.snapshot.dots();
+        dots.map(|(user, pair, id, contents)| Element {
+            user: user.to_string(),
             mailbox: None,
-            value: element.value,
-            tag: element.tag,
-            node: element.id.member,
-            seq: element.id.seq,
-            contents: element.contents,
+            value: pair.value.to_string(),
+            tag: pair.tag.to_string(),
+            node: self.settings.group.name(id.member).to_string(),
+            seq: id.seq,
+            contents: contents.cloned(),
         })
     }
 
@@ -220,7 +227,7 @@ impl Replica {
             operation: format!("{ANNOTATION}{}", id.incarnation).into(),
             ..framed::Msg::default()
         };
-        // Numbers are at least 1, so this is never 0. A take-over keeps one message per number.
+        // The seq is at most `u32::MAX`, so the entry is nonzero. A take-over keeps one message per entry.
         msg.vclock
             .insert(msg.replica.clone(), u32::MAX - (id.seq - 1) as u32);
         Some(msg.encode())
@@ -273,8 +280,7 @@ impl Bridge {
             return greeting(None);
         }
         let (mut frames, mut last) = (Vec::new(), None);
-        for record in &records {
-            let id = Message::decode(settings, record)?.id;
+        for (id, record) in records {
             let annotation = replica.annotation(id).map(|it| framed::frame(&it));
             let more = [annotation.unwrap_or_default(), framed::frame(record)].concat();
             if last.is_some() && frames.len() + more.len() > max_bytes {
@@ -328,7 +334,8 @@ impl Bridge {
         self.stage = Stage::Ready;
         if let Some(holdings) = &welcome.holdings {
             self.stage = Stage::Greet;
-            self.annotated = annotations_of(holdings, &me).into_values().collect();
+            let own = annotations_of(holdings).remove(&me).unwrap_or_default();
+            self.annotated = own.into_values().collect();
         }
         // After a join, the peer has at least the state that it was sent.
         let holdings = welcome.holdings.as_ref().or(sent);
@@ -370,12 +377,14 @@ pub(in crate::causal) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u
     is_unreachable.then_some((msg.replica, first, incarnation))
 }
 
-/// Returns a member's annotated incarnations by their first sequence number.
-fn annotations_of(holdings: &Holdings, member: &str) -> BTreeMap<u64, u64> {
-    let annotations = holdings.log.iter().filter_map(read_annotation);
-    let own = annotations.filter(|(name, ..)| name == member);
-    own.map(|(_, first, incarnation)| (first, incarnation))
-        .collect()
+/// Returns each member's annotated incarnations by their first sequence number.
+fn annotations_of(holdings: &Holdings) -> BTreeMap<Name, BTreeMap<u64, u64>> {
+    let mut members: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+    for (member, first, incarnation) in holdings.log.iter().filter_map(read_annotation) {
+        let starts = members.entry(member).or_default();
+        starts.insert(first, incarnation);
+    }
+    members
 }
 
 /// Returns the waiting messages without the annotations.
@@ -386,13 +395,10 @@ fn messages_of(holdings: &Holdings) -> Vec<Bytes> {
 
 /// Labels the messages of an earlier release's state with their incarnations.
 fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
-    let members = holdings.clock.keys();
-    let starts: BTreeMap<_, _> = members
-        .map(|it| (it, annotations_of(holdings, it)))
-        .collect();
+    let starts = annotations_of(holdings);
     let id = |member: &String, seq: u64| {
         let start = starts
-            .get(member)
+            .get(member.as_str())
             .and_then(|it| it.range(..=seq).next_back());
         wire::Id {
             member: member.clone(),
@@ -402,7 +408,8 @@ fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
     };
     let mut spans = Vec::new();
     for (member, &count) in &holdings.clock {
-        let firsts = starts[member].keys().copied().chain([1]);
+        let annotated = starts.get(member.as_str()).into_iter();
+        let firsts = annotated.flat_map(BTreeMap::keys).copied().chain([1]);
         let firsts: BTreeSet<u64> = firsts.filter(|it| (1..=count).contains(it)).collect();
         let lasts = firsts.iter().skip(1).map(|next| next - 1).chain([count]);
         spans.extend(firsts.iter().zip(lasts).map(|(&first, last)| wire::Span {

@@ -28,6 +28,7 @@ pub use wire::{Update, UpdateError};
 
 use super::{Delivery, FramedRequest, Node, Settings, SubmitError, Submitted, framed};
 use message::Message;
+use store::Settled;
 use wire::Kind;
 
 /// A running node of the framed profile.
@@ -50,6 +51,8 @@ pub struct Commit {
     pub needs_sync: bool,
     /// The delivered messages in order, excluding those of a snapshot.
     pub delivered: Vec<Delivery>,
+    /// The peers whose backlog overflowed in this step. They will get a snapshot instead.
+    pub late: Vec<Node>,
 }
 
 impl Replica {
@@ -89,10 +92,13 @@ impl Replica {
             clock: message.plain.stamp.clone(),
             wire: framed::frame(&message.record),
         };
+        let update = Update::of_messages(vec![message.record.clone()]);
+        let Settled { delivered, late } = self.store.submit(&self.settings, message);
         let commit = Commit {
-            update: Update::of_messages(vec![message.record.clone()]),
+            update,
             needs_sync: true,
-            delivered: self.store.submit(&self.settings, message),
+            delivered,
+            late,
         };
         Ok((submitted, commit))
     }
@@ -128,7 +134,7 @@ impl Replica {
     pub fn offer(&self, peer: Node) -> Update {
         let mut update = self.probe(peer);
         let own = self.store.own_records(&self.settings, peer);
-        update.0.messages = own.unwrap_or_default();
+        update.0.messages = own.into_iter().flatten().map(|it| it.1.clone()).collect();
         update
     }
 
@@ -165,7 +171,7 @@ impl Replica {
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.
     pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
-        let (progress, delivered) = self.store.apply(&self.settings, &update)?;
+        let (progress, Settled { delivered, late }) = self.store.update(&self.settings, &update)?;
         if progress == Progress::Heads {
             (update.0.messages, update.0.snapshot) = Default::default();
         }
@@ -173,6 +179,7 @@ impl Replica {
             update,
             needs_sync: progress == Progress::Data,
             delivered,
+            late,
         }))
     }
 }

@@ -84,20 +84,26 @@ impl Snapshot {
             last: span.last,
             parents: wire::Id::all(group, &span.parents),
         });
-        let mut elements = Vec::new();
-        for (user, set) in self.sets.iter() {
-            for (pair, dots) in set.iter() {
-                elements.extend(dots.iter().map(|(id, contents)| wire::Element {
-                    user: user.to_string(),
-                    value: pair.value.to_string(),
-                    tag: pair.tag.to_string(),
-                    id: wire::Id::of(group, *id),
-                    contents: contents.clone(),
-                }));
-            }
+        let elements = self.dots().map(|(user, pair, id, contents)| wire::Element {
+            user: user.to_string(),
+            value: pair.value.to_string(),
+            tag: pair.tag.to_string(),
+            id: wire::Id::of(group, id),
+            contents: contents.cloned(),
+        });
+        wire::Snapshot {
+            spans: spans.collect(),
+            elements: elements.collect(),
         }
-        let spans = spans.collect();
-        wire::Snapshot { spans, elements }
+    }
+
+    /// Returns the user, element, message and contents of each dot.
+    pub(super) fn dots(&self) -> impl Iterator<Item = (&Name, &Pair, MessageId, Option<&Bytes>)> {
+        self.sets.iter().flat_map(|(user, set)| {
+            set.iter().flat_map(move |(pair, dots)| {
+                (dots.iter()).map(move |(id, contents)| (user, pair, *id, contents.as_ref()))
+            })
+        })
     }
 
     pub(super) fn decode(group: &Group, wire: &wire::Snapshot) -> Result<Self, UpdateError> {

@@ -53,6 +53,13 @@ pub enum Progress {
     Data,
 }
 
+/// The results of a change, as in [`Commit`](super::Commit).
+#[derive(Default)]
+pub(super) struct Settled {
+    pub(super) delivered: Vec<Delivery>,
+    pub(super) late: Vec<Node>,
+}
+
 impl Store {
     /// Returns the store of a member with an empty disk and a clock of zeros.
     pub fn new(settings: &Settings) -> Self {
@@ -76,8 +83,18 @@ impl Store {
     pub fn apply(
         &mut self,
         settings: &Settings,
-        Update(update): &Update,
+        update: &Update,
     ) -> Result<(Progress, Vec<Delivery>), UpdateError> {
+        let (progress, settled) = self.update(settings, update)?;
+        Ok((progress, settled.delivered))
+    }
+
+    /// Like [`Self::apply`], but also returns the late peers.
+    pub(super) fn update(
+        &mut self,
+        settings: &Settings,
+        Update(update): &Update,
+    ) -> Result<(Progress, Settled), UpdateError> {
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
         let messages = decode_messages(settings, &update.messages)?;
@@ -106,13 +123,13 @@ impl Store {
             }
         }
         Ok(match progress {
-            Progress::None => (progress, Vec::new()),
+            Progress::None => (progress, Settled::default()),
             _ => (progress, self.settle(settings)),
         })
     }
 
     /// Has the effect of [`Self::apply`] for one own message.
-    pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> Vec<Delivery> {
+    pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> Settled {
         self.enqueue(message);
         self.settle(settings)
     }
@@ -130,7 +147,7 @@ impl Store {
     }
 
     /// Delivers every message whose dependencies are delivered, then trims the log.
-    fn settle(&mut self, settings: &Settings) -> Vec<Delivery> {
+    fn settle(&mut self, settings: &Settings) -> Settled {
         let mut delivered = Vec::new();
         loop {
             let before = delivered.len();
@@ -155,21 +172,26 @@ impl Store {
                 false
             });
             if delivered.len() == before {
-                self.trim(settings);
-                return delivered;
+                let late = self.trim(settings);
+                return Settled { delivered, late };
             }
         }
     }
 
-    /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`].
-    fn trim(&mut self, settings: &Settings) {
-        let mut needed = BTreeMap::new();
+    /// Drops the messages that no peer can use, and the oldest ones beyond [`BACKLOG`]. Returns the peers that need a
+    /// snapshot because of this.
+    fn trim(&mut self, settings: &Settings) -> Vec<Node> {
+        let (mut needed, mut timely) = (BTreeMap::new(), Vec::new());
         for peer in settings.group.peers(settings.me) {
-            for from in self.missing(settings, peer) {
-                if let Some(records) = self.records(from) {
+            let missing = self.missing(settings, peer);
+            for from in &missing {
+                if let Some(records) = self.records(*from) {
                     let count = needed.entry(from.origin()).or_insert(0);
                     *count = records.len().max(*count);
                 }
+            }
+            if self.log_bytes > BACKLOG && self.has_records(&missing) {
+                timely.push((peer, missing));
             }
         }
         self.log.retain(|origin, records| {
@@ -182,6 +204,8 @@ impl Store {
             }
             !records.is_empty()
         });
+        timely.retain(|(_, missing)| !self.has_records(missing));
+        timely.into_iter().map(|(peer, _)| peer).collect()
     }
 
     /// Returns the first message of each incarnation that `peer` lacks. An earlier release takes no relayed messages.
@@ -207,15 +231,28 @@ impl Store {
         Some(records.range(start..))
     }
 
-    fn all_records(&self, missing: &[MessageId]) -> Option<Vec<Bytes>> {
-        let ranges = missing.iter().map(|from| self.records(*from));
-        let ranges: Vec<_> = ranges.collect::<Option<_>>()?;
-        Some(ranges.into_iter().flatten().cloned().collect())
+    fn has_records(&self, missing: &[MessageId]) -> bool {
+        missing.iter().all(|from| self.records(*from).is_some())
+    }
+
+    fn all_records(
+        &self,
+        missing: Vec<MessageId>,
+    ) -> Option<impl Iterator<Item = (MessageId, &Bytes)>> {
+        let ranges = missing.into_iter().map(|from| {
+            let ids = (from.seq..).map(move |seq| MessageId { seq, ..from });
+            Some(ids.zip(self.records(from)?))
+        });
+        Some(ranges.collect::<Option<Vec<_>>>()?.into_iter().flatten())
     }
 
     /// Returns the own messages that `peer` lacks, in order, or `None` if the log no longer has them all.
-    pub(super) fn own_records(&self, settings: &Settings, peer: Node) -> Option<Vec<Bytes>> {
-        self.all_records(&self.missing_own(settings, peer))
+    pub(super) fn own_records(
+        &self,
+        settings: &Settings,
+        peer: Node,
+    ) -> Option<impl Iterator<Item = (MessageId, &Bytes)>> {
+        self.all_records(self.missing_own(settings, peer))
     }
 
     /// Returns an update with this replica's heads and no data.
@@ -248,8 +285,8 @@ impl Store {
 
     /// Adds all that `peer` lacks to an update: messages if the log has them, otherwise a snapshot.
     pub(super) fn add_missing(&self, settings: &Settings, peer: Node, Update(update): &mut Update) {
-        match self.all_records(&self.missing(settings, peer)) {
-            Some(records) => update.messages = records,
+        match self.all_records(self.missing(settings, peer)) {
+            Some(records) => update.messages = records.map(|it| it.1.clone()).collect(),
             None => update.snapshot = Some(self.snapshot.encode(&settings.group)),
         }
     }
@@ -267,8 +304,7 @@ impl Store {
 
     /// Returns whether `peer` lacks own messages that are no longer in the log.
     pub fn is_late(&self, settings: &Settings, peer: Node) -> bool {
-        let mut missing = self.missing_own(settings, peer).into_iter();
-        missing.any(|from| self.records(from).is_none())
+        !self.has_records(&self.missing_own(settings, peer))
     }
 
     /// Returns whether a message is delivered.

@@ -1,5 +1,5 @@
-//! What the routines of a running node share: any number of callers, one sender per peer, the applier,
-//! and the owner of the core.
+//! The state shared by the threads of a running node: callers, acceptors, one sender per peer, and the owner
+//! of the core.
 //!
 //! Claim: no routine waits for ever for another (`progress` of section 8): what is posted before the
 //! close is answered, who waits when the owner ends is told so, and a wake-up is never lost. Assumed:
@@ -10,15 +10,13 @@
 //! The core is one value that the [`Owner`] holds beside this; nobody else reaches it, so there is no
 //! lock to keep. Everyone else holds the [`Shell`]:
 //!
-//! - An acceptor asks for a Receive and confirms the transfer once it is answered.
-//! - A caller asks through [`Shell::submit`].
-//! - The sender of a peer waits for its wake-up, asks for a Flush, transfers, and asks for an Ack of what
-//!   was confirmed.
-//! - The applier waits for its wake-up and asks for an Apply; if its limit ended the run, it sets its own
-//!   wake-up, so that others have their turn in between.
-//! - The owner takes one request after the other, steps the core, carries the effects out and answers. It
-//!   sets the senders' wake-ups after a Submit and the applier's after a Receive that stored something,
-//!   and all of them once after recovery.
+//! - Callers and acceptors send a request through [`Shell::ask`], and wait for its answer.
+//! - The sender of a peer waits for its wake-up, and asks for the updates to exchange.
+//! - The owner takes one request at a time, steps the core, writes the result and answers. It wakes the
+//!   senders after a submit.
+//!
+//! Nodes do not use [`Shell::submit`] or the applier's wake-up. These serve programs that run the reference
+//! `State`, which delivers in a step of its own: its owner wakes the applier after storing a transfer.
 //!
 //! To stop, close the shell and join all routines. Whoever waits here returns; waiting for sockets
 //! is ended by who opened them.
