@@ -12,8 +12,8 @@ use bytes::Bytes;
 use common::soak;
 use concord::adapters::causal::{Directory, Durable, Files, Folder, StoreError};
 use concord::systems::causal::{
-    Clock, CrashPoint, Disk, FramedRequest, Group, Input, LogName, Name, Output, Profile, Request,
-    Settings, State, Strategies, trace,
+    Change, Clock, CrashPoint, Disk, FramedRequest, Group, Input, LogName, Message, Name, Node,
+    Output, Profile, Request, Settings, State, Strategies, Write, trace,
 };
 use concord::systems::machine::Machine;
 use concord::systems::replay::Outcome;
@@ -147,7 +147,7 @@ fn allowed(disk: &Disk, outputs: &[Output]) -> Vec<Disk> {
     ];
     points.extend((1..=9).map(|at| CrashPoint::ApplyAfterState { nth: nth(at) }));
     for output in outputs {
-        if let Output::Write(concord::systems::causal::Write::Append { log, bytes }) = output {
+        if let Output::Write(Write::Append { log, bytes }) = output {
             points.extend((0..bytes.len() as u64).map(|bytes| match log {
                 LogName::Send => CrashPoint::SendTorn { bytes },
                 LogName::Receive => CrashPoint::ReceiveTorn { bytes },
@@ -298,7 +298,7 @@ fn last_line(trace: &[u8]) -> usize {
         .map_or(0, |at| at + 1)
 }
 
-fn assert_conforms(path: &Path, what: &str) {
+pub(crate) fn assert_conforms(path: &Path, what: &str) {
     let trace = fs::read(path).expect("it was recorded");
     let replayed = trace::replay(&mut Cursor::new(&trace)).expect("memory does not fail");
     let text = String::from_utf8_lossy(&trace);
@@ -514,6 +514,18 @@ fn a_start_clock_that_no_node_can_have_is_refused_before_anything_is_made() {
             Vec::<String>::new()
         );
     }
+}
+
+#[test]
+fn a_stamp_beyond_32_bits_is_refused() {
+    let (mut files, _) = Files::open(Sim::default(), settings("a"), None).expect("it is new");
+    let message = Message {
+        sender: Node(1),
+        stamp: Clock::from_entries([0, 1 << 32, 0]),
+        operation: None,
+    };
+    let written = files.write(&Write::Change(Change::Delivered(message.into())));
+    assert!(matches!(written, Err(StoreError::Unsupported { .. })));
 }
 
 #[test]

@@ -132,7 +132,7 @@ impl<D: Directory> Durable<D> {
             recorder.end(&live::answer(group, &self.outputs))?;
         }
         let answer = self.outputs.pop();
-        Ok(answer.expect("a node answers every input, and last"))
+        Ok(answer.expect("every path of `State::step` pushes an answer"))
     }
 
     /// Looks at the state.

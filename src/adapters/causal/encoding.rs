@@ -107,20 +107,19 @@ pub(super) fn put_clock(clock: &Clock, out: &mut Vec<u8>) {
 }
 
 /// A message as its frame. Of a payload that is no operation nothing but the stamp is kept, since it
-/// has no other effect (6.4).
-pub(super) fn frame_of(message: &Message, group: &Group) -> Bytes {
+/// has no other effect (6.4). Returns `None` if a clock entry exceeds 32 bits.
+pub(super) fn frame_of(message: &Message, group: &Group) -> Option<Bytes> {
     let mut msg = Msg {
         replica: group.name(message.sender).clone(),
         ..Msg::default()
     };
     for (name, entry) in group.names().iter().zip(message.stamp.entries()) {
-        let entry = u32::try_from(*entry).expect("clock entries of this profile have 32 bits");
-        msg.vclock.insert(name.clone(), entry);
+        msg.vclock.insert(name.clone(), u32::try_from(*entry).ok()?);
     }
     if let Some(Operation::Framed(operation)) = &message.operation {
         put_operation(operation.clone(), &mut msg);
     }
-    framed::frame(&msg.encode())
+    Some(framed::frame(&msg.encode()))
 }
 
 fn put_operation(operation: framed::Operation, msg: &mut Msg) {

@@ -23,16 +23,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::Incarnations;
-use concord_systems::causal::{
-    Clock, Disk, Group, LogName, Profile, Record, Settings, Write, framed,
-};
+use concord_systems::causal::{Disk, LogName, Profile, Settings, Write, framed};
 use serde::{Deserialize, Serialize};
 
 use super::directory::Directory;
 use super::error::StoreError;
 use super::journal::{self, Item};
-use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW, LIVES, LIVES_NEW};
+use super::layout::{LIVES, LIVES_NEW};
 use super::scan::{LiveLog, Scanned, path, scan};
+use super::writer::Writer;
 use super::{checkpoint, layout};
 
 /// Journal and removed records may grow to this many bytes, whatever the size of the state.
@@ -95,7 +94,7 @@ pub struct Opened {
 /// the directory again shows what is left.
 #[derive(Debug)]
 pub struct Files<D> {
-    directory: D,
+    writer: Writer<D>,
     settings: Arc<Settings>,
     generation: u64,
     send: SendLog,
@@ -109,7 +108,6 @@ pub struct Files<D> {
     unsynced: Unsynced,
     /// Length of the checkpoint.
     checkpoint: u64,
-    stopped: bool,
 }
 
 /// Where the records of the send log are.
@@ -184,12 +182,12 @@ impl<D: Directory> Files<D> {
     }
 
     pub(super) fn into_directory(self) -> D {
-        self.directory
+        self.writer.directory
     }
 
     /// The directory.
     pub fn directory(&self) -> &D {
-        &self.directory
+        &self.writer.directory
     }
 
     /// Carries out one write. O(its own size), but for [`Write::Truncate`] and [`Write::Purge`], which
@@ -198,7 +196,7 @@ impl<D: Directory> Files<D> {
     /// # Errors
     /// If the file system fails, or did so before, or for a write of a faulty variant.
     pub fn write(&mut self, write: &Write) -> Result<(), StoreError> {
-        self.refuse_if_stopped()?;
+        self.writer.check_running()?;
         match write {
             Write::Append { log, bytes } => self.append(*log, bytes),
             Write::Purge { id } => self.purge(*id),
@@ -216,16 +214,20 @@ impl<D: Directory> Files<D> {
     /// # Errors
     /// As [`Files::write`].
     pub fn sync(&mut self) -> Result<(), StoreError> {
-        self.refuse_if_stopped()?;
+        self.writer.check_running()?;
         self.journal(None)?;
         let unsynced = std::mem::take(&mut self.unsynced);
-        for (name, is_due) in [
-            (self.log_file(LogName::Send), unsynced.send),
-            (self.log_file(LogName::Receive), unsynced.receive),
-            (self.journal_file(), unsynced.journal),
+        for (name, end, is_due) in [
+            (self.log_file(LogName::Send), self.send.end, unsynced.send),
+            (
+                self.log_file(LogName::Receive),
+                self.receive.end,
+                unsynced.receive,
+            ),
+            (self.journal_file(), self.journal, unsynced.journal),
         ] {
             if is_due {
-                self.run(&name, "synced", |directory| directory.sync(&name))?;
+                self.writer.sync(&name, end)?;
             }
         }
         Ok(())
@@ -238,8 +240,8 @@ impl<D: Directory> Files<D> {
     /// If the file cannot be read.
     pub(super) fn lives(&mut self) -> Result<(Incarnations, bool), StoreError> {
         let members = self.settings.group.size();
-        let file = path(&self.directory, LIVES);
-        let read = self.directory.read(LIVES);
+        let file = path(self.directory(), LIVES);
+        let read = self.writer.directory.read(LIVES);
         let content = read.map_err(|source| StoreError::unchanged(file.clone(), "read", source))?;
         let Some(content) = content else {
             // Of an earlier release, which kept none.
@@ -266,17 +268,17 @@ impl<D: Directory> Files<D> {
         incarnations: &Incarnations,
         closed: bool,
     ) -> Result<(), StoreError> {
-        self.refuse_if_stopped()?;
         let lives = Lives {
             incarnations: incarnations.clone(),
             closed: closed.then(|| self.mark()),
         };
-        let mut content = serde_json::to_vec(&lives).expect("numbers have a JSON form");
+        let mut content =
+            serde_json::to_vec(&lives).expect("structs of integers and booleans have a JSON form");
         content.push(b'\n');
-        self.replace(LIVES, LIVES_NEW, &content)
+        self.writer.replace(LIVES, LIVES_NEW, &content)
     }
 
-    /// Puts another image in place of all that the files hold, atomically.
+    /// Replaces the whole image atomically. The records of its receive log must be numbered from 0 without gaps.
     ///
     /// # Errors
     /// As [`Files::write`].
@@ -318,14 +320,12 @@ impl<D: Directory> Files<D> {
             .iter()
             .zip([send, receive, Bytes::new()])
         {
-            self.create(name, &content)?;
+            self.writer.create(name, &content)?;
         }
-        self.run(CHECKPOINT, "prepared", Directory::sync_names)?;
-        self.replace(CHECKPOINT, CHECKPOINT_NEW, &state)?;
-        self.save_clock(record)?;
+        (self.writer).checkpoint(&state, &self.settings.group, &record.clock)?;
         if old > 0 {
             for name in layout::generation(old) {
-                self.run(&name, "removed", |directory| directory.remove(&name))?;
+                self.writer.remove(&name)?;
             }
         }
         self.generation = new;
@@ -353,9 +353,7 @@ impl<D: Directory> Files<D> {
         };
         let name = files.journal_file();
         if found.journal < found.journal_with_tail {
-            files.run(&name, "cut", |directory| {
-                directory.cut(&name, found.journal)
-            })?;
+            files.writer.cut(&name, found.journal)?;
             files.unsynced.journal = true;
         }
         for (log, found) in [
@@ -364,11 +362,11 @@ impl<D: Directory> Files<D> {
         ] {
             if found.zeros > 0 {
                 let name = files.log_file(log);
-                files.run(&name, "cut", |directory| directory.cut(&name, found.len))?;
+                files.writer.cut(&name, found.len)?;
             }
         }
         for name in found.leftovers {
-            files.run(&name, "removed", |directory| directory.remove(&name))?;
+            files.writer.remove(&name)?;
         }
         let opened = Opened {
             disk: Disk::read(
@@ -405,7 +403,7 @@ impl<D: Directory> Files<D> {
     /// Generation 0 has no files.
     fn empty(directory: D, settings: Arc<Settings>) -> Self {
         Self {
-            directory,
+            writer: Writer::new(directory),
             settings,
             generation: 0,
             send: SendLog::default(),
@@ -415,13 +413,12 @@ impl<D: Directory> Files<D> {
             truncated: None,
             unsynced: Unsynced::default(),
             checkpoint: 0,
-            stopped: false,
         }
     }
 
     fn append(&mut self, log: LogName, bytes: &Bytes) -> Result<(), StoreError> {
         let name = self.log_file(log);
-        self.run(&name, "written", |directory| directory.append(&name, bytes))?;
+        self.writer.append(&name, self.end(log), bytes)?;
         let mut at = 0;
         while let Ok((_, len)) = framed::first_frame(&bytes[at..]) {
             match log {
@@ -441,8 +438,10 @@ impl<D: Directory> Files<D> {
         let Some(range) = self.receive.remove(id) else {
             return Err(self.unsupported("removing an entry that is not there"));
         };
-        let signed = |at| i64::try_from(at).expect("no file is longer than 2^63 bytes");
-        self.purged.push((signed(range.start), signed(range.end)));
+        let (Ok(start), Ok(end)) = (range.start.try_into(), range.end.try_into()) else {
+            return Err(self.unsupported("removing an entry beyond 2^63 bytes"));
+        };
+        self.purged.push((start, end));
         Ok(())
     }
 
@@ -476,9 +475,7 @@ impl<D: Directory> Files<D> {
         }
         let entry = journal::seal(&body);
         let name = self.journal_file();
-        self.run(&name, "written", |directory| {
-            directory.append(&name, &entry)
-        })?;
+        self.writer.append(&name, self.journal, &entry)?;
         self.journal += entry.len() as u64;
         self.unsynced.journal = true;
         Ok(())
@@ -486,56 +483,18 @@ impl<D: Directory> Files<D> {
 
     fn cut(&mut self, log: LogName) -> Result<(), StoreError> {
         let name = self.log_file(log);
-        let (end, unsynced) = match log {
-            LogName::Send => (self.send.end, &mut self.unsynced.send),
-            LogName::Receive => (self.receive.end, &mut self.unsynced.receive),
-        };
-        *unsynced = true;
-        self.run(&name, "cut", |directory| directory.cut(&name, end))
+        match log {
+            LogName::Send => self.unsynced.send = true,
+            LogName::Receive => self.unsynced.receive = true,
+        }
+        self.writer.cut(&name, self.end(log))
     }
 
-    fn create(&mut self, name: &str, content: &[u8]) -> Result<(), StoreError> {
-        self.run(name, "made", |directory| directory.create(name, content))?;
-        self.run(name, "synced", |directory| directory.sync(name))
-    }
-
-    /// Replaces a file atomically and durably (10).
-    fn replace(&mut self, name: &str, new: &str, content: &[u8]) -> Result<(), StoreError> {
-        self.create(new, content)?;
-        self.run(name, "replaced", |directory| directory.rename(new, name))?;
-        self.run(name, "replaced", Directory::sync_names)
-    }
-
-    fn save_clock(&mut self, record: &Record) -> Result<(), StoreError> {
-        let text = clock_text(&self.settings.group, &record.clock);
-        self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
-    }
-
-    /// Has the directory do something; if that fails, nothing is done any more.
-    fn run(
-        &mut self,
-        file: &str,
-        task: &'static str,
-        what: impl FnOnce(&mut D) -> std::io::Result<()>,
-    ) -> Result<(), StoreError> {
-        what(&mut self.directory).map_err(|source| {
-            self.stopped = true;
-            StoreError::Write {
-                file: path(&self.directory, file),
-                task,
-                offset: self.len(file),
-                source,
-            }
-        })
-    }
-
-    /// The length of a file as far as it was written whole.
-    fn len(&self, file: &str) -> u64 {
-        match file {
-            _ if file == self.log_file(LogName::Send) => self.send.end,
-            _ if file == self.log_file(LogName::Receive) => self.receive.end,
-            _ if file == self.journal_file() => self.journal,
-            _ => 0,
+    /// Returns the offset after a log's last whole record.
+    const fn end(&self, log: LogName) -> u64 {
+        match log {
+            LogName::Send => self.send.end,
+            LogName::Receive => self.receive.end,
         }
     }
 
@@ -547,26 +506,10 @@ impl<D: Directory> Files<D> {
         layout::journal(self.generation)
     }
 
-    fn refuse_if_stopped(&self) -> Result<(), StoreError> {
-        match self.stopped {
-            true => Err(StoreError::Stopped {
-                directory: self.directory.name(),
-            }),
-            false => Ok(()),
-        }
-    }
-
     fn unsupported(&self, found: &'static str) -> StoreError {
-        let directory = self.directory.name();
+        let directory = self.directory().name();
         StoreError::Unsupported { directory, found }
     }
-}
-
-/// Returns the content of the clock file (spec 5). A group's names are legal and sorted, so nothing can fail.
-pub(super) fn clock_text(group: &Group, clock: &Clock) -> String {
-    let entries = group.names().iter().zip(clock.entries());
-    let entries = entries.map(|(name, count)| format!("{name}:{count}"));
-    entries.collect::<Vec<_>>().join(";")
 }
 
 impl SendLog {

@@ -44,8 +44,9 @@ pub(super) fn encode(item: &Item, group: &Group, body: &mut Vec<u8>) -> Result<(
             body.extend(start.to_be_bytes());
         }
         Item::Change(Change::Delivered(message)) => {
+            let frame = frame_of(message, group).ok_or("a clock entry beyond 32 bits")?;
             body.push(DELIVERED);
-            put(&frame_of(message, group), body);
+            put(&frame, body);
         }
         Item::Change(Change::Cursor { peer, seq }) => {
             body.push(CURSOR);

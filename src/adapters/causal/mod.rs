@@ -21,6 +21,7 @@ mod recorder;
 mod replica;
 mod scan;
 mod tls;
+mod writer;
 
 pub use certificates::{Authority, CertificateError, Certified, write_certificates};
 pub use directory::{Directory, Folder};

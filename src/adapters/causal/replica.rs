@@ -8,13 +8,17 @@
 //!
 //! Each step appends one journal entry, so a crash leaves the state before or after it.
 
+use std::collections::BTreeSet;
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use concord_systems::causal::replica::{Commit, Replica, Store, Update};
 use concord_systems::causal::trace::live::{self, Look};
-use concord_systems::causal::{FramedRequest, Output, Settings, SubmitError, Submitted};
+use concord_systems::causal::{
+    Disk, FramedRequest, Node, Output, Profile, Settings, State, SubmitError, Submitted,
+};
 use concord_systems::replay::Answer;
 use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
@@ -22,10 +26,11 @@ use serde_json::{Value, json};
 use super::directory::Directory;
 use super::durable::{Durable, fresh_incarnation};
 use super::error::StoreError;
-use super::files::{Mark, SPARE_BYTES, Since, clock_text};
-use super::layout::{self, CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW, LIVES, LIVES_NEW};
+use super::files::{Mark, SPARE_BYTES, Since};
+use super::layout::{self, CHECKPOINT, LIVES, LIVES_NEW};
 use super::recorder::{Found, Recorder};
 use super::scan::Scan;
+use super::writer::Writer;
 use super::{checkpoint, journal};
 
 /// A [`Replica`] whose steps are durable, and recorded on request, before their results are returned.
@@ -34,12 +39,13 @@ use super::{checkpoint, journal};
 #[derive(Debug)]
 pub struct DurableReplica<D> {
     replica: Replica,
-    directory: D,
+    writer: Writer<D>,
     recorder: Option<Recorder>,
     generation: u64,
     journal_bytes: u64,
     checkpoint_bytes: u64,
-    has_failed: bool,
+    /// The peers of [`Commit::late`] that were not yet taken.
+    late: BTreeSet<Node>,
 }
 
 impl<D: Directory> DurableReplica<D> {
@@ -56,14 +62,18 @@ impl<D: Directory> DurableReplica<D> {
         settings: Arc<Settings>,
         trace: Option<&Path>,
     ) -> Result<Self, StoreError> {
+        assert_eq!(settings.profile, Profile::Framed, "only frames are stored");
         let incarnation = fresh_incarnation()?;
         let file = Scan::new(&mut directory, &settings).read(CHECKPOINT)?;
-        let (mut opened, must_checkpoint) = match file.filter(|it| checkpoint::has_store(it)) {
-            Some(file) => Self::recover(directory, settings, trace, file.into(), incarnation)?,
-            None => (
+        let (mut opened, must_checkpoint) = match file {
+            Some(file) if checkpoint::has_store(&file) => {
+                Self::recover(directory, settings, trace, file.into(), incarnation)?
+            }
+            Some(_) => (
                 Self::migrate(directory, settings, trace, incarnation)?,
                 true,
             ),
+            None => (Self::create(directory, settings, trace, incarnation)?, true),
         };
         let digits = HEXLOWER.encode(&incarnation.to_be_bytes());
         opened.begin(|| ("start", json!({ "incarnation": digits })))?;
@@ -77,16 +87,49 @@ impl<D: Directory> DurableReplica<D> {
     fn new(replica: Replica, directory: D, recorder: Option<Recorder>, generation: u64) -> Self {
         Self {
             replica,
-            directory,
+            writer: Writer::new(directory),
             recorder,
             generation,
             journal_bytes: 0,
             checkpoint_bytes: 0,
-            has_failed: false,
+            late: BTreeSet::new(),
         }
     }
 
-    /// Reads an empty directory, or one of an earlier release.
+    /// Starts on a directory without a checkpoint. Generation 0 has no files.
+    fn create(
+        mut directory: D,
+        settings: Arc<Settings>,
+        trace: Option<&Path>,
+        incarnation: u64,
+    ) -> Result<Self, StoreError> {
+        Scan::new(&mut directory, &settings).check_unused()?;
+        // The initial clock counts as messages of an earlier release.
+        let initial = State::recover(Arc::clone(&settings), Disk::new(&settings), &mut Vec::new());
+        let (state, _) = initial.map_err(|source| StoreError::Unrecoverable {
+            directory: directory.name(),
+            source,
+        })?;
+        let replica = Replica::new(
+            settings,
+            migrated(&mut directory, &state, &[])?,
+            incarnation,
+        );
+        let mut opened = Self::new(replica, directory, None, 0);
+        if let Some(path) = trace {
+            let (mut recorder, past) = Recorder::open(path, opened.replica.settings())?;
+            if recorder
+                .begin_recovery(&past, Found::New, opened.mark())?
+                .is_some()
+            {
+                recorder.end(&live::started(&opened.replica))?;
+            }
+            opened.recorder = Some(recorder);
+        }
+        Ok(opened)
+    }
+
+    /// Reads a directory of an earlier release.
     fn migrate(
         directory: D,
         settings: Arc<Settings>,
@@ -96,16 +139,7 @@ impl<D: Directory> DurableReplica<D> {
         let (member, files, recorder) =
             Durable::open(directory, Arc::clone(&settings), trace)?.into_parts();
         let (generation, mut directory) = (files.mark().generation, files.into_directory());
-        let store =
-            Store::migrate(member.state(), &member.incarnations().met).map_err(|error| {
-                let scan = Scan::new(&mut directory, &settings);
-                scan.damaged(
-                    CHECKPOINT,
-                    0,
-                    error.to_string(),
-                    "a state that can be migrated",
-                )
-            })?;
+        let store = migrated(&mut directory, member.state(), &member.incarnations().met)?;
         let replica = Replica::new(settings, store, incarnation);
         Ok(Self::new(replica, directory, recorder, generation))
     }
@@ -144,7 +178,7 @@ impl<D: Directory> DurableReplica<D> {
             opened.recorder = Some(opened.resume_trace(path)?);
         }
         // A checkpoint's rename may not have been durable when the process ended.
-        opened.run(CHECKPOINT, "synced", Directory::sync_names)?;
+        (opened.writer).run(CHECKPOINT, "synced", 0, Directory::sync_names)?;
         Ok((opened, has_leftovers || !bytes.is_empty()))
     }
 
@@ -187,14 +221,14 @@ impl<D: Directory> DurableReplica<D> {
         &mut self,
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
-        self.check_running()?;
+        self.writer.check_running()?;
         let answer = |replica: &Replica, result| {
             live::answer(&replica.settings().group, &[Output::Submitted(result)])
         };
         match self.replica.submit(request) {
             Ok((submitted, commit)) => {
                 self.begin(|| live::submit(request))?;
-                self.append(&commit.update.to_bytes(), commit.needs_sync)?;
+                self.append(&commit.update.to_bytes(), &commit)?;
                 self.end(|replica| answer(replica, Ok(submitted.clone())))?;
                 Ok(Ok(submitted))
             }
@@ -216,7 +250,7 @@ impl<D: Directory> DurableReplica<D> {
         &mut self,
         step: impl FnOnce(&mut Replica) -> Result<(Option<Commit>, T), E>,
     ) -> Result<Result<T, E>, StoreError> {
-        self.check_running()?;
+        self.writer.check_running()?;
         match step(&mut self.replica) {
             Ok((Some(commit), result)) => self.commit(&commit).map(|()| Ok(result)),
             Ok((None, result)) => Ok(Ok(result)),
@@ -227,8 +261,13 @@ impl<D: Directory> DurableReplica<D> {
     fn commit(&mut self, commit: &Commit) -> Result<(), StoreError> {
         let body = commit.update.to_bytes();
         self.begin(|| ("update", json!({"wire": HEXLOWER.encode(&body)})))?;
-        self.append(&body, commit.needs_sync)?;
+        self.append(&body, commit)?;
         self.end(|replica| live::updated(replica, Some(commit)))
+    }
+
+    /// Returns the peers that have exceeded the backlog since the last call.
+    pub(super) fn take_late(&mut self) -> BTreeSet<Node> {
+        mem::take(&mut self.late)
     }
 
     /// Answers a query.
@@ -236,7 +275,7 @@ impl<D: Directory> DurableReplica<D> {
     /// # Errors
     /// If the trace cannot be written.
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
-        self.check_running()?;
+        self.writer.check_running()?;
         let answer = look.answer_of(&self.replica);
         if let Some(recorder) = &mut self.recorder {
             let (op, args) = live::look(look);
@@ -272,66 +311,27 @@ impl<D: Directory> DurableReplica<D> {
         let (settings, store) = (self.replica.settings(), self.replica.store());
         let generation = self.generation + 1;
         let content = checkpoint::encode_store(generation, store, settings);
-        let clock = clock_text(&settings.group, store.clock());
-        self.create(&layout::journal(generation), &[])?;
-        self.run(CHECKPOINT, "prepared", Directory::sync_names)?;
-        self.create(CHECKPOINT_NEW, &content)?;
-        self.run(CHECKPOINT, "replaced", |it| {
-            it.rename(CHECKPOINT_NEW, CHECKPOINT)
-        })?;
-        self.create(CLOCK_NEW, clock.as_bytes())?;
-        self.run(CLOCK, "replaced", |it| it.rename(CLOCK_NEW, CLOCK))?;
-        self.run(CHECKPOINT, "replaced", Directory::sync_names)?;
+        self.writer.create(&layout::journal(generation), &[])?;
+        (self.writer).checkpoint(&content, &settings.group, store.clock())?;
         (self.generation, self.journal_bytes) = (generation, 0);
         self.checkpoint_bytes = content.len() as u64;
-        for name in leftovers(self.run(".", "listed", Directory::files)?, generation) {
-            self.run(&name, "removed", |it| it.remove(&name))?;
+        let names = self.writer.run(".", "listed", 0, Directory::files)?;
+        for name in leftovers(names, generation) {
+            self.writer.remove(&name)?;
         }
         Ok(())
     }
 
-    fn create(&mut self, name: &str, content: &[u8]) -> Result<(), StoreError> {
-        self.run(name, "made", |it| it.create(name, content))?;
-        self.run(name, "synced", |it| it.sync(name))
-    }
-
-    fn append(&mut self, body: &[u8], needs_sync: bool) -> Result<(), StoreError> {
+    /// Writes `body`, the encoded update of `commit`, to the journal.
+    fn append(&mut self, body: &[u8], commit: &Commit) -> Result<(), StoreError> {
         let (name, entry) = (layout::journal(self.generation), journal::seal(body));
-        self.run(&name, "written", |it| it.append(&name, &entry))?;
-        if needs_sync {
-            self.run(&name, "synced", |it| it.sync(&name))?;
+        self.writer.append(&name, self.journal_bytes, &entry)?;
+        if commit.needs_sync {
+            self.writer.sync(&name, self.journal_bytes)?;
         }
         self.journal_bytes += entry.len() as u64;
+        self.late.extend(&commit.late);
         Ok(())
-    }
-
-    fn run<T>(
-        &mut self,
-        file: &str,
-        task: &'static str,
-        run: impl FnOnce(&mut D) -> std::io::Result<T>,
-    ) -> Result<T, StoreError> {
-        self.check_running()?;
-        run(&mut self.directory).map_err(|source| {
-            self.has_failed = true;
-            let is_journal = file == layout::journal(self.generation);
-            StoreError::Write {
-                file: super::scan::path(&self.directory, file),
-                task,
-                offset: if is_journal { self.journal_bytes } else { 0 },
-                source,
-            }
-        })
-    }
-
-    fn check_running(&self) -> Result<(), StoreError> {
-        let directory = || self.directory.name();
-        match self.has_failed {
-            true => Err(StoreError::Stopped {
-                directory: directory(),
-            }),
-            false => Ok(()),
-        }
     }
 
     const fn mark(&self) -> Mark {
@@ -344,7 +344,7 @@ impl<D: Directory> DurableReplica<D> {
     }
 
     fn begin(&mut self, step: impl FnOnce() -> (&'static str, Value)) -> Result<(), StoreError> {
-        self.check_running()?;
+        self.writer.check_running()?;
         let mark = self.mark();
         self.record(|recorder, _| {
             let (op, args) = step();
@@ -362,8 +362,20 @@ impl<D: Directory> DurableReplica<D> {
     ) -> Result<(), StoreError> {
         let recorder = self.recorder.as_mut();
         let written = recorder.map_or(Ok(()), |recorder| write(recorder, &self.replica));
-        written.inspect_err(|_| self.has_failed = true)
+        written.inspect_err(|_| self.writer.stop())
     }
+}
+
+/// Converts a state of the earlier format.
+fn migrated(
+    directory: &mut impl Directory,
+    state: &State,
+    met: &[u64],
+) -> Result<Store, StoreError> {
+    Store::migrate(state, met).map_err(|error| {
+        let expected = "a state that can be migrated";
+        Scan::new(directory, state.settings()).damaged(CHECKPOINT, 0, error.to_string(), expected)
+    })
 }
 
 /// Returns the files of other generations and of the earlier format.

@@ -173,7 +173,7 @@ impl<'a, D: Directory> Scan<'a, D> {
     }
 
     /// Without a checkpoint there may be what a crash left that made the first one, and no more.
-    fn check_unused(&mut self) -> Result<(), StoreError> {
+    pub(super) fn check_unused(&mut self) -> Result<(), StoreError> {
         for name in self.files()? {
             let is_first = match layout::generation_of(&name) {
                 Some(1) => self.read(&name)?.is_none_or(|content| content.is_empty()),

@@ -6,7 +6,7 @@ use concord::systems::causal::{Input, Node, Request};
 
 use super::{create, start};
 use crate::files::sim::{self, Loss};
-use crate::files::{Sim, settings};
+use crate::files::{Sim, assert_conforms, settings};
 
 fn open(directory: &Sim) -> Result<DurableReplica<Sim>, StoreError> {
     DurableReplica::open(directory.clone(), settings("a"), None)
@@ -64,6 +64,40 @@ fn every_crash_keeps_the_acknowledged_messages() {
 }
 
 #[test]
+fn a_new_directory_survives_every_crash() {
+    let directory = Sim::default();
+    open(&directory).unwrap();
+    let operations = directory.operations();
+    for at in 0..=operations.len() {
+        for image in sim::images(&operations, at) {
+            let node = open(&image).unwrap();
+            assert_eq!(node.replica().store(), &Store::new(&settings("a")));
+        }
+    }
+    directory.clone().remove("checkpoint").unwrap();
+    assert!(matches!(open(&directory), Err(StoreError::Damaged { .. })));
+}
+
+/// Each sync of the first start fails in turn, and then each of a start after the directory was lost.
+#[test]
+fn the_trace_of_an_interrupted_first_start_conforms() {
+    let folder = tempfile::tempdir().unwrap();
+    for syncs in 0..6 {
+        let trace = folder.path().join(format!("{syncs}.jsonl"));
+        let open = |it: &Sim| DurableReplica::open(it.clone(), settings("a"), Some(&trace));
+        for _ in 0..2 {
+            let directory = Sim::default();
+            directory.fail_after(syncs);
+            let failed = open(&directory).is_err();
+            assert!(failed || syncs > 0);
+            let mut node = open(&directory.after(Loss::Process)).unwrap();
+            node.submit(&create("M")).unwrap().unwrap();
+        }
+        assert_conforms(&trace, &format!("{syncs} syncs"));
+    }
+}
+
+#[test]
 fn a_failed_sync_stops_the_replica_and_is_rewritten() {
     let directory = Sim::default();
     let mut node = open(&directory).unwrap();
@@ -93,7 +127,7 @@ fn damage_and_other_members_are_refused_without_changes() {
     for mailbox in ["M", "N"] {
         node.submit(&create(mailbox)).unwrap().unwrap();
     }
-    for file in ["checkpoint", "journal.2"] {
+    for file in ["checkpoint", "journal.1"] {
         let damaged = directory.after(Loss::Process);
         let mut content = damaged.content(file).unwrap();
         content[40] ^= 1;

@@ -93,6 +93,10 @@ pub(super) fn own(
     };
     owner.serve(|_, job| {
         job(&mut owned, shared)?;
+        for peer in owned.durable.take_late() {
+            let peer = shared.settings.group.name(peer);
+            (shared.tell)(Event::Late { peer });
+        }
         owned.durable.tidy()
     })?;
     owned.durable.close()
@@ -108,17 +112,10 @@ impl Owned {
         shared: &Shared,
         request: &FramedRequest,
     ) -> Result<Result<Submitted, SubmitError>, StoreError> {
-        let settings = &shared.settings;
-        let is_late =
-            |owned: &Self, peer: &Member| owned.replica().store().is_late(settings, *peer);
-        let peers = settings.group.peers(settings.me);
-        let timely: Vec<Member> = peers.filter(|peer| !is_late(self, peer)).collect();
         let result = self.durable.submit(request)?;
-        for peer in timely.into_iter().filter(|peer| is_late(self, peer)) {
-            let peer = settings.group.name(peer);
-            (shared.tell)(Event::Late { peer });
+        if result.is_ok() {
+            shared.wake_senders();
         }
-        shared.wake_senders();
         Ok(result)
     }
 

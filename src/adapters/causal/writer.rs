@@ -1,0 +1,112 @@
+//! The writes to a node's directory, for both formats.
+
+use std::io;
+
+use concord_systems::causal::{Clock, Group};
+
+use super::directory::Directory;
+use super::error::StoreError;
+use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
+use super::scan::path;
+
+/// Writes to a directory until an operation fails. That counts as a crash, so all later ones are refused.
+#[derive(Debug)]
+pub(super) struct Writer<D> {
+    pub(super) directory: D,
+    has_failed: bool,
+}
+
+impl<D: Directory> Writer<D> {
+    pub(super) const fn new(directory: D) -> Self {
+        Self {
+            directory,
+            has_failed: false,
+        }
+    }
+
+    /// Refuses all later operations.
+    pub(super) const fn stop(&mut self) {
+        self.has_failed = true;
+    }
+
+    pub(super) fn check_running(&self) -> Result<(), StoreError> {
+        match self.has_failed {
+            true => Err(StoreError::Stopped {
+                directory: self.directory.name(),
+            }),
+            false => Ok(()),
+        }
+    }
+
+    /// Appends to a file of length `end`.
+    pub(super) fn append(&mut self, file: &str, end: u64, bytes: &[u8]) -> Result<(), StoreError> {
+        self.run(file, "written", end, |it| it.append(file, bytes))
+    }
+
+    /// Syncs a file. An error reports `end` as its length.
+    pub(super) fn sync(&mut self, file: &str, end: u64) -> Result<(), StoreError> {
+        self.run(file, "synced", end, |it| it.sync(file))
+    }
+
+    pub(super) fn cut(&mut self, file: &str, len: u64) -> Result<(), StoreError> {
+        self.run(file, "cut", len, |it| it.cut(file, len))
+    }
+
+    pub(super) fn remove(&mut self, file: &str) -> Result<(), StoreError> {
+        self.run(file, "removed", 0, |it| it.remove(file))
+    }
+
+    /// Creates a file and syncs its content, but not its name.
+    pub(super) fn create(&mut self, file: &str, content: &[u8]) -> Result<(), StoreError> {
+        self.run(file, "made", 0, |it| it.create(file, content))?;
+        self.sync(file, 0)
+    }
+
+    /// Replaces a file atomically and durably, through the temporary file `new`.
+    pub(super) fn replace(
+        &mut self,
+        file: &str,
+        new: &str,
+        content: &[u8],
+    ) -> Result<(), StoreError> {
+        self.create(new, content)?;
+        self.run(file, "replaced", 0, |it| it.rename(new, file))?;
+        self.run(file, "replaced", 0, Directory::sync_names)
+    }
+
+    /// Replaces the checkpoint, whose generation's files must be created, and then the clock file (spec 5).
+    pub(super) fn checkpoint(
+        &mut self,
+        content: &[u8],
+        group: &Group,
+        clock: &Clock,
+    ) -> Result<(), StoreError> {
+        self.run(CHECKPOINT, "prepared", 0, Directory::sync_names)?;
+        self.replace(CHECKPOINT, CHECKPOINT_NEW, content)?;
+        // A group's names are legal and sorted, as the clock file requires.
+        let entries = group.names().iter().zip(clock.entries());
+        let entries = entries.map(|(name, count)| format!("{name}:{count}"));
+        let text = entries.collect::<Vec<_>>().join(";");
+        self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
+    }
+
+    /// Runs an operation. The other arguments describe it in an error.
+    pub(super) fn run<T>(
+        &mut self,
+        file: &str,
+        task: &'static str,
+        offset: u64,
+        operation: impl FnOnce(&mut D) -> io::Result<T>,
+    ) -> Result<T, StoreError> {
+        self.check_running()?;
+        operation(&mut self.directory).map_err(|source| {
+            self.stop();
+            StoreError::Write {
+                file: path(&self.directory, file),
+                task,
+                offset,
+                source,
+            }
+        })
+    }
+}
