@@ -224,6 +224,10 @@ fn present(member: &Member) -> u64 {
 }
 
 impl Running {
+    pub(super) fn node(&self) -> Node {
+        self.member.state().settings().me
+    }
+
     /// Returns whether every peer has welcomed this incarnation.
     pub(super) fn has_met_all(&self) -> bool {
         let settings = self.member.state().settings();

@@ -174,9 +174,8 @@ fn framed(budget: Budget) -> Check<Cluster> {
         &[create("M", "t2")],
     );
     if budget == Budget::Full {
-        bounds.faults.crashes = 2;
+        allow_crashes(&mut bounds, 2);
         bounds.faults.duplicates = 0;
-        bounds.never = &[FAULTY];
     }
     check(group(Profile::Framed, MEMBERS, 0), bounds)
 }
@@ -193,19 +192,45 @@ fn bounds(first: &[Call], second: &[Call]) -> Bounds {
             duplicates: 1,
             ..Faults::default()
         },
-        // A crash in recovery takes a crash before.
-        never: &[FAULTY, "crash_in_recovery"],
+        never: NEVER_WITH_ONE_CRASH,
         ..Bounds::default()
     }
 }
 
 const MEMBERS: usize = 3;
 const FAULTY: &str = "crash_between_faulty_writes";
+/// A crash in recovery requires an earlier crash.
+const NEVER_WITH_ONE_CRASH: &[&str] = &[FAULTY, "crash_in_recovery"];
+
+/// Sets the budget of crashes, and declares the kinds of action that they make possible.
+const fn allow_crashes(bounds: &mut Bounds, count: u8) {
+    bounds.faults.crashes = count;
+    // Variants with a faulty strategy declare all kinds.
+    if count > 0 && !bounds.never.is_empty() {
+        bounds.never = match count {
+            1 => NEVER_WITH_ONE_CRASH,
+            _ => &[FAULTY],
+        };
+    }
+}
+
+/// Returns the check of a cluster, whose declared kinds follow `--bound crashes`.
+fn declared(cluster: Cluster) -> Check<Cluster> {
+    Check::declared(cluster).parameter_fn(
+        "crashes",
+        |cluster| cluster.bounds.faults.crashes.into(),
+        |cluster, count| {
+            let count = u8::try_from(count).map_err(|error| error.to_string())?;
+            allow_crashes(&mut cluster.bounds, count);
+            Ok(())
+        },
+    )
+}
 
 /// Returns the check of a correct group within these bounds.
 fn check(group: Causal, bounds: Bounds) -> Check<Cluster> {
     let cluster = Cluster::new(group, bounds, |cluster| claims(properties(cluster)));
-    Check::declared(cluster).documented(properties)
+    declared(cluster).documented(properties)
 }
 
 /// Every operation of the text profile except copy, without faults. Only the full budget deletes.
@@ -256,5 +281,5 @@ fn operations(profile: Profile, first: &[Call], second: &[Call]) -> Check<Cluste
     let cluster = Cluster::new(group(profile, 2, 0), bounds, |cluster| {
         claims(properties::of_operations(cluster))
     });
-    Check::declared(cluster).documented(properties::of_operations)
+    declared(cluster).documented(properties::of_operations)
 }

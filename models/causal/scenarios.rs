@@ -4,8 +4,8 @@ use concord_systems::causal::Profile;
 
 use super::calls::{framed, text};
 use super::properties::{self, Cluster};
-use super::{Applies, Bounds, Call, Causal, MEMBERS, bounds, group, variants};
-use crate::check::{Check, Named, model_with};
+use super::{Applies, Bounds, Call, Causal, MEMBERS, bounds, declared, group, variants};
+use crate::check::{Named, model_with};
 use crate::checker::{Stated, claims};
 use crate::cluster::{ClientProgram, Faults};
 use crate::registry::Budget;
@@ -36,7 +36,7 @@ fn three_writers(name: &'static str, profile: Profile) -> Named {
         let cluster = Cluster::new(group(profile, MEMBERS, 0), bounds, |cluster| {
             claims(writer_properties(cluster))
         });
-        Check::declared(cluster).documented(writer_properties)
+        declared(cluster).documented(writer_properties)
     };
     model_with(name, check, variants::three_writers(profile))
 }
@@ -85,7 +85,7 @@ fn strangers(name: &'static str, profile: Profile) -> Named {
         let cluster = Cluster::new(group, bounds, |cluster| {
             claims(stranger_properties(cluster))
         });
-        Check::declared(cluster).documented(stranger_properties)
+        declared(cluster).documented(stranger_properties)
     };
     model_with(name, check, variants::strangers(profile))
 }

@@ -17,6 +17,7 @@ mod node;
 mod orset;
 mod recovery;
 mod replica;
+mod saved;
 mod shell;
 mod take_over;
 mod tls;

@@ -20,9 +20,9 @@ use protocol::{Design, Replicas};
 type Cluster = cluster::Cluster<Replicas>;
 
 pub(super) fn models() -> [Named; 4] {
-    let with_losses = |statement| {
+    let with_losses = |violates, statement| {
         vec![
-            handshake(&["convergence"], statement),
+            handshake(violates, statement),
             VariantOf::mutant(
                 "reused_incarnation",
                 &["convergence", "causal_exactly_once"],
@@ -33,10 +33,14 @@ pub(super) fn models() -> [Named; 4] {
         ]
     };
     let backup_variants = with_losses(
+        &["convergence"],
         "The handshake misses a backup of a running node: its peer confirms the next message and drops it.",
     );
-    let loss_variants =
-        with_losses("A peer that never met the lost directory accepts reused sequence numbers.");
+    let loss_variants = with_losses(
+        &["convergence", "refusal_is_durable"],
+        "A peer that never met the lost directory accepts reused sequence numbers. The node stops when another \
+         peer notices, but runs again after a restart.",
+    );
     let relay_variant = handshake(
         &["delivered_reaches_all"],
         "Only its sender transfers a message, so it never reaches a member that the sender cannot reach.",
@@ -103,21 +107,18 @@ fn relay(budget: Budget) -> Check<Cluster> {
     })
 }
 
-/// Each restart stands for 65 in a row. Exchanges overlap, and their messages may be lost or duplicated.
+/// Each restart stands for 65 in a row. In the quick budget, one node writes in two incarnations. In the full budget,
+/// both nodes write, exchanges overlap, and a message may be lost or duplicated.
 fn restarts(budget: Budget) -> Check<Cluster> {
-    let (first, second) = ([create("A", "1"), create("B", "2")], [delete("A")]);
     let mut cluster = match budget {
-        Budget::Quick => cluster(2, &[&first], 1, 0),
-        Budget::Full => {
-            let mut cluster = cluster(2, &[&first, &second], 2, 0);
-            cluster.bounds.timers = Timers::AfterOwnDelivery;
-            (
-                cluster.bounds.faults.losses,
-                cluster.bounds.faults.duplicates,
-            ) = (1, 1);
-            cluster
-        }
+        Budget::Quick => cluster(2, &[&[create("A", "1"), create("B", "2")]], 1, 0),
+        Budget::Full => cluster(2, &[&[create("A", "1")], &[delete("A")]], 1, 0),
     };
+    if budget == Budget::Full {
+        cluster.bounds.timers = Timers::AfterOwnDelivery;
+        cluster.bounds.faults.losses = 1;
+        cluster.bounds.faults.duplicates = 1;
+    }
     cluster.protocol.handshake.starts = 65;
     checked(cluster)
 }

@@ -7,7 +7,7 @@ use concord_systems::causal::replica::Store;
 
 use super::Cluster;
 use super::protocol::{Core, Disk, Replicas, Running, Submitted, request};
-use crate::checker::{Claim, Fairness, Stated};
+use crate::checker::{Checkable as _, Claim, Fairness, Stated};
 use crate::cluster::{self, Protocol as _, call_of};
 
 type State = cluster::State<Replicas>;
@@ -25,7 +25,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
          lost. Assumes that two-way links connect the live nodes, directly or through others.",
     );
     if cluster.bounds.faults.data_losses > 0 {
-        vec![
+        let mut all = vec![
             Claim::always("convergence", convergence)
                 .stated("Running nodes with equal heads have equal sets, whichever disks were lost or restored.")
                 .witness("fork_merged"),
@@ -39,7 +39,14 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 stores(cluster, state).all(|store| !store.is_linear())
             })
             .stated("Every node has delivered two messages with the same sender and sequence number."),
-        ]
+        ];
+        if cluster.bounds()["restarts"] != 0 {
+            all.push(Claim::always("refusal_is_durable", refusal_is_durable).stated(
+                "A node that stopped with a fatal error does not rejoin the group when it is restarted on the same \
+                 disk. Holds trivially for the replica, which has no such error.",
+            ).witness("fork_merged"));
+        }
+        all
     } else if cluster.protocol.handshake.starts > 1 {
         vec![
             Claim::always("no_false_alarm", no_false_alarm)
@@ -177,6 +184,16 @@ fn no_false_alarm(_: &Cluster, state: &State) -> bool {
             heads.all(|head| head.member != settings.me || store.contains(*head))
         }
         Core::Handshake(_) => !state.ghost().has_taken_over,
+    })
+}
+
+fn refusal_is_durable(_: &Cluster, state: &State) -> bool {
+    state.machines().all(|(node, running)| {
+        let has_joined = match &running.core {
+            Core::Replica(_) => true,
+            Core::Handshake(member) => member.has_met_all(),
+        };
+        !has_joined || state.ghost().refused >> node & 1 == 0
     })
 }
 

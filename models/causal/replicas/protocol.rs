@@ -87,6 +87,8 @@ pub(super) struct History {
     pub(super) acknowledged: Vec<u32>,
     /// Whether a member of the earlier design replaced its state by its peers'.
     pub(super) has_taken_over: bool,
+    /// One bit for each node that stopped with a fatal error on its present disk.
+    pub(super) refused: u8,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
@@ -324,7 +326,7 @@ impl Protocol for Replicas {
                 let peers = group.peers(*me).filter(|_| me.index() < self.dialers);
                 ticks.extend(peers.map(Tick::Offer));
             }
-            Core::Handshake(member) => {
+            Core::Handshake(member) if member.node().index() < self.dialers => {
                 ticks.extend(
                     self.handshake
                         .ticks(member)
@@ -332,6 +334,7 @@ impl Protocol for Replicas {
                         .map(Tick::Handshake),
                 );
             }
+            Core::Handshake(_) => {}
         }
         ticks
     }
@@ -340,7 +343,13 @@ impl Protocol for Replicas {
         if let Cause::DataLoss = seen.cause {
             // Each client has the number of its node.
             (history.acknowledged).retain(|token| crate::cluster::call_of(*token).0 != seen.node);
+            history.refused &= !(1 << seen.node);
         }
+        // Only a fatal error stops a node in a step without a crash.
+        let is_fatal = matches!(seen.cause, Cause::Event(Event::Deliver { .. }))
+            && seen.after.is_none()
+            && !seen.crashed;
+        history.refused |= u8::from(is_fatal) << seen.node;
         history.has_taken_over |= seen.effects.iter().any(|effect| {
             matches!(
                 effect,

@@ -1,0 +1,48 @@
+//! Models under changed bounds, and their saved counterexamples.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use concord::models::causal::SYSTEM;
+use concord::models::checker::{Limits, RerunVerdict};
+use concord::models::registry::{Budget, Subject};
+
+fn model(name: &str, bounds: &[(&str, u64)]) -> Box<dyn Subject> {
+    let mut models = (SYSTEM.models)().into_iter();
+    let mut model = models.find(|model| model.name() == name).unwrap();
+    for (bound, value) in bounds {
+        model.set_bound(bound, *value).unwrap();
+    }
+    model
+}
+
+/// Release ce9eec1 repeated calls unchanged for `--bound calls`, and did not save the bounds of outages.
+#[test]
+fn a_counterexample_with_identical_added_calls_still_reruns() {
+    let bounds = [("identical_calls", 1), ("calls", 3), ("crashes", 0)];
+    let earlier = model("causal/restarts", &bounds);
+    let outcome = earlier.check(Some("unfair"), Budget::Quick, &Limits::default(), &());
+    let mut saved = outcome.counterexamples[0].clone();
+    let current = model("causal/restarts", &[]);
+    assert_ne!(current.rerun(&saved).verdict, RerunVerdict::Confirmed);
+    for bound in ["backups", "deaths", "one_way_links", "restarts"] {
+        saved.bounds.remove(bound).unwrap();
+    }
+    assert_eq!(current.rerun(&saved).verdict, RerunVerdict::Confirmed);
+}
+
+#[test]
+fn more_crashes_declare_the_actions_that_they_allow() {
+    let calm = [
+        ("crashes", 2),
+        ("calls", 1),
+        ("losses", 0),
+        ("duplicates", 0),
+    ];
+    for (name, kind) in [
+        ("causal/text", "crash_in_recovery"),
+        ("causal/framed_operations", "apply"),
+    ] {
+        let outcome = model(name, &calm).check(None, Budget::Quick, &Limits::default(), &());
+        assert!(outcome.counterexamples.is_empty(), "{name}");
+        assert!(outcome.run.actions[kind] > 0, "{name}");
+    }
+}
