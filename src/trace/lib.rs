@@ -13,7 +13,16 @@ mod line;
 mod lines;
 mod live;
 mod number;
+mod syntax;
 mod text;
+
+/// Building blocks for the log readers of `concord-checker`. Not part of the stable API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::line::{MAX_DEPTH, TextLine, TextLines, kind};
+    pub use crate::syntax::Syntax;
+    pub use crate::text::decode;
+}
 
 use std::fmt;
 use std::io::{self, BufRead, Seek, SeekFrom};

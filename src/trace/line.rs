@@ -5,13 +5,15 @@ use std::io::{self, BufRead};
 use serde_json::{Map, Value, json};
 
 use super::lines::{End, LONGEST_LINE, Lines};
+use super::syntax::Syntax;
+use super::text::Text;
 use super::{Flaw, Vocabulary};
 
 /// The version of the format that is understood.
 const VERSION: &str = "concord/1";
 
 /// Most levels of objects and lists within each other, that of the line included: a limit of `serde_json`.
-const DEEPEST: usize = 127;
+pub const MAX_DEPTH: usize = 127;
 
 /// What a blank line is, unless nothing but blank lines follows it.
 const BLANK: &str = "blank line, expected a JSON object";
@@ -75,8 +77,7 @@ impl<'a> Objects<'a> {
 
 /// The objects of any log, with the numbers of their lines. Blank lines are skipped, and none follows a flaw.
 pub struct JsonLines<'a> {
-    lines: Option<Lines<'a>>,
-    line: u64,
+    lines: Option<TextLines<'a>>,
 }
 
 impl<'a> JsonLines<'a> {
@@ -85,9 +86,9 @@ impl<'a> JsonLines<'a> {
     /// # Errors
     /// Those of reading `source`.
     pub fn open(source: impl BufRead + 'a) -> io::Result<Self> {
+        let lines = Lines::open(source)?;
         Ok(Self {
-            lines: Some(Lines::open(source)?),
-            line: 0,
+            lines: Some(TextLines { lines, number: 0 }),
         })
     }
 }
@@ -97,23 +98,88 @@ impl Iterator for JsonLines<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut lines = self.lines.take()?;
-        let first = (self.line == 0).then_some("a JSON object");
+        let first = (lines.number == 0).then_some("a JSON object");
         let object = loop {
-            self.line += 1;
-            if let Some(refusal) = lines.refusal() {
-                break Err(Flaw::of_line(refusal));
-            }
-            break match (lines.read(), lines.line().trim_ascii().is_empty()) {
-                (Err(error), _) => return Some(Err(error)),
-                (Ok(End::Zeros), _) => Err(Flaw::torn()),
-                (Ok(End::None), _) => Err(too_long()),
-                (Ok(End::File), true) => return None,
-                (Ok(End::Line), true) => continue,
-                (Ok(end), false) => parse(lines.line(), first, end == End::File),
+            break match lines.read() {
+                Err(error) => return Some(Err(error)),
+                Ok(None) => return None,
+                Ok(Some(Ok(line))) if line.is_blank() => continue,
+                Ok(Some(line)) => line.and_then(|line| parse(line.text, first, line.is_last)),
             };
         };
+        let number = lines.number;
         self.lines = object.is_ok().then_some(lines);
-        Some(Ok((self.line, object)))
+        Some(Ok((number, object)))
+    }
+}
+
+/// The numbered lines of a log.
+pub struct TextLines<'a> {
+    lines: Lines<'a>,
+    number: u64,
+}
+
+/// One line of a log.
+pub struct TextLine<'a> {
+    /// The bytes before the line end.
+    pub text: &'a [u8],
+    /// Whether the file ends here without a line end.
+    pub is_last: bool,
+}
+
+impl<'a> TextLines<'a> {
+    /// Splits text that is already decoded.
+    #[must_use]
+    pub fn new(reader: Box<dyn BufRead + 'a>) -> Self {
+        let lines = Lines::new(Text {
+            reader,
+            refusal: None,
+        });
+        Self { lines, number: 0 }
+    }
+
+    /// Returns the number of the line that was read last, from 1.
+    #[must_use]
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// Returns the next line, or a flaw if it is too long or ends in zeros.
+    ///
+    /// # Errors
+    /// Those of reading the source.
+    pub fn read(&mut self) -> io::Result<Option<Result<TextLine<'_>, Flaw>>> {
+        self.number += 1;
+        if let Some(refusal) = self.lines.refusal() {
+            return Ok(Some(Err(Flaw::of_line(refusal))));
+        }
+        let end = self.lines.read()?;
+        let line = TextLine {
+            text: self.lines.line(),
+            is_last: end == End::File,
+        };
+        Ok(match end {
+            End::Zeros => Some(Err(Flaw::torn())),
+            End::None => Some(Err(too_long())),
+            End::File if line.is_blank() => None,
+            End::File | End::Line => Some(Ok(line)),
+        })
+    }
+}
+
+impl TextLine<'_> {
+    /// Returns whether the line has only whitespace.
+    #[must_use]
+    pub fn is_blank(&self) -> bool {
+        self.text.trim_ascii().is_empty()
+    }
+
+    /// Returns the object that the caller `parsed` from this line.
+    ///
+    /// # Errors
+    /// Why the line is not a JSON object.
+    pub fn object(&self, parsed: serde_json::Result<Value>) -> Result<Map<String, Value>, Flaw> {
+        object(parsed, self.text, None, self.is_last)
     }
 }
 
@@ -126,7 +192,16 @@ fn too_long() -> Flaw {
 
 /// Reads one line: the `first` has a name, and the file ends with it if it `is_last`.
 fn parse(line: &[u8], first: Option<&str>, is_last: bool) -> Result<Map<String, Value>, Flaw> {
-    match serde_json::from_slice(line) {
+    object(serde_json::from_slice(line), line, first, is_last)
+}
+
+fn object(
+    parsed: serde_json::Result<Value>,
+    line: &[u8],
+    first: Option<&str>,
+    is_last: bool,
+) -> Result<Map<String, Value>, Flaw> {
+    match parsed {
         Ok(Value::Object(object)) => Ok(object),
         Ok(other) => Err(match first.and_then(|first| foreign(line, first)) {
             Some(form) => Flaw::of_line(form),
@@ -169,7 +244,7 @@ fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last
     let column = column(line, error.column());
     Flaw::of_line(match message {
         "recursion limit exceeded" => {
-            format!("nested too deeply at column {column}: {DEEPEST} levels are the most")
+            format!("nested too deeply at column {column}: {MAX_DEPTH} levels are the most")
         }
         _ => format!("not JSON at column {column}: {message}"),
     })
@@ -178,22 +253,16 @@ fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last
 /// What a file is that begins with this line instead of what is `expected`, and what to save instead.
 fn foreign(line: &[u8], expected: &str) -> Option<String> {
     const PLAIN: &str = "save plain text with one JSON object per line";
-    let text = String::from_utf8_lossy(line);
-    let text = text.trim();
-    let is_marked = text.starts_with(['/', '#', '<', '`']);
-    match text.chars().next()? {
-        '{' => None,
-        '[' => Some("this is a JSON array: write one object per line".into()),
-        _ if text.contains([',', ';', '\t']) && !is_marked => {
-            Some(format!("this is CSV, as spreadsheets save it: {PLAIN}"))
+    Some(match Syntax::guess(line) {
+        Syntax::Json => return None,
+        Syntax::JsonArray => "this is a JSON array: write one object per line".into(),
+        Syntax::Text => {
+            let text = String::from_utf8_lossy(line);
+            let start: String = text.trim().chars().take(20).collect();
+            format!("the file begins with {start:?}, expected {expected}: {PLAIN}")
         }
-        _ => {
-            let start: String = text.chars().take(20).collect();
-            Some(format!(
-                "the file begins with {start:?}, expected {expected}: {PLAIN}"
-            ))
-        }
-    }
+        syntax => format!("this is {}: {PLAIN}", syntax.name()),
+    })
 }
 
 /// The number of the character that ends at the byte `end` of a line.
@@ -203,7 +272,8 @@ fn column(line: &[u8], end: usize) -> usize {
 }
 
 /// What a JSON value is, in words.
-pub(crate) fn kind(value: &Value) -> &'static str {
+#[must_use]
+pub fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",

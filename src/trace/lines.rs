@@ -32,11 +32,15 @@ pub(crate) enum End {
 
 impl<'a> Lines<'a> {
     pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
-        Ok(Self {
-            text: Text::open(source)?,
+        Text::open(source).map(Self::new)
+    }
+
+    pub(crate) fn new(text: Text<'a>) -> Self {
+        Self {
+            text,
             line: Vec::new(),
             after_return: false,
-        })
+        }
     }
 
     /// Why the file is no text, and what to save instead.

@@ -58,9 +58,9 @@ impl<'a> Text<'a> {
             [0xef, 0xbb, 0xbf, ..] => (None, 3),
             [0xff, 0xfe, ..] => (Some(UTF_16LE), 2),
             [0xfe, 0xff, ..] => (Some(UTF_16BE), 2),
-            // Without a mark: the first character of a header is a brace.
-            [b'{', 0, second, 0] if *second != 0 => (Some(UTF_16LE), 0),
-            [0, b'{', 0, second] if *second != 0 => (Some(UTF_16BE), 0),
+            // Without a mark: logs begin with ASCII characters.
+            [1..=127, 0, 1..=255, 0] => (Some(UTF_16LE), 0),
+            [0, 1..=127, 0, 1..=255] => (Some(UTF_16BE), 0),
             _ => (None, 0),
         };
         let start = Cursor::new(start.split_off(mark));
@@ -78,6 +78,20 @@ impl<'a> Text<'a> {
         };
         Ok(Self { reader, refusal })
     }
+}
+
+/// Returns a stream of the text in UTF-8.
+///
+/// # Errors
+/// If the source cannot be read or is not text.
+pub fn decode<'a>(source: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
+    let text = Text::open(source)?;
+    let Some(refusal) = text.refusal else {
+        return Ok(text.reader);
+    };
+    let what = refusal.split([':', ',']).next().unwrap_or(refusal);
+    let message = format!("{what}: save plain text in UTF-8");
+    Err(io::Error::new(ErrorKind::InvalidData, message))
 }
 
 /// The whole of a small file, read as logs are. Its lines end in LF.
@@ -100,19 +114,8 @@ pub fn read_text(source: impl BufRead) -> io::Result<String> {
 /// Likewise.
 pub fn read_torn_text(source: impl BufRead) -> io::Result<(String, bool)> {
     let invalid = |why| io::Error::new(ErrorKind::InvalidData, why);
-    let mut text = Text::open(source)?;
-    if let Some(refusal) = text.refusal {
-        return Err(invalid(
-            refusal
-                .split([':', ','])
-                .next()
-                .unwrap_or(refusal)
-                .to_owned()
-                + ": save plain text in UTF-8",
-        ));
-    }
     let mut bytes = Vec::new();
-    text.reader.read_to_end(&mut bytes)?;
+    decode(source)?.read_to_end(&mut bytes)?;
     let length = bytes.len();
     while bytes.pop_if(|last| *last == 0).is_some() {}
     if let Err(error) = str::from_utf8(&bytes)

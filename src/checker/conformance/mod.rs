@@ -13,6 +13,7 @@ mod mapping;
 mod model;
 mod order;
 mod pattern;
+pub(crate) mod records;
 mod refusal;
 mod search;
 mod space;

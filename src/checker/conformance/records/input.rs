@@ -1,0 +1,181 @@
+//! A sliding window over the input, for formats whose records are not lines.
+
+use std::io::{BufRead, Read};
+
+use super::{Position, Stop};
+
+/// Maximum size of one record in bytes. The line-based formats have their own maximum.
+pub(super) const MAX_RECORD: usize = 16 << 20;
+
+/// Minimum number of bytes to read at a time.
+const BLOCK: usize = 64 << 10;
+
+/// The reason why a parser of byte slices fails.
+#[derive(Debug)]
+pub(super) enum ParseError {
+    /// More bytes are needed.
+    Cut,
+    /// The offset of the error, and its description.
+    Invalid(usize, String),
+}
+
+/// A value and the number of bytes that it takes.
+pub(super) type Parsed<T> = Result<(T, usize), ParseError>;
+
+/// A line and a column, both from 1.
+#[derive(Clone, Copy)]
+struct Location {
+    line: u64,
+    column: u64,
+    after_return: bool,
+}
+
+impl Location {
+    fn advance(&mut self, bytes: &[u8]) {
+        for &byte in bytes {
+            if matches!(byte, b'\n' | b'\r') {
+                self.line += u64::from(byte == b'\r' || !self.after_return);
+                self.column = 1;
+            } else {
+                let is_continuation = byte & 0xc0 == 0x80;
+                self.column += u64::from(!is_continuation);
+            }
+            self.after_return = byte == b'\r';
+        }
+    }
+}
+
+pub(super) struct Input<'a> {
+    source: Box<dyn BufRead + 'a>,
+    buffer: Vec<u8>,
+    /// The offset in `buffer` of the first byte that is not consumed.
+    start: usize,
+    location: Location,
+    /// Whether the text ends in zeros, as a killed writer leaves them. They are not in `buffer`.
+    ends_in_zeros: bool,
+}
+
+impl<'a> Input<'a> {
+    pub(super) fn new(source: Box<dyn BufRead + 'a>) -> Self {
+        Input {
+            source,
+            buffer: Vec::new(),
+            start: 0,
+            location: Location {
+                line: 1,
+                column: 1,
+                after_return: false,
+            },
+            ends_in_zeros: false,
+        }
+    }
+
+    /// Returns the line of the next byte.
+    pub(super) fn line(&self) -> Position {
+        (self.location.line, "line")
+    }
+
+    fn window(&self) -> &[u8] {
+        &self.buffer[self.start..]
+    }
+
+    /// Doubles the window, so that parsing a record again takes linear time in total. Returns `false` at the end.
+    fn grow(&mut self) -> Result<bool, Stop> {
+        self.buffer.drain(..self.start);
+        self.start = 0;
+        let old = self.buffer.len();
+        let wanted = old.min(MAX_RECORD.saturating_sub(old)).max(BLOCK);
+        self.buffer.reserve_exact(wanted);
+        let mut source = self.source.by_ref().take(wanted as u64);
+        source.read_to_end(&mut self.buffer)?;
+        if self.buffer[old..].contains(&0) {
+            let text = self.buffer.iter().take_while(|byte| **byte != 0).count();
+            if !self.has_only_zeros_from(text)? {
+                return Err(self.error(text, "zeros within the text, as a crash leaves them"));
+            }
+            self.buffer.truncate(text);
+            self.ends_in_zeros = true;
+        }
+        Ok(self.buffer.len() > old)
+    }
+
+    fn has_only_zeros_from(&mut self, offset: usize) -> Result<bool, Stop> {
+        let is_zero = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
+        let mut only_zeros = is_zero(&self.buffer[offset..]);
+        while only_zeros {
+            let bytes = self.source.fill_buf()?;
+            let length = bytes.len();
+            if length == 0 {
+                break;
+            }
+            only_zeros = is_zero(bytes);
+            self.source.consume(length);
+        }
+        Ok(only_zeros)
+    }
+
+    pub(super) fn consume(&mut self, length: usize) {
+        self.location.advance(&self.buffer[self.start..][..length]);
+        self.start += length;
+    }
+
+    /// Consumes bytes while `is_skipped` holds and returns the next byte, which is not consumed.
+    pub(super) fn skip(&mut self, is_skipped: impl Fn(u8) -> bool) -> Result<Option<u8>, Stop> {
+        loop {
+            let skipped = self.window().iter().take_while(|byte| is_skipped(**byte));
+            self.consume(skipped.count());
+            if let Some(&byte) = self.window().first() {
+                return Ok(Some(byte));
+            }
+            if !self.grow()? {
+                return match self.ends_in_zeros {
+                    true => Err(Stop::Cut),
+                    false => Ok(None),
+                };
+            }
+        }
+    }
+
+    /// Runs `parse` on a sufficient window and consumes nothing. Returns `None` if [`MAX_RECORD`] is not sufficient.
+    pub(super) fn peek<T>(
+        &mut self,
+        parse: impl Fn(&[u8]) -> Parsed<T>,
+    ) -> Result<Option<(T, usize)>, Stop> {
+        loop {
+            let available = self.window().len();
+            // A number that ends with the window may continue.
+            let at_end = match parse(self.window()) {
+                Ok((_, length)) if length > MAX_RECORD => return Ok(None),
+                Ok((value, length)) if length < available => return Ok(Some((value, length))),
+                Err(ParseError::Invalid(offset, why)) => return Err(self.error(offset, &why)),
+                Ok(parsed) => Ok(Some(parsed)),
+                Err(ParseError::Cut) if available > MAX_RECORD => return Ok(None),
+                Err(ParseError::Cut) => Err(Stop::Cut),
+            };
+            if !self.grow()? {
+                return at_end;
+            }
+        }
+    }
+
+    /// Parses and consumes one value.
+    pub(super) fn parse<T>(&mut self, parse: impl Fn(&[u8]) -> Parsed<T>) -> Result<T, Stop> {
+        let Some((value, length)) = self.peek(parse)? else {
+            let why = format!(
+                "a record exceeds the maximum size of {} MiB",
+                MAX_RECORD >> 20
+            );
+            return Err(self.error(0, &why));
+        };
+        self.consume(length);
+        Ok(value)
+    }
+
+    /// Returns an error at `offset` in the window.
+    pub(super) fn error(&self, offset: usize, why: &str) -> Stop {
+        let mut location = self.location;
+        location.advance(self.window().get(..offset).unwrap_or(self.window()));
+        let Location { line, column, .. } = location;
+        Stop::at((line, "line"), format!("{why} (column {column})"))
+    }
+}

@@ -1,0 +1,66 @@
+//! The reader of formats that have one record per line.
+
+use std::io::BufRead;
+
+use concord_trace::Flaw;
+use concord_trace::internal::{TextLine, TextLines};
+
+use super::{Output, Position, Reader, Stop};
+
+/// Calls a function for each line that is not blank.
+pub(super) struct ByLine<'a, F> {
+    lines: TextLines<'a>,
+    read_line: F,
+}
+
+impl<'a, F: Fn(&TextLine<'_>, Position, &mut Output) -> Result<(), Stop>> ByLine<'a, F> {
+    pub(super) fn new(text: Box<dyn BufRead + 'a>, read_line: F) -> Self {
+        let lines = TextLines::new(text);
+        ByLine { lines, read_line }
+    }
+}
+
+impl<F: Fn(&TextLine<'_>, Position, &mut Output) -> Result<(), Stop>> Reader for ByLine<'_, F> {
+    fn advance(&mut self, output: &mut Output) -> Result<bool, Stop> {
+        let Some((line, position)) = next_line(&mut self.lines)? else {
+            return Ok(false);
+        };
+        if !line.is_blank() {
+            (self.read_line)(&line, position, output)?;
+        }
+        Ok(true)
+    }
+
+    fn position(&self) -> Position {
+        (self.lines.number(), "line")
+    }
+}
+
+pub(super) fn next_line<'a>(
+    lines: &'a mut TextLines<'_>,
+) -> Result<Option<(TextLine<'a>, Position)>, Stop> {
+    let position = (lines.number() + 1, "line");
+    let line = lines.read()?.transpose();
+    let line = line.map_err(|flaw| stop(position, &flaw))?;
+    Ok(line.map(|line| (line, position)))
+}
+
+pub(super) fn stop(position: Position, flaw: &Flaw) -> Stop {
+    match flaw.is_torn() {
+        true => Stop::Cut,
+        false => Stop::at(position, flaw.to_string()),
+    }
+}
+
+/// Returns a line as text.
+pub(super) fn text<'a>(line: &TextLine<'a>, position: Position) -> Result<&'a str, Stop> {
+    match str::from_utf8(line.text) {
+        Ok(text) if !text.contains('\0') => Ok(text),
+        Ok(_) => Err(Stop::at(
+            position,
+            "zeros within the text, as a crash leaves them",
+        )),
+        Err(error) if line.is_last && error.error_len().is_none() => Err(Stop::Cut),
+        Err(_) => Err(Stop::at(position, "not UTF-8: save the file as UTF-8")),
+    }
+}

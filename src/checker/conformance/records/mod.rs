@@ -1,0 +1,222 @@
+//! Reads logs of every supported format as streams of flat records.
+//!
+//! Memory is bounded by the size of one record. A stream ends after its first error or torn record.
+
+mod edn;
+mod format;
+mod input;
+mod itf;
+mod jepsen;
+mod json;
+mod lines;
+mod logfmt;
+mod otlp;
+mod regex;
+mod sequence;
+#[cfg(test)]
+mod tests;
+mod tracing;
+mod value;
+
+use std::collections::VecDeque;
+use std::io::{self, BufRead, Cursor, Read};
+use std::iter;
+
+use concord_trace::internal::decode;
+use serde_json::{Map, Value};
+
+use format::Detected;
+pub(crate) use format::Format;
+
+/// Number of bytes from which the format is detected.
+const HEAD: u64 = 16 << 10;
+
+/// One result of reading a log.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Item {
+    Record(Record),
+    /// The file ends within this record.
+    Torn {
+        number: u64,
+        unit: &'static str,
+    },
+    /// Data that is in no record. The record with this number may still follow.
+    Dropped {
+        number: u64,
+        unit: &'static str,
+        why: String,
+    },
+}
+
+/// A line, span, state or other entry of a log.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Record {
+    /// From 1, counted separately for each unit.
+    pub(crate) number: u64,
+    pub(crate) unit: &'static str,
+    pub(crate) fields: Map<String, Value>,
+    /// Set for all OTLP records, whose file order is meaningless.
+    pub(crate) span: Option<Box<Span>>,
+}
+
+/// The time and the causes of an OTLP record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Span {
+    /// The service instance or host. Times are comparable only within one instance.
+    pub(crate) instance: String,
+    /// `None` for log records, span events, and spans with an empty or all-zero id.
+    pub(crate) id: Option<String>,
+    /// The ids of the parent and the links. For a log record or span event, the id of its span.
+    pub(crate) causes: Vec<String>,
+    /// 0 if unknown.
+    pub(crate) start: u64,
+    /// `u64::MAX` if unknown. Never less than `start`.
+    pub(crate) end: u64,
+}
+
+/// The reason why a log cannot be read further.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ReadError {
+    /// The number and unit of the record at fault.
+    pub(crate) at: Option<(u64, &'static str)>,
+    pub(crate) why: String,
+}
+
+/// The number and unit of a record.
+type Position = (u64, &'static str);
+
+/// The reason why a reader stops early.
+enum Stop {
+    /// The input ends within a record.
+    Cut,
+    Error(ReadError),
+}
+
+impl Stop {
+    fn at(position: Position, why: impl Into<String>) -> Self {
+        Stop::Error(ReadError {
+            at: Some(position),
+            why: why.into(),
+        })
+    }
+}
+
+impl From<io::Error> for ReadError {
+    fn from(error: io::Error) -> Self {
+        ReadError {
+            at: None,
+            why: error.to_string(),
+        }
+    }
+}
+
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Self {
+        Stop::Error(error.into())
+    }
+}
+
+/// Items that were read and not yet returned.
+#[derive(Default)]
+struct Output(VecDeque<Item>);
+
+impl Output {
+    fn record(&mut self, position: Position, fields: Map<String, Value>) {
+        self.timed_record(position, fields, None);
+    }
+
+    fn timed_record(
+        &mut self,
+        (number, unit): Position,
+        fields: Map<String, Value>,
+        span: Option<Span>,
+    ) {
+        self.0.push_back(Item::Record(Record {
+            number,
+            unit,
+            fields,
+            span: span.map(Box::new),
+        }));
+    }
+
+    fn dropped(&mut self, (number, unit): Position, why: impl Into<String>) {
+        let why = why.into();
+        self.0.push_back(Item::Dropped { number, unit, why });
+    }
+}
+
+/// The reader of one format.
+trait Reader {
+    /// Reads a bounded part of the input. Returns `false` at the end.
+    fn advance(&mut self, output: &mut Output) -> Result<bool, Stop>;
+
+    /// Returns the position of the record in which the input was cut.
+    fn position(&self) -> Position;
+}
+
+/// Returns the records of a log, which may be compressed or in UTF-16.
+pub(crate) fn read<'a>(
+    input: Box<dyn BufRead + 'a>,
+    format: &Format,
+) -> Box<dyn Iterator<Item = Result<Item, ReadError>> + 'a> {
+    match Items::open(input, format) {
+        Ok(items) => Box::new(items),
+        Err(error) => Box::new(iter::once(Err(error.into()))),
+    }
+}
+
+struct Items<'a> {
+    reader: Option<Box<dyn Reader + 'a>>,
+    output: Output,
+    error: Option<ReadError>,
+    /// Replaces an error that precedes all records, if the log appears to have another format.
+    mismatch: Option<String>,
+}
+
+impl<'a> Items<'a> {
+    fn open(input: Box<dyn BufRead + 'a>, format: &Format) -> io::Result<Self> {
+        let mut text = decode(input)?;
+        let mut head = Vec::new();
+        text.by_ref().take(HEAD).read_to_end(&mut head)?;
+        let detected = Detected::of(&head);
+        let mismatch = format.mismatch(detected, &head);
+        let text = Box::new(Cursor::new(head).chain(text));
+        Ok(Items {
+            reader: Some(format.reader(detected, text)),
+            output: Output::default(),
+            error: None,
+            mismatch,
+        })
+    }
+}
+
+impl Iterator for Items<'_> {
+    type Item = Result<Item, ReadError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        loop {
+            if let Some(item) = self.output.0.pop_front() {
+                if let Item::Record(_) = item {
+                    self.mismatch = None;
+                }
+                return Some(Ok(item));
+            }
+            let Some(reader) = &mut self.reader else {
+                return self.error.take().map(Err);
+            };
+            match reader.advance(&mut self.output) {
+                Ok(true) => continue,
+                Ok(false) => {}
+                Err(Stop::Cut) => {
+                    let (number, unit) = reader.position();
+                    self.output.0.push_back(Item::Torn { number, unit });
+                }
+                Err(Stop::Error(ReadError { at, why })) => {
+                    let why = at.and(self.mismatch.take()).unwrap_or(why);
+                    self.error = Some(ReadError { at, why });
+                }
+            }
+            self.reader = None;
+        }
+    }
+}

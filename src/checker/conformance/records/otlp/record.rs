@@ -1,0 +1,275 @@
+//! Converts OTLP spans, span events and log records to flat records.
+
+use concord_trace::internal::kind;
+use serde_json::{Map, Value};
+
+use super::super::{Output, Position, Span, value};
+
+pub(super) const SPAN: &str = "span";
+pub(super) const LOG_RECORD: &str = "log record";
+const SPAN_EVENT: &str = "span event";
+
+/// The resource attributes that identify one clock.
+const INSTANCE: [&str; 8] = [
+    "service.namespace",
+    "service.name",
+    "service.instance.id",
+    "host.name",
+    "host.id",
+    "k8s.pod.uid",
+    "container.id",
+    "process.pid",
+];
+
+type Fields = Map<String, Value>;
+
+/// The number of records of each unit that were read.
+#[derive(Default)]
+pub(super) struct Counts {
+    pub(super) spans: u64,
+    pub(super) log_records: u64,
+    pub(super) metrics: u64,
+    span_events: u64,
+}
+
+/// The resource and the scope of the current records.
+#[derive(Default)]
+pub(super) struct Context {
+    instance: String,
+    /// The attributes of the resource.
+    resource: Fields,
+    /// The name, version and attributes of the scope.
+    scope: Fields,
+}
+
+impl Context {
+    pub(super) fn set_resource(&mut self, resource: Value) -> Result<(), String> {
+        self.resource = attributes(resource.get("attributes"))?;
+        let names = INSTANCE.iter().filter_map(|name| self.resource.get(*name));
+        let names: Result<Vec<_>, _> = names.cloned().map(value::key).collect();
+        self.instance = names?.join("/");
+        Ok(())
+    }
+
+    pub(super) fn set_scope(&mut self, scope: Value) -> Result<(), String> {
+        self.scope = match scope {
+            Value::Null => Map::new(),
+            scope => decoded(scope)?,
+        };
+        Ok(())
+    }
+
+    /// Returns a record's own fields over its attributes, those of its scope and those of its resource.
+    fn flatten(&self, own: Fields) -> Fields {
+        let mut fields = self.resource.clone();
+        for holder in [&self.scope, &own] {
+            let attributes = holder.get("attributes").and_then(Value::as_object);
+            let attributes = attributes.into_iter().flatten();
+            fields.extend(attributes.map(|(name, field)| (name.clone(), field.clone())));
+        }
+        fields.extend(own);
+        add_context(&mut fields, "resource", self.resource.clone());
+        add_context(&mut fields, "scope", self.scope.clone());
+        fields
+    }
+
+    /// Outputs a span, followed by its events.
+    pub(super) fn span(
+        &self,
+        span: Value,
+        counts: &mut Counts,
+        output: &mut Output,
+    ) -> Result<(), String> {
+        counts.spans += 1;
+        let position = (counts.spans, SPAN);
+        report_losses(&span, position, output);
+        let id = span_id(&span, "spanId");
+        let links = list(span.get("links"))?;
+        links
+            .iter()
+            .for_each(|link| report_losses(link, position, output));
+        let links = links.iter().filter_map(|link| span_id(link, "spanId"));
+        let causes = links.chain(span_id(&span, "parentSpanId"));
+        let causes = causes.filter(|cause| Some(cause) != id.as_ref()).collect();
+        let start = time(&span, "startTimeUnixNano")?.unwrap_or(0);
+        let end = time(&span, "endTimeUnixNano")?.unwrap_or(u64::MAX);
+        // The wall clock may have been set back while the span was open.
+        let interval = (start.min(end), start.max(end));
+        let own = decoded(span)?;
+        let events = self.events(&own, id.as_ref(), interval)?;
+        let timing = self.timing(id, causes, interval);
+        output.timed_record(position, self.flatten(own), Some(timing));
+        for (event, timing) in events {
+            counts.span_events += 1;
+            let position = (counts.span_events, SPAN_EVENT);
+            report_losses(&Value::Object(event.clone()), position, output);
+            output.timed_record(position, self.flatten(event), Some(timing));
+        }
+        Ok(())
+    }
+
+    fn events(
+        &self,
+        span: &Fields,
+        id: Option<&String>,
+        interval: (u64, u64),
+    ) -> Result<Vec<(Fields, Span)>, String> {
+        let event = |event: &Value| {
+            let time = time(event, "timeUnixNano")?;
+            let interval = time.map_or(interval, |time| (time, time));
+            let mut own = decoded(event.clone())?;
+            let inherited = ["traceId", "spanId", "name", "attributes"].into_iter();
+            let inherited =
+                inherited.filter_map(|name| Some((name.into(), span.get(name)?.clone())));
+            add_context(&mut own, "span", inherited.collect());
+            Ok((
+                own,
+                self.timing(None, Vec::from_iter(id.cloned()), interval),
+            ))
+        };
+        list(span.get("events"))?.iter().map(event).collect()
+    }
+
+    pub(super) fn log_record(
+        &self,
+        record: Value,
+        counts: &mut Counts,
+        output: &mut Output,
+    ) -> Result<(), String> {
+        counts.log_records += 1;
+        let position = (counts.log_records, LOG_RECORD);
+        report_losses(&record, position, output);
+        let time = time(&record, "timeUnixNano")?.or(time(&record, "observedTimeUnixNano")?);
+        let interval = time.map_or((0, u64::MAX), |time| (time, time));
+        let timing = self.timing(None, Vec::from_iter(span_id(&record, "spanId")), interval);
+        let mut own = decoded(record)?;
+        if let Some(body) = own.get_mut("body") {
+            *body = any_value(body)?;
+        }
+        output.timed_record(position, self.flatten(own), Some(timing));
+        Ok(())
+    }
+
+    fn timing(&self, id: Option<String>, causes: Vec<String>, (start, end): (u64, u64)) -> Span {
+        Span {
+            instance: self.instance.clone(),
+            id,
+            causes,
+            start,
+            end,
+        }
+    }
+}
+
+/// Adds an object under `name`, or under `#name` if an attribute has that name.
+fn add_context(fields: &mut Fields, name: &str, context: Fields) {
+    let attribute = fields.get("attributes").and_then(|all| all.get(name));
+    let name = match fields.contains_key(name) || attribute.is_some() {
+        true => format!("#{name}"),
+        false => name.to_owned(),
+    };
+    fields.entry(name).or_insert(context.into());
+}
+
+/// Reports the attributes, events and links that the exporter discarded.
+pub(super) fn report_losses(holder: &Value, position: Position, output: &mut Output) {
+    for name in [
+        "droppedAttributesCount",
+        "droppedEventsCount",
+        "droppedLinksCount",
+    ] {
+        if let Some(count @ 1..) = holder.get(name).and_then(unsigned) {
+            output.dropped(
+                position,
+                format!("the exporter discarded data: `{name}` is {count}"),
+            );
+        }
+    }
+}
+
+/// Returns the fields of a message, with its attributes as an object.
+fn decoded(message: Value) -> Result<Fields, String> {
+    let Value::Object(mut fields) = message else {
+        return Err(format!("{}, expected an OTLP object", kind(&message)));
+    };
+    let attributes = attributes(fields.get("attributes"))?;
+    fields.insert("attributes".to_owned(), attributes.into());
+    Ok(fields)
+}
+
+/// Returns the id in `field`, qualified by its trace. Empty and all-zero ids are invalid.
+fn span_id(holder: &Value, field: &str) -> Option<String> {
+    // OTLP has case-insensitive hex. Generic protobuf encoders write Base64, whose zero is `A`.
+    let normalized = |field| {
+        let id = holder.get(field)?.as_str()?;
+        let (id, zeros) = match id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            true => (id.to_ascii_lowercase(), "0"),
+            false => (id.to_owned(), "A="),
+        };
+        Some(id).filter(|id| id.chars().any(|digit| !zeros.contains(digit)))
+    };
+    let trace = normalized("traceId").unwrap_or_else(|| "no trace".to_owned());
+    Some(format!("span {} of {trace}", normalized(field)?))
+}
+
+/// Protobuf's JSON allows integers as numbers and as strings.
+fn unsigned(number: &Value) -> Option<u64> {
+    let whole = |float: f64| {
+        (0.0..u64::MAX as f64)
+            .contains(&float)
+            .then_some(float as u64)
+    };
+    match number {
+        Value::String(digits) => digits.parse().ok(),
+        _ => number.as_u64().or_else(|| whole(number.as_f64()?)),
+    }
+}
+
+/// Returns a time in nanoseconds, or `None` if it is unknown: missing or zero.
+fn time(holder: &Value, field: &str) -> Result<Option<u64>, String> {
+    let Some(time) = holder.get(field).filter(|time| !time.is_null()) else {
+        return Ok(None);
+    };
+    let time = unsigned(time).ok_or_else(|| format!("`{field}` is not a number of nanoseconds"))?;
+    Ok(Some(time).filter(|time| *time > 0))
+}
+
+fn list(list: Option<&Value>) -> Result<&[Value], String> {
+    match list {
+        None | Some(Value::Null) => Ok(&[]),
+        Some(Value::Array(elements)) => Ok(elements),
+        Some(other) => Err(format!("{}, expected an OTLP list", kind(other))),
+    }
+}
+
+fn attributes(pairs: Option<&Value>) -> Result<Fields, String> {
+    let mut fields = Map::new();
+    for pair in list(pairs)? {
+        // Protobuf's JSON omits an empty key.
+        let key = pair["key"].as_str().unwrap_or_default().to_owned();
+        value::insert_new(&mut fields, key, any_value(&pair["value"])?)?;
+    }
+    Ok(fields)
+}
+
+/// Returns an `AnyValue` without the name of its type.
+fn any_value(any: &Value) -> Result<Value, String> {
+    let Some(fields) = any.as_object() else {
+        return Ok(any.clone());
+    };
+    let Some((name, content)) = fields.iter().find(|(_, content)| !content.is_null()) else {
+        return Ok(Value::Null);
+    };
+    Ok(match name.as_str() {
+        "arrayValue" => {
+            let elements = list(content.get("values"))?.iter().map(any_value);
+            elements.collect::<Result<_, _>>()?
+        }
+        "kvlistValue" => attributes(content.get("values"))?.into(),
+        "intValue" => {
+            let number = content.as_str().and_then(value::integer);
+            number.unwrap_or_else(|| content.clone())
+        }
+        _ => content.clone(),
+    })
+}

@@ -1,0 +1,143 @@
+//! Readers of one JSON array, and of EDN maps that stand alone or in a vector.
+
+use concord_trace::internal::kind;
+use serde_json::{Map, Value};
+
+use super::input::{Input, ParseError};
+use super::json::{Checked, Cursor, Dialect};
+use super::{Output, Position, Reader, Stop, edn};
+
+/// Numbers records by line if the second starts on the line after the first ends or later, and otherwise by count.
+#[derive(Default)]
+struct Numbering {
+    count: u64,
+    is_by_line: bool,
+}
+
+impl Numbering {
+    /// Counts a record that starts on `line`. `is_alone` is used only for the first record.
+    fn count(&mut self, line: Position, is_alone: bool) -> Position {
+        self.is_by_line |= self.count == 0 && is_alone;
+        let position = self.next(line);
+        self.count += 1;
+        position
+    }
+
+    fn next(&self, line: Position) -> Position {
+        match self.is_by_line {
+            true => line,
+            false => (self.count + 1, "record"),
+        }
+    }
+}
+
+/// Returns whether no other record starts on the rest of the current line.
+fn ends_line(input: &mut Input<'_>) -> bool {
+    let next = input.peek(|bytes| {
+        let mut rest = bytes.iter().filter(|byte| !b" \t,".contains(byte));
+        Ok((*rest.next().ok_or(ParseError::Cut)?, 0))
+    });
+    !matches!(next, Ok(Some((b'{' | b'#', _))))
+}
+
+fn object(value: Value, position: Position, expected: &str) -> Result<Map<String, Value>, Stop> {
+    match value {
+        Value::Object(fields) => Ok(fields),
+        other => Err(Stop::at(
+            position,
+            format!("{}, expected {expected}", kind(&other)),
+        )),
+    }
+}
+
+pub(super) struct JsonArray<'a> {
+    cursor: Cursor<'a>,
+    dialect: Dialect,
+    numbering: Numbering,
+}
+
+impl<'a> JsonArray<'a> {
+    pub(super) fn new(input: Input<'a>, dialect: Dialect) -> Self {
+        JsonArray {
+            cursor: Cursor::new(input),
+            dialect,
+            numbering: Numbering::default(),
+        }
+    }
+}
+
+impl Reader for JsonArray<'_> {
+    fn advance(&mut self, output: &mut Output) -> Result<bool, Stop> {
+        let is_first = self.numbering.count == 0;
+        if is_first {
+            self.cursor.enter(b'[', "a JSON array")?;
+        }
+        if !self.cursor.has_next(b']')? {
+            return self.cursor.finish("the JSON array").map(|()| false);
+        }
+        let line = self.cursor.input.line();
+        let Checked { value, duplicates } = self.cursor.value()?;
+        let is_alone = is_first && ends_line(&mut self.cursor.input);
+        let position = self.numbering.count(line, is_alone);
+        let fields = object(value, position, "a JSON object")?;
+        self.dialect.emit(fields, &duplicates, position, output)?;
+        Ok(true)
+    }
+
+    fn position(&self) -> Position {
+        self.numbering.next(self.cursor.input.line())
+    }
+}
+
+pub(super) struct EdnMaps<'a> {
+    input: Input<'a>,
+    /// The bracket that closes the outer vector or list, while it is open.
+    close: Option<u8>,
+    numbering: Numbering,
+}
+
+impl<'a> EdnMaps<'a> {
+    pub(super) fn new(input: Input<'a>) -> Self {
+        EdnMaps {
+            input,
+            close: None,
+            numbering: Numbering::default(),
+        }
+    }
+
+    fn read_map(&mut self, output: &mut Output) -> Result<(), Stop> {
+        let line = self.input.line();
+        if let Some(value) = self.input.parse(edn::parse_form)? {
+            let is_alone = self.numbering.count == 0 && ends_line(&mut self.input);
+            let position = self.numbering.count(line, is_alone);
+            output.record(position, object(value, position, "an EDN map")?);
+        }
+        Ok(())
+    }
+}
+
+impl Reader for EdnMaps<'_> {
+    fn advance(&mut self, output: &mut Output) -> Result<bool, Stop> {
+        match (self.input.skip(edn::is_space)?, self.close) {
+            (None, None) => return Ok(false),
+            (None, Some(_)) => return Err(Stop::Cut),
+            (Some(b';'), _) => {
+                self.input.skip(|byte| !matches!(byte, b'\n' | b'\r'))?;
+            }
+            (Some(open @ (b'[' | b'(')), None) => {
+                self.close = Some(if open == b'[' { b']' } else { b')' });
+                self.input.consume(1);
+            }
+            (next, close) if next == close => {
+                self.close = None;
+                self.input.consume(1);
+            }
+            _ => self.read_map(output)?,
+        }
+        Ok(true)
+    }
+
+    fn position(&self) -> Position {
+        self.numbering.next(self.input.line())
+    }
+}

@@ -1,0 +1,136 @@
+//! The JSON lines of `tracing-subscriber`, with or without `flatten_event`.
+
+use serde_json::{Map, Value};
+
+use super::value;
+use crate::readable;
+
+/// The fields that the subscriber writes around an event's own.
+const ENVELOPE: [&str; 9] = [
+    "timestamp",
+    "level",
+    "target",
+    "filename",
+    "line_number",
+    "span",
+    "spans",
+    "threadName",
+    "threadId",
+];
+
+/// Returns the event's fields over those of the envelope, over those of the spans from the innermost outward.
+///
+/// `fields`, `span` and `spans` keep the original text. An envelope field that the event shadows moves to `#name`.
+pub(super) fn flatten(mut line: Map<String, Value>) -> Map<String, Value> {
+    let spans = line.get("spans").and_then(Value::as_array);
+    let spans = spans.into_iter().flatten().chain(line.get("span"));
+    let span_fields = spans.filter_map(Value::as_object).flatten();
+    let mut flat: Map<_, _> = span_fields.map(decoded).collect();
+    let event: Vec<_> = match line.get("fields") {
+        Some(Value::Object(event)) => event.iter().map(decoded).collect(),
+        _ => {
+            let is_own = |name: &String| !ENVELOPE.contains(&name.as_str());
+            let mut event = line.clone();
+            event.retain(|name, _| is_own(name));
+            line.retain(|name, _| !is_own(name));
+            let fields = event.iter().map(decoded).collect();
+            line.insert("fields".to_owned(), event.into());
+            fields
+        }
+    };
+    for (name, field) in event {
+        value::insert_shadowing(&mut line, name, field);
+    }
+    flat.append(&mut line);
+    flat
+}
+
+fn decoded((name, field): (&String, &Value)) -> (String, Value) {
+    let field = match field {
+        Value::String(text) if name != "message" && is_debug(text) => {
+            readable::data(&format_args!("{text}"))
+        }
+        _ => field.clone(),
+    };
+    (name.clone(), field)
+}
+
+/// Returns whether `text` has the form of derived `Debug` output. The log does not mark `?` fields.
+fn is_debug(text: &str) -> bool {
+    let mut scanner = Scanner(text);
+    let is_plain_word = text != "None" && !text.ends_with(['"', '\'', ')', ']', '}']);
+    !is_plain_word && scanner.value(0).is_some() && scanner.0.is_empty()
+}
+
+/// Recognizes `Debug` text, so that prose such as `[redacted]` or `took 5 (ms)` remains a string.
+struct Scanner<'a>(&'a str);
+
+impl Scanner<'_> {
+    /// Text that is nested more deeply remains a string.
+    const MAX_DEPTH: usize = 32;
+
+    fn eat(&mut self, prefix: &str) -> bool {
+        let rest = self.0.strip_prefix(prefix);
+        self.0 = rest.unwrap_or(self.0);
+        rest.is_some()
+    }
+
+    /// Consumes a word: a name, a number, or a value with its own form, such as `1.5ms`.
+    fn word(&mut self) -> &str {
+        let end = self.0.find(|char| " ,()[]{}\"'".contains(char));
+        let word = &self.0[..end.unwrap_or(self.0.len())];
+        let word = word.strip_suffix(':').unwrap_or(word);
+        self.0 = &self.0[word.len()..];
+        word
+    }
+
+    fn value(&mut self, depth: usize) -> Option<()> {
+        for quote in ["\"", "'"] {
+            if self.eat(quote) {
+                return self.quoted(quote);
+            }
+        }
+        let word = self.word();
+        let is_name = word.starts_with(char::is_uppercase);
+        let is_empty = word.is_empty();
+        let is_literal = word.starts_with(|first: char| first.is_ascii_digit() || first == '-')
+            || matches!(word, "true" | "false" | "inf" | "..");
+        let brackets: &[_] = match (is_name, is_empty) {
+            (true, _) => &[("(", ")"), (" { ", " }")],
+            (_, true) => &[("(", ")"), ("[", "]"), ("{", "}")],
+            _ => &[],
+        };
+        match brackets.iter().find(|(open, _)| self.eat(open)) {
+            Some((_, close)) if depth < Self::MAX_DEPTH => self.parts(close, depth + 1),
+            Some(_) => None,
+            None => (is_name || is_literal).then_some(()),
+        }
+    }
+
+    fn parts(&mut self, close: &str, depth: usize) -> Option<()> {
+        while !self.eat(close) {
+            if close == " }" {
+                self.word();
+            } else {
+                self.value(depth)?;
+            }
+            if close.ends_with('}') && self.eat(": ") {
+                self.value(depth)?;
+            }
+            if !self.eat(", ") && !self.eat(",") && !self.0.starts_with(close) {
+                return None;
+            }
+        }
+        Some(())
+    }
+
+    fn quoted(&mut self, quote: &str) -> Option<()> {
+        while !self.eat(quote) {
+            self.eat("\\");
+            let mut chars = self.0.chars();
+            chars.next()?;
+            self.0 = chars.as_str();
+        }
+        Some(())
+    }
+}
