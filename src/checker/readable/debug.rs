@@ -135,6 +135,9 @@ fn flat(text: &str) -> String {
     }
 }
 
+/// Maximum nesting of brackets. Deeper text is not taken apart, because each level takes stack.
+const MAX_DEPTH: usize = 256;
+
 /// A value with parts: `head { a: 1 }`, `head(1, 2)`, `[1, 2]`, `{1, 2}`.
 struct Group<'a> {
     head: &'a str,
@@ -168,6 +171,7 @@ impl<'a> Group<'a> {
         let (mut from, mut colon) = (begin + 1, None);
         for (at, mark) in marks {
             match mark {
+                _ if is_open(mark) && depth == MAX_DEPTH => return None,
                 _ if is_open(mark) => depth += 1,
                 b')' | b']' | b'}' => depth -= 1,
                 _ if depth > 1 => {}
