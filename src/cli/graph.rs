@@ -58,6 +58,8 @@ enum GraphFormat {
     Svg,
     /// Text that Mermaid draws, for example in Markdown on GitHub.
     Mermaid,
+    /// For a counterexample: its states in the Informal Trace Format of Apalache and Quint.
+    Itf,
 }
 
 impl Graph {
@@ -83,6 +85,7 @@ impl Graph {
         let name = format!("{}@{}", subject.name(), variant.unwrap_or(CORRECT));
         picture.drawing = picture.drawing.merged();
         match self.format.unwrap_or(GraphFormat::Dot) {
+            GraphFormat::Itf => bail!("`--format itf` needs a counterexample file, not a model"),
             GraphFormat::Dot => console.print(picture.to_dot(&name))?,
             GraphFormat::Svg => console.print(svg(picture.to_dot(&name))?)?,
             GraphFormat::Mermaid => console.print(picture.to_mermaid())?,
@@ -110,7 +113,10 @@ impl Graph {
         match self.format.unwrap_or(GraphFormat::Svg) {
             GraphFormat::Svg => Ok(sequence.to_svg()),
             GraphFormat::Mermaid => Ok(sequence.to_mermaid()),
-            GraphFormat::Dot => bail!("a counterexample is drawn as `svg` or `mermaid`"),
+            GraphFormat::Itf => Ok(found.to_itf(&explanation)),
+            GraphFormat::Dot => {
+                bail!("a counterexample is drawn as `svg` or `mermaid`, or written as `itf`")
+            }
         }
     }
 }

@@ -100,6 +100,10 @@ fn a_counterexample_is_drawn_as_a_sequence() {
     assert!(mermaid.starts_with("sequenceDiagram\n"), "{mermaid}");
     assert!(mermaid.contains("4. fill #60;script#62;"), "{mermaid}");
     assert_eq!(toys(&format!("graph {file} --format dot")).code, 2);
+    let itf = toys(&format!("graph {file} --format itf")).output;
+    let itf: serde_json::Value = serde_json::from_str(&itf).unwrap();
+    assert_eq!(itf["states"][4]["#meta"]["index"], 4, "{itf}");
+    assert_eq!(toys("graph tank --format itf").code, 2);
 
     // What was saved says enough without the model.
     let text = fs::read_to_string(&file)

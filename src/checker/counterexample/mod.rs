@@ -2,6 +2,7 @@
 
 pub(crate) mod explanation;
 pub(crate) mod format;
+mod itf;
 mod matching;
 pub(crate) mod path;
 pub(crate) mod rerun;

@@ -1,0 +1,81 @@
+//! Writes counterexamples in the Informal Trace Format of Apalache and Quint (Apalache ADR-015).
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
+
+use super::explanation::Explanation;
+use super::format::Counterexample;
+use crate::model::Kind;
+
+/// The only variable of a model whose states have no named parts.
+const STATE: &str = "state";
+
+impl Counterexample {
+    /// Returns the states of `explanation` as a trace in the Informal Trace Format (ITF).
+    ///
+    /// The top-level parts of the states are the variables, and the `#meta` of each state has the action that led to it.
+    /// For a liveness violation, `loop` is the index of the state that the last state repeats.
+    #[must_use]
+    pub fn to_itf(&self, explanation: &Explanation) -> String {
+        let mut states = explanation.states();
+        let has_variables = |state: &Value| state.as_object().is_some_and(is_record);
+        if !states.iter().all(has_variables) {
+            for state in &mut states {
+                *state = json!({ STATE: state.take() });
+            }
+        }
+        let parts = states.iter().filter_map(Value::as_object);
+        let variables: BTreeSet<_> = parts.flat_map(Map::keys).collect();
+        let encode = |(index, state): (usize, &Value)| -> Value {
+            let mut meta = json!({ "index": index });
+            if let Some(step) = index.checked_sub(1).and_then(|step| self.steps.get(step)) {
+                meta["action"] = step.action.clone();
+                meta["text"] = step.text.as_str().into();
+            }
+            let values = variables
+                .iter()
+                .map(|name| (name.as_str(), expression(&state[name])));
+            values.chain([("#meta", meta)]).collect()
+        };
+        let mut trace = json!({
+            "#meta": {
+                "format": "ITF",
+                "source": format!("{}@{}", self.model, self.variant),
+                "description": format!("violates {}", self.property),
+            },
+            "vars": variables,
+            "states": states.iter().enumerate().map(encode).collect::<Value>(),
+        });
+        // A liveness violation without a cycle stutters in its last state.
+        let is_liveness = matches!(self.kind, Kind::Eventually | Kind::LeadsTo);
+        let start = self.cycle_start.or(is_liveness.then_some(self.steps.len()));
+        if let Some(start) = start.filter(|start| *start < states.len()) {
+            trace["loop"] = start.into();
+        }
+        format!("{trace:#}\n")
+    }
+}
+
+/// ITF reserves field names that begin with `#`.
+fn is_record(fields: &Map<String, Value>) -> bool {
+    !fields.keys().any(|name| name.starts_with('#'))
+}
+
+fn expression(value: &Value) -> Value {
+    match value {
+        // ITF has neither null nor fractions, and every state must define every variable.
+        Value::Null => json!({ "#tup": [] }),
+        Value::Number(number) if number.is_f64() => number.to_string().into(),
+        Value::Number(number) => json!({ "#bigint": number.to_string() }),
+        Value::Bool(_) | Value::String(_) => value.clone(),
+        Value::Array(elements) => elements.iter().map(expression).collect(),
+        Value::Object(fields) => {
+            let pairs = fields.iter().map(|(name, field)| (name, expression(field)));
+            match is_record(fields) {
+                true => pairs.collect(),
+                false => json!({ "#map": pairs.collect::<Vec<_>>() }),
+            }
+        }
+    }
+}
