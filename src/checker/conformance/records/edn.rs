@@ -172,7 +172,11 @@ impl<'a> Parser<'a> {
         loop {
             text.push_str(self.until(|byte| matches!(byte, b'"' | b'\\'))?);
             if self.next()? == b'"' {
-                return Ok(text);
+                // JSON's `{"a":1}` would otherwise have the keyword `:1` as its value.
+                return match self.peek()? {
+                    b':' => Err(invalid(self.offset, "a colon after a string")),
+                    _ => Ok(text),
+                };
             }
             text.push(match self.next()? {
                 b'n' => '\n',

@@ -102,18 +102,18 @@ impl Format {
         use Syntax::{Csv, Edn, Jepsen, Json, JsonArray, Logfmt, Text};
         let expected = match (self, detected) {
             // Binary data has no format to name.
-            _ if head.contains(&0) && detected == Other(Text) => return None,
+            (_, Other(Text)) if head.contains(&0) => return None,
             (Format::Auto, Other(Logfmt | Csv | Text)) => "",
             (Format::Auto | Format::Regex(_), _)
             | (Format::Json | Format::Slog | Format::Tracing, Other(Json | JsonArray))
             | (Format::Slog | Format::Logfmt, Other(Logfmt))
-            | (Format::Logfmt | Format::Jepsen | Format::Edn, Other(Text))
+            | (Format::Logfmt | Format::Jepsen, Other(Text))
             | (Format::Otlp, Otlp)
             | (Format::Itf, Itf)
             | (Format::Edn, Other(Edn))
             | (Format::Jepsen, Other(Jepsen)) => return None,
             // The detection knows only the usual first keys, so the reader's error is more precise.
-            (Format::Otlp | Format::Itf | Format::Edn, Other(Json)) => return None,
+            (Format::Otlp | Format::Itf, Other(Json)) => return None,
             (Format::Json | Format::Slog | Format::Tracing, _) => "expected JSON Lines, but ",
             (Format::Otlp, _) => "expected OTLP JSON, but ",
             (Format::Itf, _) => "expected an ITF trace, but ",

@@ -16,18 +16,22 @@ pub(super) fn read_line(
     output: &mut Output,
 ) -> Result<(), Stop> {
     let text = lines::text(line, position)?;
-    match operation(text).map(fields) {
+    let operation = operation(text);
+    let is_client =
+        operation.is_some_and(|text| text.starts_with(|first: char| first.is_ascii_digit()));
+    match operation.map(fields) {
         Some(Ok(fields)) => output.record(position, fields),
-        None | Some(Err(ParseError::Cut)) if line.is_last => return Err(Stop::Cut),
-        None => {
-            let text = cut(text.trim().to_owned(), 60);
-            output.dropped(position, format!("not an operation: {text}"));
-        }
-        Some(Err(ParseError::Cut)) => {
+        _ if line.is_last => return Err(Stop::Cut),
+        Some(Err(ParseError::Cut)) if is_client => {
             let why = "incomplete operation, expected a process, a type, a function and a value";
             return Err(Stop::at(position, why));
         }
-        Some(Err(ParseError::Invalid(_, why))) => return Err(Stop::at(position, why)),
+        Some(Err(ParseError::Invalid(_, why))) if is_client => return Err(Stop::at(position, why)),
+        // A nemesis may print any Java object.
+        _ => {
+            let text = cut(text.trim().to_owned(), 60);
+            output.dropped(position, format!("not an operation: {text}"));
+        }
     }
     Ok(())
 }
@@ -36,8 +40,8 @@ pub(super) fn read_line(
 fn operation(line: &str) -> Option<&str> {
     let is_operation = |text: &&str| {
         let mut words = text.split_ascii_whitespace();
-        // The analysis at the end of a log has lines such as `:type :ok`.
-        words.next().is_some_and(|process| process != ":type")
+        let is_process = |word: &str| word.parse::<i64>().is_ok() || word.contains("nemesis");
+        words.next().is_some_and(is_process)
             && matches!(words.next(), Some(":invoke" | ":ok" | ":fail" | ":info"))
     };
     let logged = LOGGERS.iter().filter_map(|logger| {
@@ -45,7 +49,8 @@ fn operation(line: &str) -> Option<&str> {
         let message = message.strip_prefix(':').unwrap_or(message).trim_start();
         Some(message.strip_prefix("- ").unwrap_or(message))
     });
-    [line].into_iter().chain(logged).find(is_operation)
+    let mut candidates = [line].into_iter().chain(logged).map(str::trim_start);
+    candidates.find(is_operation)
 }
 
 fn fields(operation: &str) -> Result<Map<String, Value>, ParseError> {

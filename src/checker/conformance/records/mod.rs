@@ -169,8 +169,9 @@ struct Items<'a> {
     reader: Option<Box<dyn Reader + 'a>>,
     output: Output,
     error: Option<ReadError>,
-    /// Replaces an error that precedes all records, if the log appears to have another format.
+    /// The error for a log that appears to have another format, until a record is read.
     mismatch: Option<String>,
+    has_dropped: bool,
 }
 
 impl<'a> Items<'a> {
@@ -186,6 +187,7 @@ impl<'a> Items<'a> {
             output: Output::default(),
             error: None,
             mismatch,
+            has_dropped: false,
         })
     }
 }
@@ -196,8 +198,10 @@ impl Iterator for Items<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             if let Some(item) = self.output.0.pop_front() {
-                if let Item::Record(_) = item {
-                    self.mismatch = None;
+                match item {
+                    Item::Record(_) => self.mismatch = None,
+                    Item::Dropped { .. } => self.has_dropped = true,
+                    Item::Torn { .. } => {}
                 }
                 return Some(Ok(item));
             }
@@ -206,7 +210,10 @@ impl Iterator for Items<'_> {
             };
             match reader.advance(&mut self.output) {
                 Ok(true) => continue,
-                Ok(false) => {}
+                Ok(false) => {
+                    let why = self.mismatch.take().filter(|_| self.has_dropped);
+                    self.error = why.map(|why| ReadError { at: None, why });
+                }
                 Err(Stop::Cut) => {
                     let (number, unit) = reader.position();
                     self.output.0.push_back(Item::Torn { number, unit });

@@ -108,7 +108,8 @@ impl<'a> Matches<'a> {
             .floor_char_boundary(self.start.saturating_sub(1));
         self.window.drain(..kept);
         self.start -= kept;
-        while self.end.is_none() && self.window.len() < 2 * MAX_MATCH {
+        // The settled part must exceed the longest line, so that every search consumes something.
+        while self.end.is_none() && self.window.len() < 3 * MAX_MATCH {
             self.end = Some(self.append_line()).filter(|more| !matches!(more, Ok(true)));
         }
     }
@@ -151,16 +152,18 @@ impl<'a> Matches<'a> {
         start.max(self.start)
     }
 
-    /// Returns the first match that is not empty.
+    /// Returns the first match that is not blank.
     fn find(&self) -> Option<Captures<'_>> {
         let mut from = self.start;
         while from < self.window.len() {
             let captures = self.pattern.0.captures_at(&self.window, from)?;
             let whole = captures.get(0)?;
-            if !whole.is_empty() {
+            if !whole.as_str().trim().is_empty() {
                 return Some(captures);
             }
-            from = self.window.ceil_char_boundary(whole.end() + 1);
+            from = self
+                .window
+                .ceil_char_boundary(whole.end().max(whole.start() + 1));
         }
         None
     }

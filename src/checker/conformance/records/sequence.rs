@@ -7,7 +7,7 @@ use super::input::{Input, ParseError};
 use super::json::{Checked, Cursor, Dialect};
 use super::{Output, Position, Reader, Stop, edn};
 
-/// Numbers records by line if the second starts on the line after the first ends or later, and otherwise by count.
+/// Numbers records by line, or by count if the first two share a line.
 #[derive(Default)]
 struct Numbering {
     count: u64,
@@ -32,12 +32,15 @@ impl Numbering {
 }
 
 /// Returns whether no other record starts on the rest of the current line.
-fn ends_line(input: &mut Input<'_>) -> bool {
+fn ends_line(input: &mut Input<'_>) -> Result<bool, Stop> {
     let next = input.peek(|bytes| {
         let mut rest = bytes.iter().filter(|byte| !b" \t,".contains(byte));
         Ok((*rest.next().ok_or(ParseError::Cut)?, 0))
     });
-    !matches!(next, Ok(Some((b'{' | b'#', _))))
+    match next {
+        Err(Stop::Cut) => Ok(true),
+        next => Ok(!matches!(next?, Some((b'{' | b'#', _)))),
+    }
 }
 
 fn object(value: Value, position: Position, expected: &str) -> Result<Map<String, Value>, Stop> {
@@ -77,7 +80,7 @@ impl Reader for JsonArray<'_> {
         }
         let line = self.cursor.input.line();
         let Checked { value, duplicates } = self.cursor.value()?;
-        let is_alone = is_first && ends_line(&mut self.cursor.input);
+        let is_alone = is_first && ends_line(&mut self.cursor.input)?;
         let position = self.numbering.count(line, is_alone);
         let fields = object(value, position, "a JSON object")?;
         self.dialect.emit(fields, &duplicates, position, output)?;
@@ -108,7 +111,7 @@ impl<'a> EdnMaps<'a> {
     fn read_map(&mut self, output: &mut Output) -> Result<(), Stop> {
         let line = self.input.line();
         if let Some(value) = self.input.parse(edn::parse_form)? {
-            let is_alone = self.numbering.count == 0 && ends_line(&mut self.input);
+            let is_alone = self.numbering.count == 0 && ends_line(&mut self.input)?;
             let position = self.numbering.count(line, is_alone);
             output.record(position, object(value, position, "an EDN map")?);
         }

@@ -59,7 +59,7 @@ fn decoded((name, field): (&String, &Value)) -> (String, Value) {
 fn is_debug(text: &str) -> bool {
     let mut scanner = Scanner(text);
     let is_plain_word = text != "None" && !text.ends_with(['"', '\'', ')', ']', '}']);
-    !is_plain_word && scanner.value(0).is_some() && scanner.0.is_empty()
+    !is_plain_word && scanner.value(0, false).is_some() && scanner.0.is_empty()
 }
 
 /// Recognizes `Debug` text, so that prose such as `[redacted]` or `took 5 (ms)` remains a string.
@@ -84,38 +84,39 @@ impl Scanner<'_> {
         word
     }
 
-    fn value(&mut self, depth: usize) -> Option<()> {
-        for quote in ["\"", "'"] {
-            if self.eat(quote) {
-                return self.quoted(quote);
-            }
+    /// Within a named value, which `is_named` indicates, any word is valid: UUIDs and addresses have their own form.
+    fn value(&mut self, depth: usize, is_named: bool) -> Option<()> {
+        if self.eat("\"") {
+            return self.quoted("\"").map(drop);
+        }
+        if self.eat("'") {
+            return (self.quoted("'")? == 1).then_some(());
         }
         let word = self.word();
         let is_name = word.starts_with(char::is_uppercase);
-        let is_empty = word.is_empty();
-        let is_literal = word.starts_with(|first: char| first.is_ascii_digit() || first == '-')
-            || matches!(word, "true" | "false" | "inf" | "..");
-        let brackets: &[_] = match (is_name, is_empty) {
-            (true, _) => &[("(", ")"), (" { ", " }")],
-            (_, true) => &[("(", ")"), ("[", "]"), ("{", "}")],
+        let is_leaf = is_name
+            || is_named && !word.is_empty()
+            || word.starts_with(|first: char| first.is_ascii_digit() || first == '-')
+            || matches!(word, "true" | "false" | "inf");
+        let brackets: &[_] = match word {
+            "" => &[("(", ")"), ("[", "]"), ("{", "}")],
+            _ if is_name => &[("(", ")"), (" { ", " }")],
             _ => &[],
         };
         match brackets.iter().find(|(open, _)| self.eat(open)) {
-            Some((_, close)) if depth < Self::MAX_DEPTH => self.parts(close, depth + 1),
+            Some((_, close)) if depth < Self::MAX_DEPTH => {
+                self.parts(close, depth + 1, is_named || is_name)
+            }
             Some(_) => None,
-            None => (is_name || is_literal).then_some(()),
+            None => is_leaf.then_some(()),
         }
     }
 
-    fn parts(&mut self, close: &str, depth: usize) -> Option<()> {
+    fn parts(&mut self, close: &str, depth: usize, is_named: bool) -> Option<()> {
         while !self.eat(close) {
-            if close == " }" {
-                self.word();
-            } else {
-                self.value(depth)?;
-            }
+            self.value(depth, is_named)?;
             if close.ends_with('}') && self.eat(": ") {
-                self.value(depth)?;
+                self.value(depth, is_named)?;
             }
             if !self.eat(", ") && !self.eat(",") && !self.0.starts_with(close) {
                 return None;
@@ -124,13 +125,15 @@ impl Scanner<'_> {
         Some(())
     }
 
-    fn quoted(&mut self, quote: &str) -> Option<()> {
+    /// Consumes the rest of a string or character, and returns the number of its characters and escapes.
+    fn quoted(&mut self, quote: &str) -> Option<usize> {
+        let mut length = 0;
         while !self.eat(quote) {
             self.eat("\\");
             let mut chars = self.0.chars();
             chars.next()?;
-            self.0 = chars.as_str();
+            (self.0, length) = (chars.as_str(), length + 1);
         }
-        Some(())
+        Some(length)
     }
 }

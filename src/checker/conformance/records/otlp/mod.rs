@@ -37,6 +37,17 @@ fn signal(key: &str) -> Option<Signal> {
     signals.find(|signal| signal.list(Level::Export) == key)
 }
 
+/// Translates the names from before OTLP 0.15.
+fn current_name(key: &str) -> &str {
+    match key {
+        "instrumentationLibrary" => "scope",
+        "instrumentationLibrarySpans" => "scopeSpans",
+        "instrumentationLibraryLogs" => "scopeLogs",
+        "instrumentationLibraryMetrics" => "scopeMetrics",
+        key => key,
+    }
+}
+
 pub(super) fn is_signal(key: &str) -> bool {
     signal(key).is_some()
 }
@@ -186,6 +197,9 @@ impl<'a> Exports<'a> {
 
 impl Reader for Exports<'_> {
     fn advance(&mut self, output: &mut Output) -> Result<bool, Stop> {
+        if self.context.span_event(&mut self.counts, output)? {
+            return Ok(true);
+        }
         let Some(mut frame) = self.frames.pop() else {
             if self.cursor.peek()?.is_none() {
                 return Ok(false);
@@ -203,7 +217,7 @@ impl Reader for Exports<'_> {
                 None => {}
             }
         } else if let Some(key) = self.cursor.next_key()? {
-            self.read_member(&mut frame, &key, output)?;
+            self.read_member(&mut frame, current_name(&key), output)?;
             self.frames.push(frame);
         } else if frame.level == Level::Export && frame.has_other_key && !frame.has_list {
             return Err(self.error("no `resourceSpans` or `resourceLogs`, expected OTLP JSON"));

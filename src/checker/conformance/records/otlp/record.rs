@@ -1,13 +1,14 @@
 //! Converts OTLP spans, span events and log records to flat records.
 
+use std::collections::VecDeque;
+
 use concord_trace::internal::kind;
 use serde_json::{Map, Value};
 
-use super::super::{Output, Position, Span, value};
+use super::super::{Output, Position, Span, Stop, value};
 
 pub(super) const SPAN: &str = "span";
 pub(super) const LOG_RECORD: &str = "log record";
-const SPAN_EVENT: &str = "span event";
 
 /// The resource attributes that identify one clock.
 const INSTANCE: [&str; 8] = [
@@ -40,6 +41,16 @@ pub(super) struct Context {
     resource: Fields,
     /// The name, version and attributes of the scope.
     scope: Fields,
+    events: Events,
+}
+
+/// The events of one span. They are converted one at a time, because each copies its context.
+#[derive(Default)]
+struct Events {
+    pending: VecDeque<Value>,
+    span: Fields,
+    id: Option<String>,
+    interval: (u64, u64),
 }
 
 impl Context {
@@ -73,21 +84,20 @@ impl Context {
         fields
     }
 
-    /// Outputs a span, followed by its events.
+    /// Outputs a span, and keeps its events for [`Context::span_event`].
     pub(super) fn span(
-        &self,
+        &mut self,
         span: Value,
         counts: &mut Counts,
         output: &mut Output,
     ) -> Result<(), String> {
         counts.spans += 1;
         let position = (counts.spans, SPAN);
-        report_losses(&span, position, output);
-        let id = span_id(&span, "spanId");
         let links = list(span.get("links"))?;
-        links
-            .iter()
-            .for_each(|link| report_losses(link, position, output));
+        for holder in [&span].into_iter().chain(links) {
+            report_losses(holder, position, output);
+        }
+        let id = span_id(&span, "spanId");
         let links = links.iter().filter_map(|link| span_id(link, "spanId"));
         let causes = links.chain(span_id(&span, "parentSpanId"));
         let causes = causes.filter(|cause| Some(cause) != id.as_ref()).collect();
@@ -96,38 +106,42 @@ impl Context {
         // The wall clock may have been set back while the span was open.
         let interval = (start.min(end), start.max(end));
         let own = decoded(span)?;
-        let events = self.events(&own, id.as_ref(), interval)?;
+        let events = list(own.get("events"))?;
+        if !events.is_empty() {
+            let names = ["traceId", "spanId", "name", "attributes"].into_iter();
+            let span = names.filter_map(|name| Some((name.into(), own.get(name)?.clone())));
+            self.events = Events {
+                pending: events.iter().cloned().collect(),
+                span: span.collect(),
+                id: id.clone(),
+                interval,
+            };
+        }
         let timing = self.timing(id, causes, interval);
         output.timed_record(position, self.flatten(own), Some(timing));
-        for (event, timing) in events {
-            counts.span_events += 1;
-            let position = (counts.span_events, SPAN_EVENT);
-            report_losses(&Value::Object(event.clone()), position, output);
-            output.timed_record(position, self.flatten(event), Some(timing));
-        }
         Ok(())
     }
 
-    fn events(
-        &self,
-        span: &Fields,
-        id: Option<&String>,
-        interval: (u64, u64),
-    ) -> Result<Vec<(Fields, Span)>, String> {
-        let event = |event: &Value| {
-            let time = time(event, "timeUnixNano")?;
-            let interval = time.map_or(interval, |time| (time, time));
-            let mut own = decoded(event.clone())?;
-            let inherited = ["traceId", "spanId", "name", "attributes"].into_iter();
-            let inherited =
-                inherited.filter_map(|name| Some((name.into(), span.get(name)?.clone())));
-            add_context(&mut own, "span", inherited.collect());
-            Ok((
-                own,
-                self.timing(None, Vec::from_iter(id.cloned()), interval),
-            ))
+    /// Outputs the next event of the last span. Returns `false` if none is left.
+    pub(super) fn span_event(
+        &mut self,
+        counts: &mut Counts,
+        output: &mut Output,
+    ) -> Result<bool, Stop> {
+        let Some(event) = self.events.pending.pop_front() else {
+            return Ok(false);
         };
-        list(span.get("events"))?.iter().map(event).collect()
+        counts.span_events += 1;
+        let position = (counts.span_events, "span event");
+        let stop = |why| Stop::at(position, why);
+        report_losses(&event, position, output);
+        let time = time(&event, "timeUnixNano").map_err(stop)?;
+        let interval = time.map_or(self.events.interval, |time| (time, time));
+        let timing = self.timing(None, Vec::from_iter(self.events.id.clone()), interval);
+        let mut fields = self.flatten(decoded(event).map_err(stop)?);
+        add_context(&mut fields, "span", self.events.span.clone());
+        output.timed_record(position, fields, Some(timing));
+        Ok(true)
     }
 
     pub(super) fn log_record(
@@ -163,8 +177,7 @@ impl Context {
 
 /// Adds an object under `name`, or under `#name` if an attribute has that name.
 fn add_context(fields: &mut Fields, name: &str, context: Fields) {
-    let attribute = fields.get("attributes").and_then(|all| all.get(name));
-    let name = match fields.contains_key(name) || attribute.is_some() {
+    let name = match fields.contains_key(name) {
         true => format!("#{name}"),
         false => name.to_owned(),
     };

@@ -1,0 +1,90 @@
+//! Streaming, and the maximum size and depth of a record.
+
+use std::io::{self, BufReader, Read};
+
+use super::super::regex::MAX_MATCH;
+use super::{Item, Outcome, format, outcome, read};
+
+/// Repeats a text forever, and panics once `budget` bytes were read.
+struct Endless {
+    text: Vec<u8>,
+    offset: usize,
+    budget: usize,
+}
+
+impl Read for Endless {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = (&self.text[self.offset % self.text.len()..]).read(buffer)?;
+        self.offset += length;
+        assert!(self.offset < self.budget, "the reader reads too far");
+        Ok(length)
+    }
+}
+
+fn endless(start: &'static str, repeated: &str, budget: usize) -> impl io::BufRead + use<> {
+    let rest = Endless {
+        text: repeated.repeat(1_000).into(),
+        offset: 0,
+        budget,
+    };
+    BufReader::new(start.as_bytes().chain(rest))
+}
+
+#[test]
+fn records_are_returned_before_the_document_ends() {
+    let otlp = r#"{"resourceSpans":[{"resource":{},"scopeSpans":[{"scope":{},"spans":["#;
+    let record = format!("{{\"n\":12345,\"é\":\"{}\"}},", "x".repeat(50));
+    let edn = record.replace(':', " ");
+    for (name, start, repeated) in [
+        ("auto", "[", &*record),
+        ("auto", "[{:a 1}", &edn),
+        ("auto", otlp, &record),
+        ("auto", r#"{"vars":[],"states":["#, &record),
+        ("(?<n>.+)", "", "12345\n"),
+    ] {
+        let log = endless(start, repeated, 1 << 20);
+        let items = read(Box::new(log), &format(name)).skip(1).take(2_000);
+        let is_whole =
+            |item: &_| matches!(item, Ok(Item::Record(record)) if record.fields["n"] == 12345);
+        assert_eq!(items.filter(is_whole).count(), 2_000, "{start}");
+    }
+}
+
+#[test]
+fn oversized_records_are_refused_without_reading_on() {
+    for start in ["[{},\n{\"a\":\"", "{:a 1}\n{:a \""] {
+        Outcome::of(&format("auto"), endless(start, "xxxxxxxx", 17 << 20))
+            .assert_error("line 2: a record exceeds the maximum size of 16 MiB");
+    }
+    let too_long = "exceeds the maximum size of 256 KiB";
+    outcome("(?<a>y)", "x".repeat(MAX_MATCH + 1)).assert_error(too_long);
+    let line = "x".repeat(99) + "\n";
+    Outcome::of(&format("(?<a>[^y]+)"), endless("", &line, 1 << 20)).assert_error(too_long);
+}
+
+#[test]
+fn deep_nesting_is_refused() {
+    let otlp = r#"{"resourceSpans":[{"scopeSpans":[{"spans":[{"a":"#;
+    for (name, start, opens) in [
+        ("auto", "{\"a\":", &["[", "{\"a\":"][..]),
+        ("auto", "[{\"a\":", &["[", "{\"a\":"]),
+        ("auto", "{:a ", &["[", "(", "{", "#{", "#t ", "#_", "#:n{"]),
+        ("jepsen", "1 :ok :read ", &["[", "#t "]),
+        ("itf", "{\"states\":[{\"a\":", &["{\"#set\":["]),
+        ("otlp", otlp, &["["]),
+    ] {
+        for open in opens {
+            let close = if start == otlp {
+                "]".repeat(50_000) + "}]}]}]}"
+            } else {
+                String::new()
+            };
+            let log = format!("{start}{}{close}\n", open.repeat(50_000));
+            outcome(name, log).assert_error("nested too deeply");
+        }
+    }
+    let deepest = format!("{{:a {}{}}}", "[".repeat(126), "]".repeat(126));
+    assert_eq!(outcome("auto", deepest).records.len(), 1);
+    let keys = format!("{}:a 1{}}}", "{".repeat(100), "} 1".repeat(99));
+    outcome("edn", format!("{{:a 1}}\n{keys}")).assert_error("a key exceeds the maximum size");
+}

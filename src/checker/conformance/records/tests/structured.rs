@@ -1,0 +1,215 @@
+//! JSON and its dialects, EDN, and the detection of formats.
+
+use serde_json::json;
+
+use super::{Format, outcome};
+
+#[test]
+fn json_lines_skip_blank_lines_and_report_a_torn_one() {
+    let log = outcome("auto", "\u{feff}{\"a\":1}\r\n\r\n{\"a\":2}\r{\"a\"");
+    assert_eq!(log.places(), ["line 1", "line 3"]);
+    assert_eq!(log.torn.unwrap(), "line 4");
+    outcome("auto", "{}\n[]\n").assert_error("line 2: a list, expected a JSON object");
+    for name in ["auto", "json", "edn", "otlp", "itf", "jepsen", "(?<a>.*)"] {
+        assert_eq!(outcome(name, " \n").fields(), json!([]), "{name}");
+    }
+}
+
+#[test]
+fn sequences_are_numbered_by_line_unless_records_share_one() {
+    for (log, places) in [
+        ("[\n{\"a\":1},\r\n\r\n {\"a\":\n2}]", ["line 2", "line 4"]),
+        ("[{\"a\":1}, {\"a\":2}]", ["record 1", "record 2"]),
+        ("; c\n({:a 1}\r;; d\r{:a 2})", ["line 2", "line 4"]),
+        ("[#x.Op{:a 1} #x.Op{:a 2}]", ["record 1", "record 2"]),
+        ("{:a 1}\n#_{:a 3}\n{:a 2}", ["line 1", "line 3"]),
+    ] {
+        let read = outcome("auto", log);
+        assert_eq!(read.fields(), json!([{ "a": 1 }, { "a": 2 }]), "{log}");
+        assert_eq!(read.places(), places, "{log}");
+        let utf16: Vec<_> = log.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(outcome("auto", utf16), read, "{log}");
+    }
+}
+
+#[test]
+fn syntax_errors_name_their_line() {
+    for (log, error) in [
+        ("[{},\n{}\n{}]", "line 3: not JSON: expected `,` or `]`"),
+        (
+            "[{},\n{\n\"é\" 1}]",
+            "line 3: not JSON: expected `:` (column 5)",
+        ),
+        ("[{},\n]", "line 2: not JSON"),
+        ("[{}]\n{}", "line 2: text after the JSON array"),
+        ("[{},\n1]", "line 2: a number, expected a JSON object"),
+        (
+            "{:a 1}\n{:a\n[1)}",
+            "line 3: not EDN: unexpected `)` (column 3)",
+        ),
+        ("{:a 1}\n{:a}", "line 2: not EDN: a key has no value"),
+        ("{:a 1}\n:a\n", "line 2: a string, expected an EDN map"),
+        ("{:a \"\\q\"}", "line 1: not EDN: unknown escape"),
+        ("{:a \"\\ud800 \"}", "invalid Unicode escape"),
+        ("{:a 1}\n\0\0{:a 2}", "line 2: zeros"),
+    ] {
+        outcome("auto", log).assert_error(error);
+    }
+}
+
+#[test]
+fn edn_values_become_json() {
+    for (edn, expected) in [
+        ("[nil true :ns/ok sym]", json!([null, true, "ns/ok", "sym"])),
+        ("(-1 +2 3N 1.5 2.5M 1e3)", json!([-1, 2, 3, 1.5, 2.5, 1e3])),
+        (
+            "[18446744073709551615 18446744073709551616N 1/2 ##Inf]",
+            json!([u64::MAX, "18446744073709551616", "1/2", "Inf"]),
+        ),
+        (
+            r#""a\"\\\n\b\f\u00e9\ud83d\ude00;]""#,
+            json!("a\"\\\n\u{8}\u{c}é😀;]"),
+        ),
+        (r"[\a \newline \] \u0041]", json!(["a", "\n", "]", "A"])),
+        ("#{1 #{}}", json!({ "#set": [1, { "#set": [] }] })),
+        ("{1 2, [3 :a] 4}", json!({ "1": 2, "[3,\"a\"]": 4 })),
+        ("#:n{:a 1 :m/b 2}", json!({ "n/a": 1, "m/b": 2 })),
+        ("[1 #_ #_ 2 3 ; c\n 4 #_5]", json!([1, 4])),
+        ("#inst \"2020\"", json!("2020")),
+        ("#object[a.B 0x1f \"b\"]", json!(["a.B", "0x1f", "b"])),
+    ] {
+        let fields = outcome("auto", format!("{{:v {edn}}}")).fields();
+        assert_eq!(fields, json!([{ "v": expected }]), "{edn}");
+    }
+}
+
+#[test]
+fn duplicate_keys_are_errors() {
+    for (name, log) in [
+        ("auto", r#"{"a":[{"k":1,"k":2}]}"#),
+        ("auto", r#"[{"k":1,"k":1}]"#),
+        ("auto", "{:k 1 \"k\" 2}"),
+        ("itf", r#"{"states":[{"k":1,"k":2}]}"#),
+        ("itf", r##"{"states":[{"a":{"#map":[["k",1],["k",2]]}}]}"##),
+        ("(?<a>.+)", r#"{"k":1,"k":2}"#),
+    ] {
+        outcome(name, log).assert_error("1: duplicate key `k`");
+    }
+}
+
+#[test]
+fn slog_keeps_the_last_value_of_a_repeated_key_and_reports_it() {
+    let log = outcome(
+        "slog",
+        r#"{"msg":"a","g":{"n":1},"!BADKEY":1,"msg":"b","!BADKEY":2}"#,
+    );
+    let expected = json!({ "msg": "b", "#msg": "a", "g": { "n": 1 }, "!BADKEY": 2, "#!BADKEY": 1 });
+    assert_eq!(log.fields(), json!([expected]));
+    assert_eq!(log.dropped.len(), 2);
+    assert!(log.dropped[1].starts_with("line 1: duplicate key `msg`"));
+    let text = outcome("slog", "level=INFO g.n=1\n").fields();
+    assert_eq!(text, json!([{ "level": "INFO", "g.n": 1 }]));
+}
+
+#[test]
+fn tracing_decodes_debug_text_and_keeps_other_strings() {
+    let field = |text: &str| {
+        let line = json!({ "fields": { "message": text, "v": text } });
+        let fields = outcome("tracing", line.to_string()).fields()[0].take();
+        assert!(fields["message"] == text && fields["fields"]["v"] == text);
+        fields["v"].clone()
+    };
+    for (text, expected) in [
+        (r#""a \"b\"""#, json!("a \"b\"")),
+        ("Some(1)", json!(1)),
+        ("Some(ab-12)", json!("ab-12")),
+        ("None", json!(null)),
+        ("[('x', -1), (Up, true)]", json!([["x", -1], ["Up", true]])),
+        (r#"{"k": []}"#, json!({ "k": [] })),
+        ("Vote { term: 2 }", json!({ "is": "Vote", "term": 2 })),
+    ] {
+        assert_eq!(field(text), expected, "{text}");
+    }
+    let deep = "Some(".repeat(10_000) + "1" + &")".repeat(10_000);
+    let hidden = format!("['{}{}']", "(".repeat(10_000), ")".repeat(10_000));
+    let plain = [
+        "a",
+        "007",
+        "true",
+        "[redacted]",
+        "took 5 (ms)",
+        "f(x)",
+        "\"a\" or \"b\"",
+        "{\"k\":1}",
+    ];
+    for text in plain.into_iter().chain([&*deep, &*hidden]) {
+        assert_eq!(field(text), text);
+    }
+}
+
+#[test]
+fn tracing_keeps_every_clashing_name_reachable() {
+    let spans = r#""span":{"id":2,"name":"\"x\"","name":"inner"},"spans":[{"id":1,"n":"Some(5)","name":"outer"}]"#;
+    for event in [r#""fields":{"level":7,"id":3}"#, r#""level":7,"id":3"#] {
+        let line = format!(r#"{{"level":"INFO",{event},"target":"app",{spans}}}"#);
+        let fields = outcome("tracing", line).fields()[0].take();
+        let names = ["level", "#level", "id", "n", "name", "#name", "target"];
+        let values = json!(names.map(|name| &fields[name]));
+        assert_eq!(values, json!([7, "INFO", 3, 5, "inner", "x", "app"]));
+        assert!(fields["span"]["id"] == 2 && fields["spans"][0]["id"] == 1);
+    }
+}
+
+#[test]
+fn errors_name_the_real_format() {
+    let itf = "{\n\"vars\":[],\"states\":[]}";
+    for (name, log, error) in [
+        (
+            "auto",
+            "[INFO] a, b\n",
+            "this is plain text that begins with \"[INFO] a, b\"",
+        ),
+        ("auto", "[2024-01-01] x", "`pattern`"),
+        ("auto", "hello, world", "this is plain text"),
+        ("auto", "op,value\nread,1\n", "this is CSV"),
+        ("auto", "at=1 msg=\"a, b\"", "`format = \"logfmt\"`"),
+        ("json", "{:a 1}", "expected JSON Lines, but this is EDN"),
+        ("json", "0\t:ok\t:read\t1", "`format = \"jepsen\"`"),
+        ("json", itf, "`format = \"itf\"`"),
+        ("edn", "{\"a\":1}", "expected EDN, but this is JSON Lines"),
+        ("jepsen", "{:a 1}\n", "`format = \"edn\"`"),
+        ("logfmt", "{\"a\":1}\n", "`format = \"json\"`"),
+        ("otlp", "{\"a\":1}", "expected OTLP JSON"),
+        ("otlp", "[{}]", "this is a JSON array"),
+        ("itf", "{\"a\":1}", "expected an ITF trace"),
+        ("itf", "{\"resourceSpans\":[]}", "`format = \"otlp\"`"),
+        ("auto", "PK\x03\x04", "a ZIP archive"),
+    ] {
+        outcome(name, log).assert_error(error);
+    }
+}
+
+#[test]
+fn json_lines_with_the_keys_of_other_formats_remain_json_lines() {
+    for line in [
+        json!({ "msg": "a", "states": [], "vars": [] }),
+        json!({ "msg": "jepsen.util - 1 :ok :read 1", "resourceSpans": [] }),
+        json!({ "vars": [] }),
+    ] {
+        assert_eq!(outcome("auto", line.to_string()).fields(), json!([line]));
+    }
+}
+
+#[test]
+fn invalid_format_keys_are_refused() {
+    for (name, pattern, error) in [
+        (Some("xml"), None, "unknown variant `xml`"),
+        (Some("regex"), None, "requires a `pattern`"),
+        (Some("json"), Some("(?<a>.)"), "requires the format `regex`"),
+        (None, Some("(.)"), "needs a named group"),
+        (None, Some("(?<a>"), "invalid `pattern`"),
+    ] {
+        let why = Format::named(name, pattern).unwrap_err();
+        assert!(why.contains(error), "{why}");
+    }
+}
