@@ -28,3 +28,9 @@ pub use error::Error;
 pub use merkle::{MerkleTables, codec};
 pub use redb::StorageBackend;
 pub use stats::StatsTables;
+
+/// Returns a fuzzer that also limits allocation.
+#[cfg(test)]
+fn fuzzer(samples: impl IntoIterator<Item: AsRef<[u8]>>) -> fuzzer::Fuzzer {
+    fuzzer::Fuzzer::new(samples).metered(|call| allocation_counter::measure(call).bytes_max)
+}

@@ -12,11 +12,11 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
 
+use fuzzer::Mutator;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
-use rand::seq::IndexedRandom;
-use rand::{Rng, RngExt, SeedableRng};
+use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{seed, soak};
@@ -57,8 +57,7 @@ pub struct Suite {
 pub struct Inputs {
     valid: BoxedStrategy<Vec<u8>>,
     runner: TestRunner,
-    rng: ChaCha8Rng,
-    alphabet: &'static [u8],
+    mutator: Mutator,
 }
 
 /// Spoilt inputs that one valid encoding gives.
@@ -106,10 +105,12 @@ impl Suite {
     /// inputs are judged, in a short run and in a soak, and every code occurs.
     pub fn judge_inputs(&self, least: (u64, u64)) {
         let rounds = soak(self.rounds.0, self.rounds.1);
+        println!("CONCORD_SEED={}", seed());
         let mut total = 0;
         let mut by_code: BTreeMap<&str, u64> = BTreeMap::new();
         for target in self.targets {
             let rounds = rounds / target.cost;
+            self.extreme(target, rounds / 4, seed());
             let spoilt = self.spoilt(target, rounds, seed());
             let arbitrary = self.arbitrary(target, rounds * PER_VALID, seed());
             println!(
@@ -179,18 +180,34 @@ impl Suite {
             let valid = file.map_or_else(|| inputs.valid(), |(_, raw)| raw.clone());
             assert_eq!((target.judge)(&valid), Ok(()), "{}", target.name);
             for _ in 0..PER_VALID {
-                let raw = inputs.spoilt(&valid);
+                let raw = inputs.mutator.damaged(&valid);
                 counts.add((target.judge)(&raw));
             }
         }
         counts
     }
 
+    /// Judges valid encodings with huge numbers and deep nesting.
+    fn extreme(&self, target: &Target, rounds: u64, seed: u64) {
+        let mut inputs = self.inputs(target, seed);
+        let valid = inputs.valid();
+        let mut extreme = inputs.mutator.nested(&valid);
+        for _ in 0..rounds {
+            let valid = inputs.valid();
+            extreme.push(inputs.mutator.inflated(&valid));
+        }
+        for raw in extreme {
+            if let Err(code) = (target.judge)(&raw) {
+                assert!(target.codes.contains(&code), "{}: {code}", target.name);
+            }
+        }
+    }
+
     fn arbitrary(&self, target: &Target, inputs: u64, seed: u64) -> Counts {
         let mut source = self.inputs(target, seed);
         let mut counts = Counts::default();
         for _ in 0..inputs {
-            let raw = source.arbitrary();
+            let raw = source.mutator.arbitrary();
             counts.add((target.judge)(&raw));
         }
         counts
@@ -206,8 +223,7 @@ impl Inputs {
         Self {
             valid,
             runner: TestRunner::new_with_rng(Config::default(), strategy_rng),
-            rng,
-            alphabet,
+            mutator: Mutator::with_rng(rng, alphabet),
         }
     }
 
@@ -215,55 +231,6 @@ impl Inputs {
     pub fn valid(&mut self) -> Vec<u8> {
         let tree = self.valid.new_tree(&mut self.runner);
         tree.expect("nothing is filtered").current()
-    }
-
-    /// `raw` with one to three changes.
-    pub fn spoilt(&mut self, raw: &[u8]) -> Vec<u8> {
-        let mut raw = raw.to_vec();
-        for _ in 0..self.rng.random_range(1..=3) {
-            self.change(&mut raw);
-        }
-        raw
-    }
-
-    /// Up to 64 bytes, in one of 16 cases up to 600: any, or such as the format uses.
-    pub fn arbitrary(&mut self) -> Vec<u8> {
-        let most = if self.rng.random_ratio(1, 16) {
-            600
-        } else {
-            64
-        };
-        let length = self.rng.random_range(0..=most);
-        let mut raw = vec![0; length];
-        if self.rng.random() {
-            self.rng.fill_bytes(&mut raw);
-        } else {
-            raw.fill_with(|| self.character());
-        }
-        raw
-    }
-
-    fn change(&mut self, raw: &mut Vec<u8>) {
-        let place = self.rng.random_range(0..=raw.len());
-        let end = self.rng.random_range(place..=raw.len().min(place + 8));
-        match self.rng.random_range(0..7) {
-            0 if place < raw.len() => raw[place] ^= 1 << self.rng.random_range(0..8),
-            1 if place < raw.len() => raw[place] = self.rng.random(),
-            2 => raw.truncate(place),
-            3 => drop(raw.drain(place..end)),
-            4 => raw.insert(place, self.rng.random()),
-            5 => {
-                let copy = raw[place..end].to_vec();
-                let to = self.rng.random_range(0..=raw.len());
-                raw.splice(to..to, copy);
-            }
-            _ => raw.insert(place, self.character()),
-        }
-    }
-
-    fn character(&mut self) -> u8 {
-        let character = self.alphabet.choose(&mut self.rng);
-        *character.expect("a format has characters")
     }
 }
 

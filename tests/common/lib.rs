@@ -11,26 +11,12 @@ pub mod reopening;
 pub mod served;
 pub mod simulated;
 
-use std::env;
 use std::fmt::Debug;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use proptest::test_runner::{Config, FileFailurePersistence, RngSeed};
 
-/// How often a long test repeats: `long` with `CONCORD_SOAK=1`, else `short`.
-pub fn soak(short: u64, long: u64) -> u64 {
-    if env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1") {
-        long
-    } else {
-        short
-    }
-}
-
-/// The seed from which a long test draws: `CONCORD_SEED`, else always the same.
-pub fn seed() -> u64 {
-    let seed = env::var("CONCORD_SEED").ok();
-    seed.map_or(1, |seed| seed.parse().expect("CONCORD_SEED is a number"))
-}
+pub use fuzzer::{seed, soak};
 
 /// So many cases from [`seed`], a hundred times as many in a soak.
 pub fn cases(short: u32) -> Config {

@@ -131,6 +131,7 @@ fn every_dependency_has_its_line() {
         "benches/",
         "tests/",
         "tests/common/",
+        "tests/fuzzer/",
         "tools/instructions/",
         "tools/mutants/",
     ] {
