@@ -73,7 +73,17 @@ impl Graph {
         let mut picture =
             subject.picture(variant, self.budget.budget(), max_states, self.components);
         let boxes = picture.states.len();
+        picture.drawing = picture.drawing.merged();
+        let is_mermaid = self.format == Some(GraphFormat::Mermaid);
+        let drawn = if is_mermaid {
+            picture.mermaid_states()
+        } else {
+            boxes
+        };
         match picture.condensed {
+            _ if drawn < boxes => console.note(format_args!(
+                "drew {drawn} states to fit Mermaid's size limits; `--format dot` draws {boxes}"
+            )),
             _ if picture.drawing.is_cut => console.note(format_args!(
                 "drew the first {boxes} states, there are more: see --max-states"
             )),
@@ -83,7 +93,6 @@ impl Graph {
             _ => {}
         }
         let name = format!("{}@{}", subject.name(), variant.unwrap_or(CORRECT));
-        picture.drawing = picture.drawing.merged();
         match self.format.unwrap_or(GraphFormat::Dot) {
             GraphFormat::Itf => bail!("`--format itf` needs a counterexample file, not a model"),
             GraphFormat::Dot => console.print(picture.to_dot(&name))?,

@@ -50,6 +50,22 @@ fn a_graph_that_is_cut_says_so() {
 }
 
 #[test]
+fn a_large_graph_fits_the_limits_of_mermaid() {
+    let ran = toys("graph big --max-states 900 --format mermaid");
+    assert!(ran.output.len() <= 50_000 && ran.output.matches("-->").count() <= 500);
+    let drawn = ran
+        .output
+        .lines()
+        .filter(|line| !line.contains("-->"))
+        .count()
+        - 2;
+    let omitted = format!("{} of 900 states", 900 - drawn);
+    assert!(ran.output.contains(&omitted), "{ran:?}");
+    let note = format!("drew {drawn} states to fit");
+    assert!(ran.errors.contains(&note), "{ran:?}");
+}
+
+#[test]
 fn of_too_many_states_those_that_reach_each_other_are_one() {
     let ran = toys("graph tank --max-states 9");
     assert_eq!(ran.output.matches("tooltip").count(), 1, "{ran:?}");

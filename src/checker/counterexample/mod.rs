@@ -4,8 +4,11 @@ pub(crate) mod explanation;
 pub(crate) mod format;
 mod itf;
 mod matching;
+pub(crate) mod mermaid;
 pub(crate) mod path;
 pub(crate) mod rerun;
 pub(crate) mod sequence;
+#[cfg(test)]
+mod tests;
 pub(crate) mod text;
 pub(crate) mod walk;

@@ -1,4 +1,4 @@
-//! A path as a sequence diagram: SVG, and text for Mermaid.
+//! A path as a sequence diagram: its content, and its form as SVG.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -12,10 +12,10 @@ use crate::readable;
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Sequence<'a> {
-    steps: &'a [Step],
-    explanation: &'a Explanation,
-    cycle_start: Option<usize>,
-    violates: Option<&'a str>,
+    pub(super) steps: &'a [Step],
+    pub(super) explanation: &'a Explanation,
+    pub(super) cycle_start: Option<usize>,
+    pub(super) violates: Option<&'a str>,
     /// Whether it stands in a page that has the style and lists the texts of steps.
     is_embedded: bool,
 }
@@ -66,7 +66,8 @@ impl<'a> Sequence<'a> {
     #[must_use]
     pub fn of(found: &'a Counterexample, explanation: &'a Explanation) -> Self {
         Sequence {
-            cycle_start: found.cycle_start,
+            // A saved file may name a step that does not exist.
+            cycle_start: found.cycle_start.filter(|start| *start < found.steps.len()),
             violates: Some(&found.property),
             ..Sequence::new(&found.steps, explanation)
         }
@@ -94,13 +95,7 @@ impl<'a> Sequence<'a> {
         written(|svg| self.draw(svg))
     }
 
-    /// The diagram as text that Mermaid draws.
-    #[must_use]
-    pub fn to_mermaid(&self) -> String {
-        written(|text| self.write_mermaid(text))
-    }
-
-    fn marks(&self, step: usize) -> &[Mark] {
+    pub(super) fn marks(&self, step: usize) -> &[Mark] {
         let step = self.explanation.steps.get(step);
         step.map_or(&[], |step| &step.marks)
     }
@@ -235,63 +230,9 @@ impl<'a> Sequence<'a> {
         }
         Ok(())
     }
-
-    fn write_mermaid(&self, out: &mut String) -> fmt::Result {
-        writeln!(out, "sequenceDiagram")?;
-        let lanes = &self.explanation.lanes;
-        let number = |name: &str| lanes.iter().position(|lane| lane.name == name).unwrap_or(0);
-        for (at, lane) in lanes.iter().enumerate() {
-            writeln!(out, "  participant p{at} as {}", quoted(&lane.name))?;
-        }
-        let everybody = match lanes.len() {
-            0 => {
-                writeln!(out, "  participant p0 as model")?;
-                "p0".to_owned()
-            }
-            1 => "p0".to_owned(),
-            all => format!("p0,p{}", all - 1),
-        };
-        for (at, step) in self.steps.iter().enumerate() {
-            if self.cycle_start == Some(at) {
-                writeln!(out, "  loop again and again")?;
-            }
-            let text = format!("{}. {}", at + 1, quoted(&step.text));
-            let travels = |mark: &&Mark| mark.from.is_some();
-            let marks = self.marks(at);
-            match marks.iter().find(travels) {
-                Some(mark) => {
-                    let from = number(mark.from.as_deref().unwrap_or_default());
-                    let arrow = match mark.kind {
-                        MarkKind::Lost => "--x",
-                        MarkKind::Answer => "-->>",
-                        _ => "->>",
-                    };
-                    writeln!(out, "  p{from}{arrow}p{}: {text}", number(&mark.lane))?;
-                }
-                None => {
-                    let lane = marks.first().map(|mark| format!("p{}", number(&mark.lane)));
-                    let place = lane.unwrap_or_else(|| everybody.clone());
-                    writeln!(out, "  Note over {place}: {text}")?;
-                }
-            }
-        }
-        if self.cycle_start.is_some() {
-            writeln!(out, "  end")?;
-        }
-        match self.violates {
-            Some(property) => {
-                writeln!(
-                    out,
-                    "  Note over {everybody}: violates {}",
-                    quoted(property)
-                )
-            }
-            None => Ok(()),
-        }
-    }
 }
 
-fn written(write: impl FnOnce(&mut String) -> fmt::Result) -> String {
+pub(super) fn written(write: impl FnOnce(&mut String) -> fmt::Result) -> String {
     let mut text = String::new();
     write(&mut text).expect("a string can be written to");
     text
@@ -424,18 +365,4 @@ fn y(row: usize) -> usize {
 fn escape(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     text.replace('<', "&lt;").replace('>', "&gt;")
-}
-
-/// Text that Mermaid does not take for its own signs.
-pub(crate) fn quoted(text: &str) -> String {
-    let mut quoted = String::new();
-    for char in readable::visible(text).chars() {
-        match char {
-            '#' | ';' | '<' | '>' | '"' | ':' | '%' | '{' | '}' => {
-                write!(quoted, "#{};", u32::from(char)).expect("a string can be written to");
-            }
-            char => quoted.push(char),
-        }
-    }
-    quoted
 }

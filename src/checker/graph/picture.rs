@@ -1,7 +1,5 @@
 //! A state space as a picture that says what matters of each state.
 
-use std::fmt::Write as _;
-
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::NodeIndex;
 use petgraph::visit::EdgeRef as _;
@@ -178,36 +176,12 @@ impl Picture {
         dot
     }
 
-    /// The picture as text that Mermaid draws.
-    #[must_use]
-    pub fn to_mermaid(&self) -> String {
-        let mut mermaid = String::from("flowchart TD\n");
-        for (number, (node, state)) in self.nodes().enumerate() {
-            let label =
-                crate::counterexample::sequence::quoted(&text(state)).replace("\\n", "<br>");
-            let (open, close) = match (state.violated.is_empty(), node.is_initial) {
-                (false, _) => ("{{", "}}"),
-                (true, true) => ("[[", "]]"),
-                (true, false) => ("[", "]"),
-            };
-            writeln!(mermaid, "  s{number}{open}\"{label}\"{close}").expect(WRITABLE);
-        }
-        for edge in &self.drawing.edges {
-            let label = crate::counterexample::sequence::quoted(&edge.text).replace("\\n", "<br>");
-            let (from, to) = (edge.from, edge.to);
-            writeln!(mermaid, "  s{from} -->|\"{label}\"| s{to}").expect(WRITABLE);
-        }
-        mermaid
-    }
-
     fn nodes(&self) -> impl Iterator<Item = (&Node, &Pictured)> {
         self.drawing.nodes.iter().zip(&self.states)
     }
 }
 
-const WRITABLE: &str = "a string can be written to";
-
-fn text(state: &Pictured) -> String {
+pub(super) fn text(state: &Pictured) -> String {
     let violated = state
         .violated
         .iter()
