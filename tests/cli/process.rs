@@ -290,7 +290,28 @@ fn github_is_told_of_failures() {
     let annotation =
         "::warning title=inconclusive counter/reads::ended by --max-states after 9 states";
     assert!(errors.starts_with(annotation), "{errors}");
-    let text = fs::read_to_string(summary).unwrap();
+    let text = fs::read_to_string(&summary).unwrap();
     assert!(text.starts_with("## concord: PASS\n"), "{text}");
     assert!(text.contains("\n## concord: INCONCLUSIVE\n"), "{text}");
+
+    // GitHub shows ten annotations of a level, and a summary of 1 MiB.
+    for (free, is_written) in [(300, true), (10, false)] {
+        let earlier = "x".repeat((1 << 20) - free);
+        fs::write(&summary, &earlier).unwrap();
+        let (code, errors) = check(&["check", "counter/replicated", "--max-states", "1"]);
+        assert_eq!(code, Some(3));
+        let warnings = errors.lines().filter(|it| it.starts_with("::warning "));
+        let warnings: Vec<_> = warnings.collect();
+        assert_eq!(warnings.len(), 10, "{errors}");
+        let more = warnings[9].matches("inconclusive counter/").count();
+        assert!(
+            warnings[9].contains(&format!("={more} more runs::")),
+            "{errors}"
+        );
+        assert_eq!(errors.contains("no summary was written"), !is_written);
+        let text = fs::read_to_string(&summary).unwrap();
+        let added = text.strip_prefix(&earlier).unwrap();
+        assert!(added.len() <= free, "{added}");
+        assert_eq!(added.contains("INCONCLUSIVE"), is_written, "{added}");
+    }
 }

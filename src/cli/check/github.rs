@@ -1,20 +1,30 @@
 //! What GitHub Actions shows beside the log: annotations, and a summary of the job.
 
 use std::env;
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::fs::OpenOptions;
 use std::io::Write as _;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, Report, Sequence, States};
+use concord_checker::readable::cut;
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
 use super::{Check, Finished, summary, table};
 use crate::Console;
-use crate::text::{WRITABLE, grouped};
+use crate::text::{WRITABLE, counted, grouped};
 
-/// Most failures that the summary draws.
+/// Maximum number of failures whose counterexample the summary shows.
 const MAX_DIAGRAMS: usize = 3;
+
+/// GitHub shows this many annotations of each level per step, and drops the rest silently.
+const MAX_ANNOTATIONS: usize = 10;
+
+/// Maximum characters of a message. GitHub cuts annotations at 4,096.
+const MAX_MESSAGE: usize = 2_000;
+
+/// GitHub discards the whole summary of a step if its file has more bytes.
+const MAX_SUMMARY: usize = 1 << 20;
 
 /// Tells the runner of GitHub Actions, if this is one of its jobs.
 pub(super) fn annotate(
@@ -26,29 +36,80 @@ pub(super) fn annotate(
     if env::var_os("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
         return Ok(());
     }
-    for done in done {
-        let run = &done.outcome.run;
-        let (level, text) = match run.judgement() {
-            Judgement::Pass => continue,
-            Judgement::Fail => ("error", why(done).join("; ")),
-            Judgement::Inconclusive => ("warning", stop_reason(check, done)),
-        };
-        let title = format!("{} {}", table::verdict(run).0, run.name());
-        console.diagnose(format_args!(
-            "::{level} title={}::{}",
-            property(&title),
-            data(&text)
-        ));
-    }
+    let failed = ranked(done, Judgement::Fail);
+    annotate_runs(console, "error", &failed, |done| why(done).join("; "));
+    let stopped = ranked(done, Judgement::Inconclusive);
+    annotate_runs(console, "warning", &stopped, |done| {
+        stop_reason(check, done)
+    });
+
     let Some(file) = env::var_os("GITHUB_STEP_SUMMARY").filter(|file| !file.is_empty()) else {
         return Ok(());
     };
     let context = || format!("cannot write {}", file.display());
     let opened = OpenOptions::new().append(true).create(true).open(&file);
     let mut opened = opened.with_context(context)?;
-    let mut text = String::new();
-    write(&mut text, check, done, report).expect(WRITABLE);
+    let used = opened.metadata().with_context(context)?.len();
+    let free = (MAX_SUMMARY as u64).saturating_sub(used) as usize;
+    let summary = Summary::new(check, done, &failed, report).expect(WRITABLE);
+    // Half of the space remains for later commands of the step.
+    let text = summary.render(free / 2);
+    if text.len() > free {
+        console.warning(format_args!(
+            "no summary was written: {} has reached GitHub's limit of 1 MiB",
+            file.display()
+        ));
+        return Ok(());
+    }
     opened.write_all(text.as_bytes()).with_context(context)
+}
+
+/// Returns the runs with a verdict, the most informative first.
+///
+/// Systems take turns, because the failures of one system often share a cause. Within a system, short
+/// counterexamples come first.
+fn ranked(done: &[Finished], verdict: Judgement) -> Vec<&Finished> {
+    let mut ranked = Vec::new();
+    for system in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+        let mut runs = with_verdict(system, verdict);
+        runs.sort_by_key(|done| {
+            unexpected(done)
+                .first()
+                .map_or(usize::MAX, |it| it.steps.len())
+        });
+        ranked.extend(runs.into_iter().enumerate());
+    }
+    ranked.sort_by_key(|(turn, _)| *turn);
+    ranked.into_iter().map(|(_, done)| done).collect()
+}
+
+/// Annotates each run. If there are too many, the last annotation names the remaining ones.
+fn annotate_runs(
+    console: &mut Console<'_>,
+    level: &str,
+    runs: &[&Finished],
+    message: impl Fn(&Finished) -> String,
+) {
+    let mut annotate = |title: String, text: String| {
+        let (title, text) = (property(&title), data(&cut(text, MAX_MESSAGE)));
+        console.diagnose(format_args!("::{level} title={title}::{text}"));
+    };
+    let (shown, rest) = match runs.len() > MAX_ANNOTATIONS {
+        true => runs.split_at(MAX_ANNOTATIONS - 1),
+        false => (runs, &[][..]),
+    };
+    for done in shown {
+        annotate(title(done), message(done));
+    }
+    if !rest.is_empty() {
+        let titles: Vec<String> = rest.iter().map(|done| title(done)).collect();
+        annotate(counted(rest.len(), "more run"), titles.join("\n"));
+    }
+}
+
+fn title(done: &Finished) -> String {
+    let run = &done.outcome.run;
+    format!("{} {}", table::verdict(run).0, run.name())
 }
 
 /// The text of a command; `%` and line ends are the runner's own signs.
@@ -62,56 +123,134 @@ fn property(text: &str) -> String {
     data(text).replace(':', "%3A").replace(',', "%2C")
 }
 
-/// A summary of all runs: a table of the systems, and each failure with its steps.
-fn write(out: &mut String, check: &Check, done: &[Finished], report: &Report) -> std::fmt::Result {
-    let (word, _, details) = summary::verdict_of(report, done.len());
-    writeln!(out, "## {}: {word}\n\n{details}\n", check.program)?;
-    writeln!(
-        out,
-        "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|"
-    )?;
-    for runs in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
-        let number = |judgement| with_verdict(runs, judgement).len();
-        let states: usize = runs.iter().map(|done| done.outcome.run.states).sum();
-        writeln!(
-            out,
-            "| {} | {} | {} | {} | {} |",
-            runs[0].outcome.run.system,
-            number(Judgement::Pass),
-            number(Judgement::Fail),
-            number(Judgement::Inconclusive),
-            grouped(states as u64)
-        )?;
-    }
-    for (at, done) in with_verdict(done, Judgement::Fail).into_iter().enumerate() {
-        let run = &done.outcome.run;
-        writeln!(out, "\n### {} {}\n", table::verdict(run).0, run.name())?;
-        for why in why(done) {
-            writeln!(out, "- {}", escaped(&why))?;
+/// The summary of a check, in blocks of Markdown that can be left out.
+struct Summary {
+    verdict: String,
+    /// One row per system.
+    table: String,
+    failures: Vec<Failure>,
+}
+
+#[derive(Default)]
+struct Failure {
+    /// The name, the causes, and the command that reproduces it.
+    causes: String,
+    /// The diagram and the steps of its counterexample. Empty if it has none or is not among the first failures.
+    details: [String; 2],
+    has_counterexample: bool,
+}
+
+impl Summary {
+    fn new(
+        check: &Check,
+        done: &[Finished],
+        failed: &[&Finished],
+        report: &Report,
+    ) -> Result<Self, fmt::Error> {
+        let (word, _, details) = summary::verdict_of(report, done.len());
+        let verdict = format!("## {}: {word}\n\n{details}\n\n", check.program);
+        let mut table = String::from(
+            "| system | passed | failed | inconclusive | states |\n|---|---:|---:|---:|---:|\n",
+        );
+        for runs in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
+            let number = |judgement| with_verdict(runs, judgement).len();
+            let states: usize = runs.iter().map(|done| done.outcome.run.states).sum();
+            writeln!(
+                table,
+                "| {} | {} | {} | {} | {} |",
+                runs[0].outcome.run.system,
+                number(Judgement::Pass),
+                number(Judgement::Fail),
+                number(Judgement::Inconclusive),
+                grouped(states as u64)
+            )?;
         }
-        writeln!(out, "\n`{}`", check.command(run))?;
-        let Some(found) = unexpected(done)
-            .into_iter()
-            .next()
-            .filter(|_| at < MAX_DIAGRAMS)
-        else {
-            continue;
+        let failures = failed.iter().enumerate();
+        let failures = failures.map(|(at, done)| Failure::new(check, done, at < MAX_DIAGRAMS));
+        Ok(Summary {
+            verdict,
+            table,
+            failures: failures.collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// Returns the blocks that fit into `max_bytes`, and a note on the others. The verdict and the note are
+    /// always included. Causes take precedence over counterexamples.
+    fn render(&self, max_bytes: usize) -> String {
+        const NOTE_BYTES: usize = 200;
+        let mut free = max_bytes.saturating_sub(self.verdict.len() + NOTE_BYTES);
+        let mut fits = |block: &str| {
+            let rest = free.checked_sub(block.len());
+            free = rest.unwrap_or(free);
+            rest.is_some()
+        };
+        let mut text = self.verdict.clone();
+        let mut omitted = Vec::new();
+        match fits(&self.table) {
+            true => text += &self.table,
+            false => omitted.push("the table of systems".to_owned()),
+        }
+        let listed = self.failures.iter().filter(|it| fits(&it.causes));
+        let listed: Vec<&Failure> = listed.collect();
+        if listed.len() < self.failures.len() {
+            omitted.push(counted(self.failures.len() - listed.len(), "failure"));
+        }
+        let (mut diagrams, mut counterexamples) = (0, 0);
+        for failure in listed {
+            let [diagram, steps] = &failure.details;
+            text += &failure.causes;
+            match fits(diagram) {
+                true => text += diagram,
+                false => diagrams += 1,
+            }
+            match !steps.is_empty() && fits(steps) {
+                true => text += steps,
+                false => counterexamples += usize::from(failure.has_counterexample),
+            }
+        }
+        if diagrams > 0 {
+            omitted.push(counted(diagrams, "diagram"));
+        }
+        if counterexamples > 0 {
+            let counterexamples = counted(counterexamples, "counterexample");
+            omitted.push(format!("the steps of {counterexamples}"));
+        }
+        if !omitted.is_empty() {
+            text += &format!("\nLeft out to save space: {}.\n", omitted.join(", "));
+        }
+        text
+    }
+}
+
+impl Failure {
+    fn new(check: &Check, done: &Finished, with_details: bool) -> Result<Self, fmt::Error> {
+        let mut failure = Failure::default();
+        let (causes, [diagram, steps]) = (&mut failure.causes, &mut failure.details);
+        writeln!(causes, "\n### {}\n", title(done))?;
+        for why in why(done) {
+            writeln!(causes, "- {}", escaped(&cut(why, MAX_MESSAGE)))?;
+        }
+        writeln!(causes, "\n`{}`", check.command(&done.outcome.run))?;
+        let found = unexpected(done).into_iter().next();
+        failure.has_counterexample = found.is_some();
+        let Some(found) = found.filter(|_| with_details) else {
+            return Ok(failure);
         };
         let explanation = done.explanations.get(&found.property);
         if let Some(explanation) = explanation {
             if !explanation.statement.is_empty() {
-                writeln!(out, "\n{}", escaped(&explanation.statement))?;
+                writeln!(diagram, "\n{}", escaped(&explanation.statement))?;
             }
             let drawn = Sequence::of(found, explanation).to_mermaid();
-            writeln!(out, "\n```mermaid\n{drawn}```")?;
+            writeln!(diagram, "\n```mermaid\n{drawn}```")?;
         }
-        writeln!(out, "\n````text")?;
+        writeln!(steps, "\n````text")?;
         for line in checker::tell(found, explanation, States::Changes) {
-            writeln!(out, "{}", line.to_string().replace("````", "'```"))?;
+            writeln!(steps, "{}", line.to_string().replace("````", "'```"))?;
         }
-        writeln!(out, "````")?;
+        writeln!(steps, "````")?;
+        Ok(failure)
     }
-    Ok(())
 }
 
 /// Text that Markdown shows as it is.
@@ -124,4 +263,46 @@ fn escaped(text: &str) -> String {
         escaped.push(char);
     }
     escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a summary with blocks of 1,000 bytes, except that the steps of the first failure have 5,000.
+    fn summary() -> Summary {
+        let failure = |steps: usize| Failure {
+            causes: "C".repeat(1_000),
+            details: ["D".repeat(1_000), "S".repeat(steps)],
+            has_counterexample: true,
+        };
+        Summary {
+            verdict: "## FAIL\n".to_owned(),
+            table: "T".repeat(1_000),
+            failures: vec![failure(5_000), failure(1_000)],
+        }
+    }
+
+    #[test]
+    fn the_least_useful_blocks_are_left_out_and_counted() {
+        for (max_bytes, blocks, note) in [
+            (11_500, "TCDSCDS", None),
+            (6_500, "TCDCDS", Some("the steps of 1 counterexample.\n")),
+            (
+                3_500,
+                "TCC",
+                Some("2 diagrams, the steps of 2 counterexamples.\n"),
+            ),
+            (1_500, "T", Some("2 failures.\n")),
+            (500, "", Some("the table of systems, 2 failures.\n")),
+        ] {
+            let text = summary().render(max_bytes);
+            assert!(text.len() <= max_bytes && text.starts_with("## FAIL\n"));
+            let expected = blocks.chars().map(|it| it.to_string().repeat(1_000));
+            let mut parts = text["## FAIL\n".len()..].split("\nLeft out to save space: ");
+            let found = parts.next().unwrap().replace(&"S".repeat(4_000), "");
+            assert!(found == expected.collect::<String>(), "{max_bytes}");
+            assert_eq!(parts.next(), note);
+        }
+    }
 }
