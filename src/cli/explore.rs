@@ -1,6 +1,6 @@
 //! `concord explore`: a model in the browser, with its counterexamples and steps taken by hand.
 
-use std::io::Read as _;
+use std::io::Read;
 use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::OnceLock;
@@ -12,8 +12,9 @@ use clap::Args;
 use concord_checker::checker::{CORRECT, Kind, Limits, Run, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tiny_http::{Header, Method, Request, Response, Server};
+use tiny_http::{Method, Server};
 
+use crate::http::{Reply, respond};
 use crate::options::{BudgetName, cores, parse_seconds};
 use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected};
@@ -110,7 +111,9 @@ impl Explore {
             for _ in 0..WORKERS {
                 scope.spawn(|| {
                     for request in server.incoming_requests() {
-                        explorer.answer(request);
+                        respond(request, |method, path, body| {
+                            explorer.route(method, path, body)
+                        });
                     }
                 });
             }
@@ -154,45 +157,36 @@ impl Explore {
 /// The type of what is answered.
 const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
-const TEXT: &str = "text/plain; charset=utf-8";
 
 impl Explorer<'_> {
-    fn answer(&self, mut request: Request) {
-        let (method, url) = (request.method().clone(), request.url().to_owned());
-        let (code, kind, text) = match (method, url.as_str()) {
+    fn route(&self, method: Method, path: &str, body: &mut dyn Read) -> Reply {
+        match (method, path) {
             (Method::Get, "/") => match self.walk(&WalkRequest::nothing(self.variant)) {
-                Ok(walk) => (
-                    200,
-                    HTML,
-                    page::explorer(self.program, self.selected.subject.name(), &walk),
-                ),
-                Err(why) => (500, TEXT, why),
+                Ok(walk) => {
+                    let name = self.selected.subject.name();
+                    Reply::ok(HTML, page::explorer(self.program, name, &walk))
+                }
+                Err(why) => Reply::error(500, why),
             },
-            (Method::Get, "/report") => (200, HTML, self.checked.wait().page.clone()),
-            (Method::Post, "/walk") => match self.take(&mut request) {
-                Ok(walk) => (200, HTML, walk.into_string()),
-                Err(why) => (400, TEXT, why),
+            (Method::Get, "/report") => Reply::ok(HTML, self.checked.wait().page.clone()),
+            (Method::Get, "/.status") => Reply::ok(JSON, self.status()),
+            (_, "/" | "/report" | "/.status") => Reply::wrong_method("GET, HEAD"),
+            (Method::Post, "/walk") => match self.take(body) {
+                Ok(walk) => Reply::ok(HTML, walk.into_string()),
+                Err(why) => Reply::error(400, why),
             },
-            (Method::Get, "/.status") => (200, JSON, self.status()),
-            (_, url) if url.starts_with("/.states") => {
+            (_, "/walk") => Reply::wrong_method("POST"),
+            (_, path) if path.starts_with("/.states") => {
                 let why = "no longer serves the Explorer of stateright: POST steps to /walk";
-                (410, TEXT, format!("{} {why}", self.program))
+                Reply::error(410, format!("{} {why}", self.program))
             }
-            _ => (
-                404,
-                TEXT,
-                "there is nothing here; the page is at /".to_owned(),
-            ),
-        };
-        let header = Header::from_bytes("Content-Type", kind).expect("it is one line of ASCII");
-        let response = Response::from_string(text).with_status_code(code);
-        // Who asked may be gone.
-        let _ = request.respond(response.with_header(header));
+            _ => Reply::error(404, "there is nothing here; the page is at /"),
+        }
     }
 
-    fn take(&self, request: &mut Request) -> Result<maud::Markup, String> {
+    fn take(&self, request: &mut dyn Read) -> Result<maud::Markup, String> {
         let mut body = String::new();
-        let mut reader = request.as_reader().take(MAX_REQUEST_BYTES);
+        let mut reader = request.take(MAX_REQUEST_BYTES);
         let read = reader.read_to_string(&mut body);
         read.map_err(|error| format!("the request cannot be read: {error}"))?;
         let taken: WalkRequest = serde_json::from_str(&body).map_err(|error| error.to_string())?;

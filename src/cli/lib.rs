@@ -8,6 +8,7 @@ mod command;
 mod console;
 mod explore;
 mod graph;
+mod http;
 mod list;
 mod options;
 mod page;
@@ -30,6 +31,7 @@ pub mod internal {
     pub use crate::check::{Bar, Check, Resume, verdict};
     pub use crate::command::Inspect;
     pub use crate::console::with_process_console;
+    pub use crate::http::{Reply, respond};
     pub use crate::list::List;
     pub use crate::options::{Format, cores, parse_seconds, parse_size};
     pub use crate::program::{execute, renamed};

@@ -78,6 +78,46 @@ fn the_address_that_is_printed_serves_the_explorer() {
     assert!(ask(address, "GET /nowhere HTTP/1.0\r\n\r\n").starts_with("HTTP/1.0 404"));
 }
 
+#[test]
+fn routes_ignore_queries_answer_head_and_name_their_methods() {
+    let url = serve(toy::SYSTEMS, "tank/guarded");
+    let address = url.strip_prefix("http://").unwrap().trim_end_matches('/');
+    let ask = |line: &str| {
+        let answer = ask(address, &format!("{line} HTTP/1.0\r\n\r\n"));
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        (head.to_owned(), body.to_owned())
+    };
+
+    // The server must survive a length that cannot be allocated.
+    let mut stream = TcpStream::connect(address).unwrap();
+    let length = u64::MAX / 4;
+    write!(
+        stream,
+        "POST /walk HTTP/1.0\r\nContent-Length: {length}\r\n\r\n"
+    )
+    .unwrap();
+    let mut status = [0; 12];
+    stream.read_exact(&mut status).unwrap();
+    assert_eq!(&status, b"HTTP/1.0 413");
+
+    for path in ["/", "/report", "/.status"] {
+        let (_, body) = ask(&format!("GET {path}"));
+        assert_eq!(ask(&format!("GET {path}?x=1")).1, body);
+        assert_eq!(ask(&format!("GET http://{address}{path}?")).1, body);
+        let (head, none) = ask(&format!("HEAD {path}?x=1"));
+        let length = format!("Content-Length: {}", body.len());
+        assert!(
+            head.starts_with("HTTP/1.0 200") && head.contains(&length),
+            "{head}"
+        );
+        assert_eq!(none, "");
+        assert!(ask(&format!("PUT {path}")).0.contains("Allow: GET, HEAD"));
+    }
+    assert!(ask("POST /walk?x=1").0.starts_with("HTTP/1.0 400"));
+    assert!(ask("GET /walk").0.starts_with("HTTP/1.0 405"));
+    assert!(ask("GET /reports?/report").0.starts_with("HTTP/1.0 404"));
+}
+
 /// What is answered to a request.
 fn ask(address: &str, request: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();

@@ -268,7 +268,7 @@ fn append_to(path: &Path) -> File {
 pub fn scrape(ready: &Value) -> String {
     let address = ready["metrics"].as_str().expect("it serves metrics");
     let mut stream = TcpStream::connect(address).expect("it listens");
-    let request = "GET /metrics HTTP/1.0\r\n\r\n";
+    let request = "GET /metrics?job=test HTTP/1.0\r\n\r\n";
     stream.write_all(request.as_bytes()).expect("it reads");
     let mut answer = String::new();
     stream.read_to_string(&mut answer).expect("it answers");

@@ -1,17 +1,17 @@
 //! What running nodes tell Prometheus.
 
-use std::io::Cursor;
 use std::net::SocketAddr;
 use std::thread;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
+use concord_cli::internal::{Reply, respond};
 use prometheus::core::Collector;
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGaugeVec, Opts, Registry, TextEncoder,
     exponential_buckets,
 };
-use tiny_http::{Header, Method, Request, Response, Server};
+use tiny_http::{Method, Server};
 
 /// The type of the text format.
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -129,27 +129,21 @@ impl Metrics {
         let bound = server.server_addr().to_ip();
         thread::spawn(move || {
             for request in server.incoming_requests() {
-                let answer = answer(&request, &gather);
-                // Who asked may be gone.
-                let _ = request.respond(answer);
+                respond(request, |method, path, _| route(method, path, &gather));
             }
         });
         Ok(bound)
     }
 }
 
-fn answer(request: &Request, gather: &impl Fn() -> Vec<Metric>) -> Response<Cursor<Vec<u8>>> {
-    let refused = |code, why: &str| Response::from_string(why).with_status_code(code);
-    match (request.method(), request.url()) {
-        (Method::Get | Method::Head, "/metrics") => match text(&gather()) {
-            Ok(text) => {
-                let header = Header::from_bytes("Content-Type", CONTENT_TYPE);
-                Response::from_string(text).with_header(header.expect("it is one line of ASCII"))
-            }
-            Err(error) => refused(500, &error.to_string()),
+fn route(method: Method, path: &str, gather: &impl Fn() -> Vec<Metric>) -> Reply {
+    match (method, path) {
+        (Method::Get, "/metrics") => match text(&gather()) {
+            Ok(text) => Reply::ok(CONTENT_TYPE, text),
+            Err(error) => Reply::error(500, error.to_string()),
         },
-        (_, "/metrics") => refused(405, "only GET is answered\n"),
-        _ => refused(404, "metrics are at /metrics\n"),
+        (_, "/metrics") => Reply::wrong_method("GET, HEAD"),
+        _ => Reply::error(404, "metrics are at /metrics\n"),
     }
 }
 
