@@ -4,6 +4,7 @@ mod burst;
 mod core;
 mod forms;
 mod gossip;
+mod heartbeats;
 mod inbox;
 mod oracle;
 mod random_traces;

@@ -50,7 +50,7 @@ mod zmtp;
 
 use std::fmt;
 use std::io::{self, BufReader, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
@@ -339,12 +339,19 @@ impl Shared {
 /// Passes every message on `topic` to `handler` until the connection ends.
 fn pass_on(socket: &TcpStream, topic: &str, handler: &Handler) -> io::Result<()> {
     let mut from = BufReader::with_capacity(1 << 16, socket);
+    let reply = |pong: &[u8]| {
+        // A publisher that has closed may have left messages, so reading goes on. Nothing may follow half a frame.
+        let mut socket = socket;
+        if socket.write_all(pong).is_err() {
+            let _ = socket.shutdown(Shutdown::Write);
+        }
+    };
     loop {
-        let first = zmtp::read(&mut from)?;
+        let first = zmtp::receive(&mut from, reply)?;
         let mut message = None;
         let (mut parts, mut has_more) = (1, first.has_more);
         while has_more {
-            let part = zmtp::read(&mut from)?;
+            let part = zmtp::receive(&mut from, reply)?;
             (parts, has_more) = (parts + 1, part.has_more);
             message = Some(part.body);
         }

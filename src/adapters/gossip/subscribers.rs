@@ -104,7 +104,7 @@ impl Subscribers {
     /// Takes what a subscriber says: 1 and a topic to subscribe, 0 and a topic to end that.
     fn hear(&self, number: u64, from: &TcpStream) {
         let mut from = BufReader::new(from);
-        while let Ok(frame) = zmtp::read(&mut from) {
+        while let Ok(frame) = zmtp::receive(&mut from, |pong| self.reply(number, pong)) {
             let mut state = locked(&self.state);
             let (Some(queue), Some((said, topic))) =
                 (state.queues.get_mut(&number), frame.body.split_first())
@@ -112,7 +112,7 @@ impl Subscribers {
                 continue;
             };
             match said {
-                1 if !frame.is_command => {
+                1 => {
                     queue.topics.push(topic.to_vec());
                     if topic == ALIVE.as_bytes() {
                         // At once, so that silence means something from now on.
@@ -120,12 +120,23 @@ impl Subscribers {
                         self.changed.notify_all();
                     }
                 }
-                0 if !frame.is_command => {
+                0 => {
                     let at = queue.topics.iter().position(|known| known == topic);
                     at.map(|at| queue.topics.remove(at));
                 }
                 _ => {}
             }
+        }
+    }
+
+    /// Queues the reply to a heartbeat. A full queue needs none, because any traffic counts as a sign of life.
+    fn reply(&self, number: u64, pong: &[u8]) {
+        let mut state = locked(&self.state);
+        if let Some(queue) = state.queues.get_mut(&number)
+            && queue.waiting.len() <= ROOM
+        {
+            queue.waiting.extend(pong);
+            self.changed.notify_all();
         }
     }
 

@@ -1,12 +1,17 @@
-//! The part of ZMTP 3.0 that publish and subscribe need: no security, no commands but the first.
+//! The part of ZMTP 3.0 that publish and subscribe need, without security, and the replies to heartbeats of ZMTP 3.1.
 //!
-//! Source: RFC 23 and RFC 29 of ZeroMQ.
+//! The greeting announces 3.0, so that peers send subscriptions as messages. libzmq sends heartbeats regardless.
+//!
+//! Source: RFC 23, RFC 29 and RFC 37 of ZeroMQ.
 
 use std::io::{self, ErrorKind, Read, Write};
 
 const MORE: u8 = 1;
 const LONG: u8 = 2;
 const COMMAND: u8 = 4;
+
+/// Maximum bytes of the context that a PONG repeats.
+const MAX_CONTEXT: usize = 16;
 
 /// What both sides say first: signature, version 3.0, no security.
 const GREETING: [u8; 64] = {
@@ -21,14 +26,14 @@ const GREETING: [u8; 64] = {
 /// A part of a message, or a command.
 #[derive(Debug)]
 pub(super) struct Frame {
-    pub(super) is_command: bool,
+    is_command: bool,
     /// Whether another part of the same message follows.
     pub(super) has_more: bool,
     pub(super) body: Vec<u8>,
 }
 
 /// Appends a frame to `out`.
-pub(super) fn put(flags: u8, body: &[u8], out: &mut Vec<u8>) {
+fn put(flags: u8, body: &[u8], out: &mut Vec<u8>) {
     match u8::try_from(body.len()) {
         Ok(short) => out.extend([flags, short]),
         Err(_) => {
@@ -49,8 +54,25 @@ pub(super) fn message(parts: &[&[u8]]) -> Vec<u8> {
     out
 }
 
+/// Returns the next part of a message. Passes a PONG to `reply` for each PING before it, and skips other commands.
+pub(super) fn receive(from: &mut impl Read, mut reply: impl FnMut(&[u8])) -> io::Result<Frame> {
+    loop {
+        let frame = read(from)?;
+        if !frame.is_command {
+            return Ok(frame);
+        }
+        // The first two bytes are a time to live. Dead peers are detected by TCP keepalive instead.
+        if let Some([_, _, context @ ..]) = frame.body.strip_prefix(b"\x04PING") {
+            let context = &context[..context.len().min(MAX_CONTEXT)];
+            let mut pong = Vec::new();
+            put(COMMAND, &[b"\x04PONG", context].concat(), &mut pong);
+            reply(&pong);
+        }
+    }
+}
+
 /// The next frame. Memory grows with what arrives, not with what was told.
-pub(super) fn read(from: &mut impl Read) -> io::Result<Frame> {
+fn read(from: &mut impl Read) -> io::Result<Frame> {
     let mut flags = [0];
     from.read_exact(&mut flags)?;
     let [flags] = flags;
@@ -155,5 +177,50 @@ mod tests {
         assert_eq!(find("socket-type", &properties), Some(&b"SUB"[..]));
         assert_eq!(find("other", &properties), None);
         assert_eq!(find("socket-type", &properties[..12]), None);
+    }
+
+    #[test]
+    fn fuzz_frames() {
+        let ping = b"\x04\x09\x04PING\0\0id";
+        let sample = [&ping[..], &message(&[b"topic", &[7; 300]])].concat();
+        crate::fuzzer([sample]).run(|mut bytes| {
+            while !bytes.is_empty() {
+                let check = |mut pong: &[u8]| assert!(read(&mut pong).unwrap().body.len() <= 21);
+                let Ok(frame) = receive(&mut bytes, check) else {
+                    return false;
+                };
+                let encoded = message(&[&frame.body]);
+                assert_eq!(read(&mut &*encoded).unwrap().body, frame.body);
+            }
+            true
+        });
+    }
+
+    /// A peer that sends fixed bytes and records the bytes that it receives.
+    struct Peer<'a>(&'a [u8], Vec<u8>);
+
+    impl Read for Peer<'_> {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            self.0.read(buffer)
+        }
+    }
+
+    impl Write for Peer<'_> {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            self.1.write(bytes)
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn fuzz_handshakes() {
+        let mut silent = Peer(&[], Vec::new());
+        shake_hands(&mut silent, "SUB", ["PUB", "XPUB"]).unwrap_err();
+        crate::fuzzer([silent.1]).run(|bytes| {
+            shake_hands(&mut Peer(bytes, Vec::new()), "XPUB", ["SUB", "XSUB"]).is_ok()
+        });
     }
 }
