@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::explanation::Explanation;
 use super::format::Counterexample;
 use crate::model::Kind;
+use crate::readable::NAME;
 
 /// The only variable of a model whose states have no named parts.
 const STATE: &str = "state";
@@ -19,7 +20,10 @@ impl Counterexample {
     #[must_use]
     pub fn to_itf(&self, explanation: &Explanation) -> String {
         let mut states = explanation.states();
-        let has_variables = |state: &Value| state.as_object().is_some_and(is_record);
+        // ITF reserves names that begin with `#`.
+        let are_variables =
+            |parts: &Map<_, _>| !parts.keys().any(|name: &String| name.starts_with('#'));
+        let has_variables = |state: &Value| state.as_object().is_some_and(are_variables);
         if !states.iter().all(has_variables) {
             for state in &mut states {
                 *state = json!({ STATE: state.take() });
@@ -57,9 +61,13 @@ impl Counterexample {
     }
 }
 
-/// ITF reserves field names that begin with `#`.
-fn is_record(fields: &Map<String, Value>) -> bool {
-    !fields.keys().any(|name| name.starts_with('#'))
+/// Readers turn the fields of a record into identifiers. [`NAME`] is a keyword in Python, whose reader refuses it.
+fn is_field_name(name: &str) -> bool {
+    name != NAME
+        && name.starts_with(|first: char| first.is_ascii_alphabetic())
+        && name
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || char == '_')
 }
 
 fn expression(value: &Value) -> Value {
@@ -72,7 +80,7 @@ fn expression(value: &Value) -> Value {
         Value::Array(elements) => elements.iter().map(expression).collect(),
         Value::Object(fields) => {
             let pairs = fields.iter().map(|(name, field)| (name, expression(field)));
-            match is_record(fields) {
+            match fields.keys().all(|name| is_field_name(name)) {
                 true => pairs.collect(),
                 false => json!({ "#map": pairs.collect::<Vec<_>>() }),
             }

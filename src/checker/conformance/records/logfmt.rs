@@ -1,4 +1,6 @@
 //! logfmt: `key=value` pairs whose keys and values may be quoted as Go's `strconv.Quote` does it.
+//!
+//! The `logfmt` crate has not left version 0.0.2, and slog needs all of Go's escapes, also in keys.
 
 use concord_trace::internal::TextLine;
 use serde_json::{Map, Value};

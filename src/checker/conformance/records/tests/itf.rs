@@ -77,6 +77,19 @@ fn written_counterexamples_are_read_back() {
 }
 
 #[test]
+fn only_objects_with_identifiers_are_written_as_records() {
+    let start = json!({ "a": { "x_1": true }, "b": { "0": true }, "c": { "is": "Up" } });
+    let (trace, states) = written("always", None, [start.clone(), json!({}), json!({})]);
+    let is_map = |name| trace["states"][0][name].get("#map").is_some();
+    assert_eq!(["a", "b", "c"].map(is_map), [false, true, true]);
+    assert!(
+        ["a", "b", "c"]
+            .iter()
+            .all(|name| states[2][name] == start[name])
+    );
+}
+
+#[test]
 fn lassos_have_a_loop_index() {
     for (cycle_start, index) in [(Some(0), 0), (None, 2)] {
         let (trace, states) = written("eventually", cycle_start, [1, 2, 1].map(Value::from));
