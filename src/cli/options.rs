@@ -140,12 +140,15 @@ pub fn cores() -> usize {
     thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
 
+/// Longer durations (above 136 years) are shortened, because adding them to the current time could overflow.
+const MAX_DURATION: Duration = Duration::from_secs(u32::MAX as u64);
+
 /// A number of seconds above zero.
 pub fn parse_seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| "expected a number of seconds")?;
     let duration = Duration::try_from_secs_f64(seconds);
     match duration {
-        Ok(duration) if !duration.is_zero() => Ok(duration),
+        Ok(duration) if !duration.is_zero() => Ok(duration.min(MAX_DURATION)),
         _ => Err("expected a number of seconds above zero".to_owned()),
     }
 }
@@ -199,5 +202,28 @@ mod tests {
         for text in ["0", "-1", "inf", "nan", "1s", ""] {
             assert!(parse_seconds(text).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn fuzz_arguments() {
+        use fuzzer::Fuzzer;
+
+        Fuzzer::new(["7", "500 MB", "2GiB"]).run_text(|text| {
+            parse_size(text)
+                .map(|size| assert_eq!(parse_size(&size.to_string()), Ok(size)))
+                .is_ok()
+        });
+        // Deadlines are computed by addition.
+        Fuzzer::new(["0.5", "1e3", "60"]).run_text(|text| {
+            parse_seconds(text)
+                .map(|duration| std::time::Instant::now() + duration)
+                .is_ok()
+        });
+        Fuzzer::new(["calls=4"]).run_text(|text| text.parse::<BoundChange>().is_ok());
+        Fuzzer::new(["1/4"]).run_text(|text| {
+            text.parse()
+                .map(|Partition { part, of }| assert!(1 <= part && part <= of))
+                .is_ok()
+        });
     }
 }

@@ -2,6 +2,7 @@
 
 mod broadcast;
 mod counter;
+mod parsers;
 mod pullsync;
 mod restarts;
 

@@ -59,14 +59,6 @@ mod tests {
             };
             prop_assert_eq!(decode(ts, &encode(&version)), Ok(version));
         }
-
-        #[test]
-        fn whatever_decodes_is_encoded_the_same(first in 0_u8..3, rest in prop::collection::vec(any::<u8>(), 0..40)) {
-            let bytes: Vec<u8> = [first].into_iter().chain(rest).collect();
-            if let Ok(version) = decode(7, &bytes) {
-                prop_assert_eq!(encode(&version), bytes);
-            }
-        }
     }
 
     #[test]
@@ -79,5 +71,14 @@ mod tests {
                 .enumerate()
                 .all(|(at, flaw)| !flaws[..at].contains(flaw))
         );
+    }
+
+    #[test]
+    fn fuzz_versions() {
+        let samples = [Version::tombstone(7), Version::put(7, "value".into(), 9)];
+        crate::fuzzer(samples.iter().map(encode)).run(|bytes| {
+            let version = decode(7, bytes);
+            version.map(|it| assert_eq!(encode(&it), bytes)).is_ok()
+        });
     }
 }

@@ -14,6 +14,8 @@ mod durable;
 mod encoding;
 mod error;
 mod files;
+#[cfg(test)]
+mod fuzz;
 mod journal;
 mod layout;
 mod node;

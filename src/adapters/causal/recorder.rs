@@ -491,3 +491,6 @@ fn crash_point(intent: &Intent, since: Since) -> CrashPoint {
 fn wire_len(args: &Value) -> u64 {
     args["wire"].as_str().map_or(0, |hex| hex.len() as u64 / 2)
 }
+
+#[cfg(test)]
+mod fuzz;

@@ -364,3 +364,6 @@ fn read_length(stream: &mut impl Read) -> Result<Option<usize>, ConnectionError>
     }
     Err(malformed(format!("{:?}", String::from_utf8_lossy(&head))))
 }
+
+#[cfg(test)]
+mod fuzz;

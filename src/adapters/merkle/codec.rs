@@ -225,34 +225,6 @@ mod tests {
         }
 
         #[test]
-        fn whatever_decodes_is_encoded_the_same(
-            block in blocks(),
-            at in any::<prop::sample::Index>(),
-            byte in any::<u8>(),
-            cut in any::<prop::sample::Index>(),
-        ) {
-            let mut bytes = encode_block(&block);
-            let at = at.index(bytes.len());
-            bytes[at] = byte;
-            bytes.truncate(1 + cut.index(bytes.len()));
-            if let Some(other) = decode_block::<Hashed>(&bytes) {
-                prop_assert_eq!(encode_block(&other), bytes);
-            }
-        }
-
-        #[test]
-        fn arbitrary_bytes_do_no_harm(mut bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            let _ = decode_entry::<Hashed>(&bytes);
-            let _ = decode_block::<Hashed>(&bytes);
-            if let Some(first) = bytes.first_mut() {
-                *first = BLOCK_LAYOUT;
-            }
-            if let Some(block) = decode_block::<Hashed>(&bytes) {
-                prop_assert_eq!(encode_block(&block), bytes);
-            }
-        }
-
-        #[test]
         fn an_entry_comes_back(priority in any::<u64>(), value in prop::collection::vec(any::<u8>(), 0..40)) {
             let value = value::Bytes::from_vec(value);
             let entry = Entry::<Hashed> { priority, value };
@@ -266,6 +238,24 @@ mod tests {
             let bytes = pair(&first, &second);
             prop_assert_eq!(unpair(&bytes), Some((first.as_slice(), second.as_slice())));
         }
+    }
+
+    #[test]
+    fn fuzz_blocks() {
+        let block = Block::<Hashed> {
+            height: 2,
+            parents: vec![[1; 32], [2; 32]],
+            key: "/ké".into(),
+            value: value::encode(7),
+        };
+        crate::fuzzer([encode_block(&block)]).run(|bytes| {
+            if let Some(entry) = decode_entry::<Hashed>(bytes) {
+                assert_eq!(encode_entry(&entry), bytes);
+            }
+            decode_block::<Hashed>(bytes)
+                .map(|block| assert_eq!(encode_block(&block), bytes))
+                .is_some()
+        });
     }
 
     #[test]

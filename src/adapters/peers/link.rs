@@ -89,33 +89,7 @@ impl Link {
 
     /// The next frame; none is an empty one, which says only that the peer is there.
     pub(crate) fn read(&mut self) -> Result<Option<Vec<u8>>, ConnectionError> {
-        let reading = failed("reading from a peer");
-        let mut length = [0; 4];
-        match self.read_exact(&mut length) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                let why = "the peer closed the connection";
-                return Err(reading(io::Error::new(error.kind(), why)));
-            }
-            Err(error) => return Err(reading(error)),
-        }
-        let length = u32::from_be_bytes(length) as usize;
-        if length > MAX_FRAME {
-            return Err(ConnectionError::Malformed {
-                found: format!("a frame of {length} bytes"),
-                expected: "one of at most 16 MiB",
-            });
-        }
-        // Memory grows with what arrives, not with what was told.
-        let mut frame = Vec::new();
-        match Read::by_ref(self)
-            .take(length as u64)
-            .read_to_end(&mut frame)
-        {
-            Ok(read) if read == length => Ok((length > 0).then_some(frame)),
-            Ok(_) => Err(reading(io::ErrorKind::UnexpectedEof.into())),
-            Err(error) => Err(reading(error)),
-        }
+        read_frame(self)
     }
 
     /// Writes one frame.
@@ -202,9 +176,52 @@ impl Shared {
     }
 }
 
+fn read_frame(from: &mut impl Read) -> Result<Option<Vec<u8>>, ConnectionError> {
+    let reading = failed("reading from a peer");
+    let mut length = [0; 4];
+    match from.read_exact(&mut length) {
+        Ok(()) => {}
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            let why = "the peer closed the connection";
+            return Err(reading(io::Error::new(error.kind(), why)));
+        }
+        Err(error) => return Err(reading(error)),
+    }
+    let length = u32::from_be_bytes(length) as usize;
+    if length > MAX_FRAME {
+        return Err(ConnectionError::Malformed {
+            found: format!("a frame of {length} bytes"),
+            expected: "one of at most 16 MiB",
+        });
+    }
+    // Memory grows with what arrives, not with what was told.
+    let mut frame = Vec::new();
+    match from.take(length as u64).read_to_end(&mut frame) {
+        Ok(read) if read == length => Ok((length > 0).then_some(frame)),
+        Ok(_) => Err(reading(io::ErrorKind::UnexpectedEof.into())),
+        Err(error) => Err(reading(error)),
+    }
+}
+
 fn prepare(socket: &TcpStream, patience: Duration) -> io::Result<()> {
     require_loopback(&socket.peer_addr()?)?;
     socket.set_nodelay(true)?;
     socket.set_read_timeout(Some(patience))?;
     socket.set_write_timeout(Some(patience))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_frames() {
+        crate::fuzzer([&b"\0\0\0\x05frame"[..], &[0; 4]]).run(|bytes| {
+            let Ok(frame) = read_frame(&mut &*bytes) else {
+                return false;
+            };
+            assert!(bytes.starts_with(&crate::codec::pair(&frame.unwrap_or_default(), &[])));
+            true
+        });
+    }
 }

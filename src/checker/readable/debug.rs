@@ -255,3 +255,6 @@ fn character(text: &str) -> usize {
         _ => 1,
     }
 }
+
+#[cfg(test)]
+mod fuzz;

@@ -164,4 +164,15 @@ mod tests {
         assert_eq!(limit("0::/", "30 - cgroup2 none rw", &files), None);
         assert_eq!(limit("0::/../outside", V2, &files), None);
     }
+
+    #[test]
+    fn fuzz_mounts_and_groups() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("cg")).unwrap();
+        fs::write(root.path().join("cg/memory.max"), "500").unwrap();
+        let limit = |mount: &str, groups: &str| mount_limit(root.path(), mount, groups);
+        let fuzzer = |sample| fuzzer::Fuzzer::new([sample]).rounds(200);
+        fuzzer(V2).run_text(|mount| limit(mount, "0::/a") == Some(500));
+        fuzzer("4:cpu:/b\n0::/a").run_text(|groups| limit(V2, groups) == Some(500));
+    }
 }

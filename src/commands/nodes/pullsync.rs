@@ -560,4 +560,13 @@ mod tests {
         assert_eq!(lag(&peer, 3, &[]), 3);
         assert_eq!(lag(&peer, 0, &[set]), 8);
     }
+
+    #[test]
+    fn fuzz_hashes() {
+        fuzzer::Fuzzer::new(["0aF9".repeat(16)]).run_text(|text| {
+            parse_hash(text)
+                .map(|hash| assert!(HEXLOWER.encode(&hash).eq_ignore_ascii_case(text)))
+                .is_ok()
+        });
+    }
 }

@@ -276,4 +276,12 @@ mod tests {
         let next = next_line(&mut input).expect("memory does not fail");
         assert!(matches!(next, Some(Ok(line)) if line == b"next"));
     }
+
+    #[test]
+    fn fuzz_requests() {
+        let sample = "{\"op\":\"increment\",\"args\":{\"key\":\"é\",\"by\":2}}\r\n";
+        fuzzer::Fuzzer::new([sample]).run(
+            |mut bytes| matches!(next_line(&mut bytes), Ok(Some(Ok(line))) if read(&line).is_ok()),
+        );
+    }
 }

@@ -124,4 +124,23 @@ mod tests {
         assert_eq!(blocks(&answer).collect::<Vec<_>>(), [[7, 8]]);
         assert_eq!(blocks(&[]).count(), 0);
     }
+
+    #[test]
+    fn fuzz_announcements() {
+        crate::fuzzer([announcement("nodé", &[[1; 32], [2; 32]])]).run(|bytes| {
+            announced(bytes)
+                .map(|(name, blocks)| assert_eq!(announcement(name, &blocks), bytes))
+                .is_some()
+        });
+    }
+
+    #[test]
+    fn fuzz_answers() {
+        crate::fuzzer([b"\0\0\0\x03one\0\0\0\0\0\0\0\x05three"]).run(|bytes| {
+            let framed = blocks(bytes).map(|block| crate::codec::pair(block, &[]));
+            let encoded: Vec<u8> = framed.flatten().collect();
+            assert!(bytes.starts_with(&encoded));
+            encoded == bytes
+        });
+    }
 }

@@ -180,4 +180,32 @@ mod tests {
         assert_eq!(Handshake::decode(&[0; 34]), None);
         assert_eq!(Handshake::decode(PROTOCOL), None);
     }
+
+    #[test]
+    fn fuzz_messages() {
+        let text = b"\0\0\0\x03k\xc3\xa9";
+        let compare = [&[COMPARE][..], text, text, &[1; 24]].concat();
+        let merge = [&[MERGE][..], text, &[1; 16]].concat();
+        let with_depth = [
+            &[MERGE_WITH_DEPTH, 2],
+            &merge[1..],
+            b"\0\0\0\x01z",
+            &[2; 16],
+        ]
+        .concat();
+        crate::fuzzer([compare, merge, with_depth]).run(|bytes| {
+            assert_eq!(decode_reply(bytes).len(), bytes.len());
+            let message = decode(bytes);
+            message.map(|it| assert_eq!(encode(&it), bytes)).is_some()
+        });
+    }
+
+    #[test]
+    fn fuzz_handshakes() {
+        crate::fuzzer([[PROTOCOL, &[1; 9], b"node a"].concat()]).run(|bytes| {
+            Handshake::decode(bytes)
+                .inspect(|it| assert_eq!(Handshake::decode(&it.encode()), Some(*it)))
+                .is_some()
+        });
+    }
 }

@@ -153,3 +153,21 @@ fn part(chunk: &[u8], start: usize) -> Option<Range<usize>> {
     let length = u32::from_be_bytes(*length) as usize;
     (length <= rest.len()).then(|| start + LENGTH..start + LENGTH + length)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_chunks() {
+        let sample = [of_record(b"a", b"one"), of_record(b"z", b"")].concat();
+        crate::fuzzer([sample]).run(|chunk| {
+            let Ok(Place { key, value }) = Place::seek(chunk, b"m") else {
+                return false;
+            };
+            let record = &chunk[key.start - LENGTH..value.end];
+            assert_eq!(of_record(&chunk[key], &chunk[value]), record);
+            true
+        });
+    }
+}

@@ -9,6 +9,9 @@ const KEY: &[u8] = b"";
 /// that the table grows fourfold.
 const OUTGROWN: u64 = 3;
 
+/// Stored numbers of runs are below this one, so that counting on cannot overflow.
+const MAX_NUMBER: u64 = 1 << 63;
+
 /// The runs of a table, oldest first. Stored as three big-endian numbers for each.
 pub(super) struct Manifest(Vec<Run>);
 
@@ -42,20 +45,26 @@ impl Manifest {
         };
         let runs = (0..).zip(runs).map(|(older, run)| {
             let [number, bytes, inputs] = run.map(u64::from_be_bytes);
-            (inputs <= older).then_some(Run {
+            (inputs <= older && number < MAX_NUMBER).then_some(Run {
                 number,
                 bytes,
                 inputs: inputs as usize,
             })
         });
-        runs.collect::<Option<_>>().map(Self)
+        let runs: Vec<Run> = runs.collect::<Option<_>>()?;
+        // A new run follows the last one, and must not get a number that is in use.
+        let is_ascending = runs.is_sorted_by(|older, newer| older.number < newer.number);
+        is_ascending.then_some(Self(runs))
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let runs = self.0.iter();
+        let numbers = runs.flat_map(|run| [run.number, run.bytes, run.inputs as u64]);
+        numbers.flat_map(u64::to_be_bytes).collect()
     }
 
     pub(super) fn write(&self, table: &mut RunTable<'_>) -> Result<(), redb::Error> {
-        let runs = self.0.iter();
-        let numbers = runs.flat_map(|run| [run.number, run.bytes, run.inputs as u64]);
-        let bytes: Vec<u8> = numbers.flat_map(u64::to_be_bytes).collect();
-        table.insert(KEY, bytes.as_slice())?;
+        table.insert(KEY, self.encode().as_slice())?;
         Ok(())
     }
 
@@ -73,7 +82,7 @@ impl Manifest {
             if newer / OUTGROWN >= run.bytes {
                 inputs = count;
             }
-            newer += run.bytes;
+            newer = run.bytes.saturating_add(newer);
         }
         if inputs > 0 {
             self.push(0, inputs);
@@ -105,7 +114,7 @@ impl Manifest {
         let Some(output) = self.0.iter_mut().find(|run| run.number == merge.output) else {
             return;
         };
-        output.bytes += bytes as u64;
+        output.bytes = output.bytes.saturating_add(bytes as u64);
         if is_done {
             output.inputs = 0;
             self.0.retain(|run| !merge.inputs.contains(&run.number));
@@ -115,4 +124,30 @@ impl Manifest {
 
 fn newest_first(runs: &[Run]) -> impl Iterator<Item = u64> {
     runs.iter().rev().map(|run| run.number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_manifests() {
+        let mut sample = Manifest(Vec::new());
+        for _ in 0..6 {
+            sample.add(100);
+        }
+        assert_eq!(sample.merges().len(), 1);
+        crate::fuzzer([sample.encode()]).run(|bytes| {
+            let Some(mut manifest) = Manifest::decode(bytes) else {
+                return false;
+            };
+            assert_eq!(manifest.encode(), bytes);
+            let used: Vec<u64> = manifest.newest_first().collect();
+            assert!(!used.contains(&manifest.add(100)));
+            for merge in manifest.merges() {
+                manifest.advance(&merge, 100, false);
+            }
+            true
+        });
+    }
 }

@@ -200,3 +200,48 @@ impl Checkpoint {
         fs::rename(draft, directory.join(NAME))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_documents() {
+        let identity = Identity {
+            model: "system/model".to_owned(),
+            name: "model".to_owned(),
+            bounds: Value::Null,
+            hashing: Hashing::default(),
+            is_exact: false,
+            digest: "00".to_owned(),
+            process: None,
+        };
+        let original = Checkpoint {
+            known: Extent::default(),
+            journal: Extent::default(),
+            standing: Standing {
+                actions: vec![3, 4],
+                found: vec![Some(1), None],
+                instances: None,
+                sums: Sums::default(),
+                signature: Signature::default(),
+                cut: 0,
+                kinds: [(1, "send".to_owned())].into(),
+            },
+            saves: 1,
+            before: None,
+        };
+        let directory = tempfile::tempdir().unwrap();
+        original.write(directory.path(), &identity).unwrap();
+        let path = directory.path().join(NAME);
+        let fuzzer = fuzzer::Fuzzer::new([fs::read(&path).unwrap()]);
+        fuzzer.rounds(200).run(|bytes| {
+            // Some file systems flush a file that is overwritten.
+            fs::remove_file(&path).unwrap();
+            fs::write(&path, bytes).unwrap();
+            Checkpoint::read(directory.path(), &identity)
+                .map(|found| assert_eq!(digest(&found.unwrap()), digest(&original)))
+                .is_ok()
+        });
+    }
+}

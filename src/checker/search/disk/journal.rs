@@ -66,7 +66,11 @@ impl Entry<'_> {
 }
 
 /// Applies all entries of a journal.
-pub(super) fn replay(mut journal: impl BufRead, explored: &mut Explored) -> io::Result<()> {
+pub(super) fn replay(journal: impl BufRead, explored: &mut Explored) -> io::Result<()> {
+    decode(journal, |entry| entry.apply(explored))
+}
+
+fn decode(mut journal: impl BufRead, mut visit: impl FnMut(Entry<'_>)) -> io::Result<()> {
     let mut row = Vec::new();
     while !journal.fill_buf()?.is_empty() {
         let entry = match number(&mut journal)? {
@@ -74,7 +78,7 @@ pub(super) fn replay(mut journal: impl BufRead, explored: &mut Explored) -> io::
             BITS => Entry::Bits(number(&mut journal)?),
             ROW => {
                 row.clear();
-                for _ in 0..2 * number(&mut journal)? {
+                for _ in 0..number(&mut journal)?.saturating_mul(2) {
                     row.push(number(&mut journal)? as u32);
                 }
                 let (targets, labels) = row.split_at(row.len() / 2);
@@ -82,7 +86,7 @@ pub(super) fn replay(mut journal: impl BufRead, explored: &mut Explored) -> io::
             }
             child => Entry::Child((child - CHILD) as u32),
         };
-        entry.apply(explored);
+        visit(entry);
     }
     Ok(())
 }
@@ -98,4 +102,31 @@ fn number(journal: &mut impl BufRead) -> io::Result<u64> {
         }
     }
     Ok(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reencode(journal: &[u8]) -> Option<Vec<u8>> {
+        let mut encoded = Vec::new();
+        decode(journal, |entry| entry.encode(&mut encoded)).ok()?;
+        Some(encoded)
+    }
+
+    #[test]
+    fn fuzz_journals() {
+        let (targets, labels) = (&[1, 70_000][..], &[0, 2][..]);
+        let row = Entry::Row { targets, labels };
+        let mut sample = Vec::new();
+        for entry in [Entry::Child(300), Entry::EndOfFamily, Entry::Bits(5), row] {
+            entry.encode(&mut sample);
+        }
+        assert_eq!(reencode(&sample).as_ref(), Some(&sample));
+        fuzzer::Fuzzer::new([sample]).run(|bytes| {
+            reencode(bytes)
+                .map(|encoded| assert_eq!(reencode(&encoded), Some(encoded)))
+                .is_some()
+        });
+    }
 }

@@ -34,17 +34,6 @@ impl Connection {
         }
     }
 
-    fn receive(&mut self) -> io::Result<()> {
-        let message = self.message.get_mut();
-        message.resize(HEADER, 0);
-        self.socket.read_exact(message)?;
-        let length = u64::from_be_bytes(message.as_chunks().0[LENGTH]);
-        match self.socket.by_ref().take(length).read_to_end(message)? as u64 == length {
-            true => Ok(()),
-            false => Err(ErrorKind::UnexpectedEof.into()),
-        }
-    }
-
     fn note(&self, error: &io::Error) {
         let how = match error.kind() {
             ErrorKind::UnexpectedEof => "was closed".to_owned(),
@@ -59,12 +48,23 @@ impl Connection {
     }
 }
 
+/// Replaces `message` by the next one, with its header.
+fn receive(from: &mut impl Read, message: &mut Vec<u8>) -> io::Result<()> {
+    message.resize(HEADER, 0);
+    from.read_exact(message)?;
+    let length = u64::from_be_bytes(message.as_chunks().0[LENGTH]);
+    match from.take(length).read_to_end(message)? as u64 == length {
+        true => Ok(()),
+        false => Err(ErrorKind::UnexpectedEof.into()),
+    }
+}
+
 impl Read for Connection {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.message.get_ref().len();
         if self.message.position() == length as u64 && length != HEADER {
             self.message.set_position(0);
-            if let Err(error) = self.receive() {
+            if let Err(error) = receive(&mut self.socket, self.message.get_mut()) {
                 self.note(&error);
                 *self.message.get_mut() = vec![0; HEADER];
             }
@@ -105,5 +105,23 @@ impl Stream for Connection {
         // One that has failed is down already.
         let _ = self.socket.get_ref().shutdown(how);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fuzz_messages() {
+        let header = [1, 0, 1, 2, 4, 9].map(u64::to_be_bytes);
+        fuzzer::Fuzzer::new([[header.as_flattened(), b"body"].concat()]).run(|bytes| {
+            let mut message = Vec::new();
+            let received = receive(&mut &*bytes, &mut message);
+            assert!(message.capacity() <= 4 * (HEADER + bytes.len()));
+            received
+                .map(|()| assert!(bytes.starts_with(&message)))
+                .is_ok()
+        });
     }
 }

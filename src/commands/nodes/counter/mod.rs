@@ -213,4 +213,13 @@ mod tests {
             assert!(parse_durability(text).is_err(), "{text}");
         }
     }
+
+    #[test]
+    fn fuzz_arguments() {
+        use fuzzer::Fuzzer;
+
+        Fuzzer::new(["each", "every=10"]).run_text(|text| parse_durability(text).is_ok());
+        Fuzzer::new(["a=[::1]:7001", "b=host:1,server"])
+            .run_text(|text| crate::commands::nodes::causal::parse_peer(text).is_ok());
+    }
 }

@@ -1,0 +1,206 @@
+//! Fuzzing of public parsers, with a limit on allocation.
+#![allow(clippy::unwrap_used, reason = "a test may panic")]
+
+use std::io::Cursor;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use concord::models::SYSTEMS;
+use concord::systems::causal::incarnation::{Element, Greeting, Holdings, Welcome};
+use concord::systems::causal::replica::{Replica, Store, Update};
+use concord::systems::causal::{
+    Clock, FramedRequest, Group, Name, Node, Profile, Settings, Strategies, framed,
+};
+use concord::systems::counter::{DataKey, Generation, Text};
+use concord::systems::replay::Outcome;
+use fuzzer::Fuzzer;
+
+fn fuzzer(samples: impl IntoIterator<Item: AsRef<[u8]>>) -> Fuzzer {
+    Fuzzer::new(samples).metered(|call| allocation_counter::measure(call).bytes_max)
+}
+
+#[test]
+#[should_panic(expected = "bytes allocated")]
+fn a_parser_that_trusts_a_length_is_found() {
+    fuzzer([b"\0\0\0\x01x"]).run(|bytes| {
+        let length = bytes.first_chunk().map(|it| u32::from_be_bytes(*it));
+        length.is_some_and(|it| Vec::<u8>::with_capacity(it.min(1 << 24) as usize).is_empty())
+    });
+}
+
+#[test]
+fn fuzz_traces_of_every_system() {
+    for system in SYSTEMS {
+        let (root, name) = (env!("CARGO_MANIFEST_DIR"), system.name);
+        let sample = std::fs::read(format!("{root}/tests/{name}/traces/{name}-sample.jsonl"));
+        fuzzer([sample.unwrap()]).rounds(150).run(|bytes| {
+            (system.replay)(&mut Cursor::new(bytes))
+                .is_ok_and(|it| matches!(it.outcome, Outcome::Conforms))
+        });
+    }
+}
+
+#[test]
+fn fuzz_counter_keys() {
+    let generation = "0a".repeat(16);
+    fuzzer([&generation]).run_text(|text| {
+        Generation::parse(text)
+            .map(|it| assert_eq!(it.to_string(), text))
+            .is_some()
+    });
+    fuzzer([format!("/STATS/incr/a/../é/./b/node/{generation}")]).run_text(|text| {
+        Text::<u32>::counter_of(text)
+            .map(|(_, key)| assert_eq!(DataKey::new(key.as_str()), key))
+            .is_some()
+    });
+}
+
+fn replica(member: u16, incarnation: u64) -> Replica {
+    let settings = Arc::new(Settings {
+        profile: Profile::Framed,
+        me: Node(member),
+        initial: Clock::zero(2),
+        group: Group::new(["a", "b"].map(Name::new)).unwrap(),
+        strategies: Strategies::CORRECT,
+    });
+    Replica::new(settings.clone(), Store::new(&settings), incarnation)
+}
+
+fn create(mailbox: &str) -> FramedRequest {
+    FramedRequest::Create {
+        user: "u".into(),
+        mailbox: mailbox.into(),
+        tag: "t".into(),
+    }
+}
+
+/// Runs an exchange, and returns each encoded update with its receiver as it was before.
+fn exchange(one: &mut Replica, other: &mut Replica) -> Vec<(Bytes, Replica)> {
+    let mut next = Some(one.offer(other.settings().me));
+    let mut updates = Vec::new();
+    while let Some(update) = next {
+        let receiver = if update.is_request() {
+            &mut *other
+        } else {
+            &mut *one
+        };
+        updates.push((update.to_bytes(), receiver.clone()));
+        next = receiver.receive(update).unwrap().1;
+    }
+    updates
+}
+
+/// Asserts that a replica is usable, and that its checkpoint can be read.
+fn assert_usable(mut replica: Replica) {
+    let _ = replica.submit(&create("after"));
+    let (settings, store) = (replica.settings(), replica.store());
+    for peer in settings.group.peers(settings.me) {
+        replica.offer(peer);
+        store.acked(settings, peer);
+    }
+    store.unconfirmed(settings);
+    let read = Store::from_bytes(settings, &store.to_bytes(settings).into());
+    assert_eq!(read.as_ref(), Ok(store));
+}
+
+#[test]
+fn fuzz_causal_updates() {
+    let (mut a, mut b) = (replica(0, 1), replica(1, 1));
+    a.submit(&create("one")).unwrap();
+    let mut updates = exchange(&mut a, &mut b);
+    updates.extend(exchange(&mut a, &mut replica(1, 2)));
+    let has_snapshot = |bytes| Update::from_bytes(bytes).unwrap().has_snapshot();
+    assert!(updates.iter().any(|(bytes, _)| has_snapshot(bytes)));
+    for (sample, before) in updates {
+        fuzzer([sample]).rounds(300).run(|bytes| {
+            let Ok(update) = Update::from_bytes(&Bytes::copy_from_slice(bytes)) else {
+                return false;
+            };
+            assert_eq!(Update::from_bytes(&update.to_bytes()).as_ref(), Ok(&update));
+            let mut receiver = before.clone();
+            let is_accepted = receiver.receive(update).is_ok();
+            match is_accepted {
+                true => assert_usable(receiver),
+                false => assert_eq!(receiver, before),
+            }
+            is_accepted
+        });
+    }
+}
+
+#[test]
+fn fuzz_causal_stores() {
+    let (mut a, mut b) = (replica(0, 1), replica(1, 1));
+    b.submit(&create("one")).unwrap();
+    exchange(&mut a, &mut b);
+    a.submit(&create("two")).unwrap();
+    let settings = Arc::new(a.settings().clone());
+    fuzzer([a.store().to_bytes(&settings)]).run(|bytes| {
+        Store::from_bytes(&settings, &Bytes::copy_from_slice(bytes))
+            .map(|store| assert_usable(Replica::new(settings.clone(), store, 2)))
+            .is_ok()
+    });
+}
+
+fn holdings() -> Holdings {
+    let element = Element {
+        user: "u".to_owned(),
+        value: "inbox".to_owned(),
+        tag: "t".to_owned(),
+        node: "b".to_owned(),
+        seq: 1,
+        ..Element::default()
+    };
+    Holdings {
+        clock: [("b".to_owned(), 1)].into(),
+        elements: vec![element],
+        log: Vec::new(),
+    }
+}
+
+#[test]
+fn fuzz_causal_greetings() {
+    let greeting = Greeting {
+        node: "b".to_owned(),
+        incarnations: vec![1, 2],
+        holdings: Some(holdings()),
+        ..Greeting::default()
+    };
+    fuzzer([framed::encode_greeting(&greeting.to_bytes())]).run(|bytes| {
+        let body = framed::decode_greeting(&Bytes::copy_from_slice(bytes));
+        let Some(Ok(greeting)) = body.ok().flatten().as_ref().map(Greeting::from_bytes) else {
+            return false;
+        };
+        assert_eq!(
+            Greeting::from_bytes(&greeting.to_bytes()).as_ref(),
+            Ok(&greeting)
+        );
+        let mut receiver = replica(0, 1);
+        let is_accepted = receiver.greeted(&greeting).is_ok();
+        assert_usable(receiver);
+        is_accepted
+    });
+}
+
+#[test]
+fn fuzz_causal_welcomes_and_fragments() {
+    let welcome = Welcome {
+        incarnation: 1,
+        holdings: Some(holdings()),
+        ..Welcome::default()
+    };
+    fuzzer([welcome.to_bytes()]).run(|bytes| {
+        Welcome::from_bytes(&Bytes::copy_from_slice(bytes))
+            .map(|it| assert_eq!(Welcome::from_bytes(&it.to_bytes()), Ok(it)))
+            .is_ok()
+    });
+    fuzzer([false, true].map(|is_last| framed::encode_fragment(b"part", is_last))).run(|bytes| {
+        let Ok(Some((part, is_last))) = framed::decode_fragment(&Bytes::copy_from_slice(bytes))
+        else {
+            return false;
+        };
+        let encoded = framed::encode_fragment(&part, is_last);
+        assert_eq!(framed::decode_fragment(&encoded), Ok(Some((part, is_last))));
+        true
+    });
+}
