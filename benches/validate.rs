@@ -1,6 +1,6 @@
 //! What it costs to validate a log, by its length and by the number of states that the system can be in.
 //!
-//! Each log is judged by a process of its own, for its peak of memory. The peer only parses the same lines.
+//! Each log is validated by a process of its own, for its peak of memory. The peer only parses the same lines.
 
 #[path = "common/memory.rs"]
 mod memory;
@@ -53,12 +53,82 @@ impl Model for Counter {
     }
 }
 
+/// Three replicas of a counter. An increment returns a value above the node's last, and at most the true total.
+struct Replicas;
+
+#[derive(Clone, Debug, PartialEq)]
+struct Increment {
+    node: usize,
+    value: u64,
+}
+
+impl Model for Replicas {
+    /// The total, and the value at each node.
+    type State = (u64, [u64; 3]);
+    type Action = Increment;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        vec![Self::State::default()]
+    }
+
+    fn actions(&self, _: &Self::State, _: &mut Vec<Increment>) {}
+
+    fn next_state(
+        &self,
+        &(total, mut values): &Self::State,
+        Increment { node, value }: Increment,
+    ) -> Option<Self::State> {
+        let last = std::mem::replace(&mut values[node], value);
+        (last < value && value <= total + 1).then_some((total + 1, values))
+    }
+}
+
+/// Returns the seconds that it takes to validate the logs of three nodes that nothing orders, the best of five runs.
+fn three_nodes(increments: u64) -> Result<f64> {
+    let (mut texts, mut values) = ([const { String::new() }; 3], [0; 3]);
+    for total in 1..=increments {
+        let node = (total * total / 7 % 3) as usize;
+        // A node hears of the others' increments only now and then.
+        values[node] = if total % 50 == 0 {
+            total
+        } else {
+            values[node] + 1
+        };
+        texts[node] += &format!(
+            "{{\"kind\":\"Increment\",\"args\":{{\"node\":{node},\"value\":{}}}}}\n",
+            values[node]
+        );
+    }
+    let log = (["a", "b", "c"].into_iter().zip(texts))
+        .fold(Log::default(), |log, (name, text)| log.text(name, text));
+    let mut best = f64::INFINITY;
+    for _ in 0..5 {
+        let check = Check::new(Replicas).line_actions(|_, _, line| {
+            let (node, value) = (
+                line.args["node"].as_u64()? as usize,
+                line.args["value"].as_u64()?,
+            );
+            Some(vec![Increment { node, value }])
+        });
+        let (log, started) = (log.clone(), Instant::now());
+        check.observed_by(log)?.assert_conforms();
+        best = best.min(started.elapsed().as_secs_f64());
+    }
+    Ok(best)
+}
+
 fn main() -> Result<()> {
     match &Vec::from_iter(env::args().skip(1))[..] {
         [option, width, period, lines] if option == "--one" => {
             measure(width.parse()?, period.parse()?, lines.parse()?)?
         }
         [option] if option == "--bench" => {
+            let [short, long] = [10_000, 100_000].map(three_nodes);
+            let (short, long) = (short?, long?);
+            println!(
+                "three nodes: 10,000 increments {short:.3} s, 100,000 increments {long:.3} s, ratio {:.1}\n",
+                long / short
+            );
             println!("states  width     lines    lines/s  × parsing  MiB");
             for (period, width) in [4, u32::MAX]
                 .into_iter()
@@ -104,7 +174,8 @@ fn measure(width: u32, period: u32, lines: u32) -> Result<()> {
         black_box(serde_json::from_str::<Value>(&line?)?);
     }
     let (parsing, started) = (started.elapsed(), Instant::now());
-    let validated = Check::new(Counter { width, period }).observed_by(Log::files([file.path()]))?;
+    let validated = Check::new(Counter { width, period })
+        .observed_by(Log::files([file.path()]).exhaustive())?;
     let time = started.elapsed();
     validated.assert_conforms();
     ensure!((validated.lines, validated.width) == (lines as usize, width as usize));

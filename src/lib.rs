@@ -32,7 +32,7 @@ pub use concord_checker as models;
 #[cfg(feature = "distributed")]
 pub use concord_checker::checker::Process;
 #[cfg(feature = "logs")]
-pub use concord_checker::conformance::{Log, Mapping};
+pub use concord_checker::conformance::{self, Log, LogLine, Mapping};
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
 pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, processes, stateright};

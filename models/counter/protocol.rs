@@ -389,6 +389,10 @@ impl Protocol for Counter {
         readable::parts(parts.chain([("sums", sums)]))
     }
 
+    fn logged_counters(&self) -> &'static [&'static str] {
+        &["sums"]
+    }
+
     fn readable_memory(&self, machine: &State<Small>) -> Value {
         // Of an exchange, what is asked for tells how far it has come.
         let derived = [

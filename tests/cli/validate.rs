@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write as _;
 
 use flate2::write::GzEncoder;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::schemas::assert_valid;
@@ -85,6 +86,106 @@ fn hidden_steps_are_bounded_and_ambiguity_is_said() {
     );
 }
 
+/// Validates lines against `counter/replicated`, whose workload is two increments at a and a decrement at b.
+fn counter(folder: &Folder, lines: &[Value], arguments: &str) -> Ran {
+    let arguments = folder.expand(&format!(
+        "validate counter/replicated - --format json {arguments}"
+    ));
+    let log: String = lines.iter().map(|line| format!("{line}\n")).collect();
+    concord(
+        &Vec::from_iter(arguments.split_whitespace()),
+        log.as_bytes(),
+    )
+}
+
+fn sum(node: &str, key: &str, sum: i64) -> Value {
+    json!({ node: { "disk": { "sums": { key: sum } } } })
+}
+
+#[test]
+fn logged_calls_are_not_bounded_by_the_workload() {
+    let folder = Folder::with(&[]);
+    let start = |node: u8| json!({ "kind": "start", "args": { "node": node } });
+    let increment = |node, to| json!({ "kind": "increment", "after": sum(node, "k0", to) });
+    let many = Vec::from_iter(
+        [start(0)]
+            .into_iter()
+            .chain((1..=300).map(|to| increment("a", to))),
+    );
+    let other_key = json!({ "kind": "increment", "args": { "call": { "increment": "3" } }, "after": sum("b", "k3", 1) });
+    for (lines, arguments) in [
+        (many, ""),
+        (
+            vec![start(1), other_key, json!({ "state": sum("b", "k0", 0) })],
+            "",
+        ),
+        (
+            vec![
+                start(2),
+                increment("c", 1),
+                json!({ "kind": "crash" }),
+                start(2),
+                increment("c", 2),
+            ],
+            "--bound replicas=3",
+        ),
+        (
+            vec![
+                start(1),
+                json!({ "kind": "crash_attach", "after": sum("b", "k0", 1) }),
+            ],
+            "",
+        ),
+    ] {
+        let ran = counter(&folder, &lines, arguments);
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+
+    let wrong = [
+        start(1),
+        increment("b", 1),
+        increment("b", 2),
+        increment("b", 2),
+    ];
+    assert_eq!(counter(&folder, &wrong, "--out ~/found").code, 1);
+    let again = concord(&["rerun", &folder.expand("~/found")], b"");
+    assert_eq!(again.code, 0, "{again:?}");
+}
+
+#[test]
+fn an_exhausted_bound_is_inconclusive_and_named() {
+    let folder = Folder::with(&[]);
+    let kinds = |kinds: &str| Vec::from_iter(kinds.split(' ').map(|kind| json!({ "kind": kind })));
+    let read = |to| vec![json!({ "state": sum("a", "k0", to) })];
+    for (lines, arguments, code, bound) in [
+        (kinds("start crash start crash"), "", 3, Some("crashes")),
+        (
+            kinds("start crash start crash"),
+            "--bound crashes=2",
+            0,
+            None,
+        ),
+        (kinds("start crash crash"), "", 1, None),
+        (kinds("start partition"), "", 3, Some("partitions")),
+        (kinds("start crash die"), "", 3, Some("deaths")),
+        (
+            read(3),
+            "--hidden start,increment --max-hidden 4",
+            3,
+            Some("calls"),
+        ),
+        (read(-1), "--hidden start,increment --max-hidden 4", 1, None),
+    ] {
+        let ran = counter(&folder, &lines, arguments);
+        assert_valid(&ran.document());
+        assert_eq!(
+            (ran.code, ran.document()["runs"][0]["bound"].as_str()),
+            (code, bound),
+            "{lines:?}: {ran:?}"
+        );
+    }
+}
+
 #[test]
 fn logs_are_read_as_they_are_saved() {
     let windows = format!("\u{feff}{FILL}\n{FILL}").replace('\n', "\r\n");
@@ -116,7 +217,7 @@ fn what_cannot_be_used_is_named() {
     const NONE: &str = "format = 'json'";
     for (mapping, log, why) in [
         (NONE, "", "the log is empty"),
-        (NONE, "[{}]", "this is a JSON array"),
+        (NONE, "[INFO] filled", "plain text"),
         (
             NONE,
             "{\"trace\":\"concord/1\"}",
@@ -130,7 +231,7 @@ fn what_cannot_be_used_is_named() {
         ),
         ("", FILL, "expected a mapping in TOML"),
         ("\n[[line]", FILL, "mapping, line 2"),
-        ("format = 'xml'", FILL, "unknown variant `xml`"),
+        ("format = 'xml'", FILL, "xml"),
         ("format = 'otlp'", FILL, "expected OTLP JSON"),
         ("node = 'host'", FILL, "as in \"$host\""),
         (

@@ -10,7 +10,7 @@ use super::bounds::{Faults, Timers};
 use super::outage::{BACK_UP, CUT_LINK, DIE, Outage};
 use super::protocol::Protocol;
 use super::state::{Host, State};
-use super::transition::{Interruption, Step};
+use super::transition::{Interruption, Step, Workload};
 use crate::search::fingerprint::hash;
 use crate::search::identifier::Identifier;
 
@@ -114,6 +114,27 @@ impl<P: Protocol> Cluster<P> {
     /// Appends every action that is possible in `state`, in a fixed order.
     pub(super) fn enabled(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         let first = actions.len();
+        self.all_actions(state, actions);
+        debug_assert!(
+            self.bounds.never.is_empty()
+                || actions[first..]
+                    .iter()
+                    .all(|action| !self.bounds.never.contains(&self.kind(action))),
+            "an action occurred that the bounds declare never to occur",
+        );
+    }
+
+    /// As [`Self::enabled`], but also for states outside the workload, where kinds declared never to occur may occur.
+    pub(super) fn all_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
+        let first = actions.len();
+        self.atomic_actions(state, actions);
+        if self.may_interrupt(state) {
+            self.crashes_during(state, first, actions, Workload::Programs);
+        }
+    }
+
+    /// Appends the enabled actions that interrupt no step.
+    pub(super) fn atomic_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         for node in 0..state.hosts.len() as u8 {
             self.node_actions(state, node, actions);
         }
@@ -122,16 +143,6 @@ impl<P: Protocol> Cluster<P> {
         for to in 0..state.hosts.len() as u8 {
             self.arrivals(state, pair, to, actions);
         }
-        if self.may_interrupt(state) {
-            self.crashes_during(state, first, actions);
-        }
-        debug_assert!(
-            self.bounds.never.is_empty()
-                || actions[first..]
-                    .iter()
-                    .all(|action| !self.bounds.never.contains(&self.kind(action))),
-            "an action occurred that the bounds declare never to occur",
-        );
     }
 
     fn node_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
@@ -325,9 +336,15 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Crashes in the midst of the steps among `actions[first..]`.
-    fn crashes_during(&self, state: &State<P>, first: usize, actions: &mut Vec<Action<P>>) {
+    pub(super) fn crashes_during(
+        &self,
+        state: &State<P>,
+        first: usize,
+        actions: &mut Vec<Action<P>>,
+        workload: Workload,
+    ) {
         for index in first..actions.len() {
-            let Some(step) = self.step_of(state, &actions[index]) else {
+            let Some(step) = self.step_in(state, &actions[index], workload) else {
                 continue;
             };
             for interruption in self.open_interruptions(state, &state.hosts[step.node], &step) {
@@ -340,7 +357,7 @@ impl<P: Protocol> Cluster<P> {
     /// The node that an action changes, if it changes one.
     pub(super) fn actor(&self, action: &Action<P>) -> Option<usize> {
         match action {
-            ActionOf::Call { client, .. } => Some(self.bounds.clients[usize::from(*client)].node),
+            ActionOf::Call { client, .. } => Some(self.node_of(*client)),
             ActionOf::Deliver { to: node, .. }
             | ActionOf::Duplicate { to: node, .. }
             | ActionOf::Damage { to: node, .. }
@@ -401,7 +418,7 @@ impl<P: Protocol> Cluster<P> {
             | ActionOf::Partition { node }
             | ActionOf::Heal { node } => format!("{kind} {}", letter(*node)),
             ActionOf::Call { client, call } => {
-                let node = self.bounds.clients[usize::from(*client)].node as u8;
+                let node = self.node_of(*client) as u8;
                 format!("{} at {}", protocol.call_text(call), letter(node))
             }
             ActionOf::Deliver { to, from, message }

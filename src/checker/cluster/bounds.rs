@@ -203,6 +203,11 @@ fn set_calls<P: Protocol>(
     Ok(())
 }
 
+/// Returns the node that a client calls. The clients that log lines add, one for each node, follow those with programs.
+pub(super) fn node_of<P: Protocol>(programs: &[ClientProgram<P>], client: usize) -> usize {
+    (programs.get(client)).map_or_else(|| client - programs.len(), |program| program.node)
+}
+
 impl<P: Protocol> ClientProgram<P> {
     /// Clients by their nodes and calls.
     pub fn of(programs: &[(usize, &[P::Call])]) -> Vec<Self> {
@@ -268,6 +273,18 @@ impl Faults {
     pub(super) fn open(&self) -> Self {
         self.with(self, |left, _| Some(left.min(1)))
             .expect("each budget has a smaller one")
+    }
+
+    /// Returns these budgets, with each exhausted one raised to 1.
+    pub(super) fn at_least_one(&self) -> Self {
+        self.with(self, |left, _| Some(left.max(1)))
+            .unwrap_or(*self)
+    }
+
+    /// Returns the smaller of each two budgets.
+    pub(super) fn at_most(&self, other: &Self) -> Self {
+        self.with(other, |one, other| Some(one.min(other)))
+            .unwrap_or(*self)
     }
 
     /// The faults that strike messages alone.

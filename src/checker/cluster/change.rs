@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::bounds::{ClientProgram, Faults, Order};
+use super::bounds::{ClientProgram, Faults, Order, node_of};
 use super::network::{Network, Packet};
 use super::protocol::{Protocol, call_of, token};
 use super::state::{Counts, Host};
@@ -149,9 +149,8 @@ impl Tally {
         }
         let mut abandoned = Vec::new();
         if let Some(node) = self.stopped {
-            for (index, program) in programs.iter().enumerate() {
-                let client = &mut counts.clients[index];
-                if program.node == usize::from(node) && client.waiting {
+            for (index, client) in counts.clients.iter_mut().enumerate() {
+                if client.waiting && node_of(programs, index) == usize::from(node) {
                     client.waiting = false;
                     abandoned.push(token(index, usize::from(client.made) - 1));
                 }

@@ -19,6 +19,7 @@
 use serde_json::Value;
 use stateright::{Model, Path, Property};
 
+use crate::model::logged::{Candidates, Request};
 use crate::model::{
     Bound, Bounds, Checkable, Claim, Lane, Mark, Restore, Tabling, Wanted, probe, safety,
 };
@@ -29,6 +30,7 @@ use crate::search::memo::Machine;
 mod actions;
 mod bounds;
 mod change;
+mod logged;
 mod memo;
 mod network;
 mod outage;
@@ -220,6 +222,30 @@ impl<P: Protocol> Checkable for Cluster<P> {
         logged
             .collect::<Option<Value>>()
             .unwrap_or_else(|| self.shown(state))
+    }
+
+    fn unreduced_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
+        self.all_actions(state, actions);
+    }
+
+    fn logged_counters(&self) -> &'static [&'static str] {
+        self.protocol.logged_counters()
+    }
+
+    fn logged_actions(
+        &self,
+        state: &State<P>,
+        request: &Request<'_>,
+    ) -> Option<Candidates<Action<P>>> {
+        self.line_actions(state, request)
+    }
+
+    fn logged_step(&self, state: &State<P>, action: Action<P>) -> Option<State<P>> {
+        self.line_step(state, &action)
+    }
+
+    fn exhausted_bound(&self, state: &State<P>, kind: &str) -> Option<&'static str> {
+        self.exhausted_outage(state, kind)
     }
 
     fn lanes(&self, initial: &State<P>) -> Vec<Lane> {

@@ -392,6 +392,11 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// Returns the names of the maps in a node's logged state whose missing keys have the value 0.
+    fn logged_counters(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// A message for people.
     fn message_text(&self, message: &Self::Message) -> String {
         format!("{message:?}")

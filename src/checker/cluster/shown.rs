@@ -179,7 +179,7 @@ impl<P: Protocol> Cluster<P> {
                 .saying(self.protocol.query_text(query)),
             ActionOf::Start { node } => at(MarkKind::Start, node),
             ActionOf::Call { client, .. } => {
-                let node = self.bounds.clients[usize::from(*client)].node as u8;
+                let node = self.node_of(*client) as u8;
                 at(MarkKind::Local, &node)
             }
             ActionOf::GiveUp { node, .. }

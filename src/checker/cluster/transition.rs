@@ -22,6 +22,15 @@ pub(super) struct Step<P: Protocol> {
     pub(super) effects: Vec<Effect<P>>,
 }
 
+/// The calls that clients may make.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Workload {
+    /// The next call of each client's program.
+    Programs,
+    /// Any call, because a log says that it was made.
+    Any,
+}
+
 /// Where a step is cut short by a crash.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Interruption {
@@ -71,8 +80,17 @@ impl<P: Protocol> Cluster<P> {
 
     /// The state after `action`, none if it is not possible in `last`.
     pub(super) fn execute(&self, last: &State<P>, action: &Action<P>) -> Option<State<P>> {
+        self.execute_in(last, action, Workload::Programs)
+    }
+
+    pub(super) fn execute_in(
+        &self,
+        last: &State<P>,
+        action: &Action<P>,
+        workload: Workload,
+    ) -> Option<State<P>> {
         if let Some(outage) = self.outage(action) {
-            return self.execute_outage(last, action, &outage);
+            return self.execute_outage(last, action, &outage, workload);
         }
         match action {
             ActionOf::Lose { .. } | ActionOf::Partition { .. } | ActionOf::Heal { .. } => {
@@ -90,7 +108,7 @@ impl<P: Protocol> Cluster<P> {
                 kept,
                 point,
             } => {
-                let step = self.step_of(last, action)?;
+                let step = self.step_in(last, action, workload)?;
                 let host = &last.hosts[step.node];
                 let (effects, kept) = (usize::from(*effects), usize::from(*kept));
                 let done = step.effects.get(..effects)?;
@@ -106,7 +124,7 @@ impl<P: Protocol> Cluster<P> {
                 self.apply(last, change, Some(&step.cause), done)
             }
             _ => {
-                let step = self.step_of(last, action)?;
+                let step = self.step_in(last, action, workload)?;
                 let change = self.whole(&last.hosts[step.node], action, &step);
                 self.apply(last, change, Some(&step.cause), &step.effects)
             }
@@ -118,10 +136,11 @@ impl<P: Protocol> Cluster<P> {
         last: &State<P>,
         action: &Action<P>,
         outage: &Outage<'_, P>,
+        workload: Workload,
     ) -> Option<State<P>> {
         if let Outage::BackUpDuring(inner) = *outage {
             let step = self
-                .step_of(last, inner)
+                .step_in(last, inner, workload)
                 .filter(|_| self.may_back_up(last))?;
             let host = &last.hosts[step.node];
             let mut points = Self::backups_during(host, &step).into_iter();
@@ -466,7 +485,16 @@ impl<P: Protocol> Cluster<P> {
 
     /// The step that `action` makes a node take, none if it is not possible or no step of a node.
     pub(super) fn step_of(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
-        self.is_possible(state, action).then_some(())?;
+        self.step_in(state, action, Workload::Programs)
+    }
+
+    pub(super) fn step_in(
+        &self,
+        state: &State<P>,
+        action: &Action<P>,
+        workload: Workload,
+    ) -> Option<Step<P>> {
+        self.is_possible(state, action, workload).then_some(())?;
         self.step(state, action)
     }
 
@@ -546,22 +574,27 @@ impl<P: Protocol> Cluster<P> {
     }
 
     /// Whether a node can take the step of `action`; its budget is not asked about.
-    fn is_possible(&self, state: &State<P>, action: &Action<P>) -> bool {
+    pub(super) fn is_possible(
+        &self,
+        state: &State<P>,
+        action: &Action<P>,
+        workload: Workload,
+    ) -> bool {
         let running = |node: u8| state.hosts.get(usize::from(node))?.machine.as_ref();
         match action {
             ActionOf::Start { node } => state.hosts.get(usize::from(*node)).is_some_and(|host| {
                 host.machine.is_none() && self.may_start(state, usize::from(*node))
             }),
             ActionOf::Call { client, call } => {
-                let at = state.clients().get(usize::from(*client));
-                let program = self.bounds.clients.get(usize::from(*client));
-                let Some((at, program)) = at.zip(program) else {
+                let Some(at) = state.clients().get(usize::from(*client)) else {
                     return false;
                 };
+                let program = self.bounds.clients.get(usize::from(*client));
+                let next = program.and_then(|program| program.calls.get(usize::from(at.made)));
                 !at.waiting
-                    && program.calls.get(usize::from(at.made)) == Some(call)
+                    && (workload == Workload::Any || next == Some(call))
                     && state
-                        .machine(program.node)
+                        .machine(self.node_of(*client))
                         .is_some_and(|machine| self.protocol.may_call(machine, call))
             }
             ActionOf::Deliver { to, from, message } | ActionOf::Duplicate { to, from, message } => {
@@ -619,13 +652,13 @@ impl<P: Protocol> Cluster<P> {
         let (node, event) = match action {
             ActionOf::Start { node } => return Some((usize::from(*node), Cause::Start)),
             ActionOf::Call { client, call } => {
-                let client = usize::from(*client);
+                let (node, client) = (self.node_of(*client), usize::from(*client));
                 let made = state.clients()[client].made;
                 let event = Event::Call {
                     token: token(client, usize::from(made)),
                     call: call.clone(),
                 };
-                (self.bounds.clients[client].node as u8, event)
+                (node as u8, event)
             }
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
@@ -737,7 +770,7 @@ impl<P: Protocol> Cluster<P> {
 }
 
 /// What an action draws from the budgets.
-fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
+pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
     let mut cost = Faults::default();
     if let Some(budget) = budget(action, &mut cost) {
         *budget = 1;

@@ -46,7 +46,7 @@ impl Specification {
             .map(|path| graph.numbers(path))
             .collect();
         paths.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
-        let coverage = self.coverage(graph, &paths);
+        let coverage = self.coverage(graph, paths.iter().map(|path| self.model.trail(path)));
         (
             Cases {
                 paths: Box::new(paths.into_iter()),
@@ -156,13 +156,14 @@ impl Iterator for Cases<'_> {
         self.made += 1;
         let mut state = space.initial(path[0]);
         let mut lines = vec![json!({
-            "schema": "concord.case/1", "model": self.model, "case": self.made, "steps": path.len() - 1, "state": space.view(state),
+            "schema": "concord.case/1", "model": self.model, "case": self.made, "steps": path.len() - 1, "state": space.view(state).value,
         })];
         for number in &path[1..] {
             let (label, target) = space.retake(state, *number);
             let label = space.label(label);
-            let mut line = json!({ "kind": label.kind, "args": label.args, "text": label.text });
-            line["after"] = space.view(target).clone();
+            let mut line =
+                json!({ "kind": label.kind, "args": label.args.value, "text": label.text });
+            line["after"] = space.view(target).value.clone();
             lines.push(line);
             state = target;
         }

@@ -5,8 +5,9 @@ use std::collections::{BTreeSet, HashSet};
 use serde::Serialize;
 
 use super::graph::StateGraph;
-use super::model::{DETERMINISTIC, Numbers};
-use super::search::{Search, Ways};
+use super::model::Trail;
+use super::search::{Goal, Search};
+use super::stepper::Ways;
 use super::{Log, LogError, Specification};
 use crate::search::identifier::restarting;
 use crate::search::properties::Expectation;
@@ -67,11 +68,15 @@ impl Specification {
     pub fn covered_by(&self, logs: &[Log]) -> Result<Coverage, LogError> {
         let (mut paths, mut is_whole) = (Vec::new(), true);
         for log in logs {
-            let search = Search::run(self, log, true)?;
-            paths.extend(search.simplest().map(Ways::path));
-            is_whole &= search.stop.is_none();
+            let (_, stop) = self.for_each_partition(log, |partition, clock| {
+                let search = Search::run(self, partition, clock, Goal::Path)?;
+                paths.extend(search.simplest().map(Ways::trail));
+                is_whole &= search.stop.is_none();
+                Ok(true)
+            })?;
+            is_whole &= stop.is_none();
         }
-        let coverage = self.coverage(StateGraph::of(self), &paths);
+        let coverage = self.coverage(StateGraph::of(self), paths.into_iter());
         Ok(Coverage {
             complete: coverage.complete && is_whole,
             ..coverage
@@ -79,7 +84,11 @@ impl Specification {
     }
 
     /// Takes the paths on the model itself, whatever has found them.
-    pub(super) fn coverage(&self, mut graph: StateGraph, paths: &[Numbers]) -> Coverage {
+    pub(super) fn coverage(
+        &self,
+        mut graph: StateGraph,
+        paths: impl Iterator<Item = Trail>,
+    ) -> Coverage {
         let model = &self.model;
         let properties = model.properties.iter().zip(&model.compiled.claims);
         let witnesses = properties.filter_map(|(property, compiled)| match compiled {
@@ -94,9 +103,11 @@ impl Specification {
             BTreeSet::new(),
         );
         for path in paths {
-            let (mut state, mut last) = (model.initial().swap_remove(path[0] as usize), None);
-            for at in 1.. {
-                if states.insert(restarting(|| model.states.identify(&state))) {
+            let (mut state, mut last) = (model.initial().swap_remove(path.initial as usize), None);
+            let (mut steps, mut is_listed) = (path.actions.iter(), true);
+            loop {
+                // Properties may assume the model's own workload, so they are not evaluated outside it.
+                if states.insert(restarting(|| model.states.identify(&state))) && is_listed {
                     reached.extend(
                         witnesses
                             .iter()
@@ -104,12 +115,12 @@ impl Specification {
                             .map(|(name, _)| *name),
                     );
                 }
-                let Some(number) = path.get(at) else { break };
-                let action = model.listed(&state).swap_remove(*number as usize);
-                let label = graph.labels.number(model, &action);
+                let Some(action) = steps.next() else { break };
+                is_listed = is_listed && model.listed(&state).contains(action);
+                let label = graph.labels.number(model, action);
                 actions.insert(label);
                 pairs.extend(last.replace(label).map(|last| [last, label]));
-                state = model.successor(&state, &action).expect(DETERMINISTIC);
+                state = model.retake(&state, action);
             }
         }
         let ((names, kinds), possible) = (graph.kinds(), graph.pairs());

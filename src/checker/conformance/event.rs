@@ -6,16 +6,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::model::Label;
-use super::pattern::{matches, text};
+use super::pattern::text;
+use crate::model::logged::{ANY_KIND, LogLine};
 use crate::readable::{compact, short};
 
 /// The fields in which a line says it.
 pub(super) const FIELDS: [&str; 9] = [
     "kind", "args", "before", "after", "state", "ignore", "sends", "receives", "clock",
 ];
-
-/// The kind of every action.
-pub(super) const ANY: &str = "*";
 
 /// What a line says of a step; without kinds, of the state that the system is in.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,6 +22,9 @@ pub(super) struct Constraint {
     pub(super) args: Option<Value>,
     pub(super) before: Option<Value>,
     pub(super) after: Option<Value>,
+    /// The record, if the model's code needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) fields: Option<Value>,
 }
 
 /// Steps that are not logged.
@@ -60,6 +61,7 @@ impl Event {
             args: take("args"),
             before: take("before").or_else(|| take("state")),
             after: take("after"),
+            fields: None,
         };
         Ok(Event {
             constraint: take("ignore").is_none().then_some(constraint),
@@ -136,15 +138,56 @@ impl Constraint {
     pub(super) fn has_kind(&self, label: &Label) -> bool {
         self.kinds
             .iter()
-            .any(|kind| *kind == label.kind || kind == ANY)
+            .any(|kind| *kind == label.kind || kind == ANY_KIND)
     }
 
-    pub(super) fn allows(&self, label: &Label) -> bool {
-        self.has_kind(label)
-            && self
-                .args
-                .as_ref()
-                .is_none_or(|args| matches(args, &label.args))
+    pub(super) fn line(&self) -> LogLine<'_> {
+        LogLine {
+            kinds: &self.kinds,
+            args: self.args.as_ref().unwrap_or(&Value::Null),
+            fields: self.fields.as_ref().unwrap_or(&Value::Null),
+        }
+    }
+
+    /// Returns it as text: a line of JSON for each part, empty if the part is absent.
+    pub(super) fn pack(&self) -> String {
+        let kinds = Some(Value::from(&self.kinds[..]));
+        let parts = [&kinds, &self.args, &self.before, &self.after, &self.fields];
+        parts
+            .map(|part| part.as_ref().map(Value::to_string).unwrap_or_default())
+            .join("\n")
+    }
+
+    /// Returns whether [`Constraint::unpack`] restores it exactly. The JSON parser rounds fractions and limits nesting.
+    pub(super) fn is_packable(&self) -> bool {
+        fn is_plain(value: &Value, depth: usize) -> bool {
+            match value {
+                _ if depth == 0 => false,
+                Value::Array(parts) => parts.iter().all(|part| is_plain(part, depth - 1)),
+                Value::Object(parts) => parts.values().all(|part| is_plain(part, depth - 1)),
+                _ => !value.is_f64(),
+            }
+        }
+        let parts = [&self.args, &self.before, &self.after, &self.fields];
+        parts.into_iter().flatten().all(|part| is_plain(part, 100))
+    }
+
+    /// Reverses [`Constraint::pack`].
+    pub(super) fn unpack(packed: &str) -> Self {
+        let parse = |part: &str| serde_json::from_str::<Value>(part).expect("`pack` wrote it");
+        let mut parts = packed
+            .split('\n')
+            .map(|part| (!part.is_empty()).then(|| parse(part)));
+        let mut next = || parts.next().flatten();
+        Constraint {
+            kinds: next()
+                .and_then(|kinds| Vec::deserialize(kinds).ok())
+                .unwrap_or_default(),
+            args: next(),
+            before: next(),
+            after: next(),
+            fields: next(),
+        }
     }
 
     /// The name of [`Constraint::before`] in a line.

@@ -12,8 +12,8 @@ use toml::Spanned;
 
 use super::LogError;
 use super::event::{Event, FIELDS, Hidden, check_form};
-use super::import::Format;
 use super::pattern::{child, matches, text};
+use super::records::Format;
 use crate::readable::cut;
 
 /// A mapping file: the format of a log, its hidden steps, and a rule for each sort of line.
@@ -23,15 +23,27 @@ pub struct Mapping(pub(super) Rules);
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Rules {
-    pub(super) format: Format,
+    format: Option<Spanned<String>>,
+    /// The regular expression for a record of a text log.
+    pattern: Option<Spanned<String>>,
+    #[serde(skip)]
+    pub(super) reader: Format,
     pub(super) hidden: Hidden,
     /// Whose line it is, where a file has those of several nodes.
-    pub(super) node: Option<Spanned<String>>,
-    clock: Option<Spanned<String>>,
+    pub(super) node: Option<Field>,
+    clock: Option<Field>,
+    /// Lines with different keys are validated as separate runs.
+    pub(super) key: Option<Field>,
     /// What the model has for the values of a log, by the name of the table.
     tables: BTreeMap<String, Map<String, Value>>,
     line: Vec<Spanned<Map<String, Value>>>,
+    /// The file and line of each rule.
+    #[serde(skip)]
+    pub(super) places: Vec<String>,
 }
+
+/// A reference to a field of a record: `$name`.
+pub(super) type Field = Spanned<String>;
 
 impl Mapping {
     /// Reads a file.
@@ -46,23 +58,35 @@ impl Mapping {
     }
 
     fn read(text: &str, name: &str) -> Result<Self, LogError> {
-        let at = |offset: usize, why: &str| {
-            let line = 1 + text
-                .bytes()
-                .take(offset)
-                .filter(|byte| *byte == b'\n')
-                .count();
-            LogError::new(format_args!("{name}, line {line}"), why)
+        let place = |offset: usize| {
+            let breaks = text.bytes().take(offset).filter(|byte| *byte == b'\n');
+            format!("{name}, line {}", 1 + breaks.count())
         };
+        let at = |offset, why: &str| LogError::new(place(offset), why);
         if text.trim().is_empty() || text.trim_start().starts_with('{') {
             return Err(LogError::new(
                 name,
                 "it is empty or JSON, expected a mapping in TOML with a [[line]] for each sort of line",
             ));
         }
-        let rules: Rules = toml::from_str(text)
+        let mut rules: Rules = toml::from_str(text)
             .map_err(|error| at(error.span().map_or(0, |span| span.start), error.message()))?;
-        for field in rules.node.iter().chain(&rules.clock) {
+        let [format, pattern] =
+            [&rules.format, &rules.pattern].map(|it| it.as_ref().map(|it| it.get_ref().as_str()));
+        let start = rules
+            .pattern
+            .iter()
+            .chain(&rules.format)
+            .map(|it| it.span().start)
+            .next();
+        rules.reader =
+            Format::named(format, pattern).map_err(|why| at(start.unwrap_or(0), &why))?;
+        rules.places = rules
+            .line
+            .iter()
+            .map(|rule| place(rule.span().start))
+            .collect();
+        for field in rules.node.iter().chain(&rules.clock).chain(&rules.key) {
             let checked = match reference(field.as_ref()) {
                 Some(_) => rules.check_reference(field.as_ref()),
                 None => Err(format!(
@@ -137,7 +161,7 @@ impl Rules {
         }
         check_names(rule.keys().filter(|name| *name != "when"))?;
         check_form(rule)?;
-        let check = |text: &str| self.check_reference(text).map(|()| Value::Null);
+        let check = |text: &str| self.check_reference(text).map(|()| text.into());
         templates(rule).try_for_each(|(_, template)| filled(template, &check).map(drop))
     }
 
@@ -150,12 +174,37 @@ impl Rules {
         }
     }
 
-    /// What a line says, by the first rule that applies; without rules, by its own fields.
-    pub(super) fn event(&self, line: &mut Value) -> Result<Event, String> {
-        let clock = self
-            .clock
-            .as_ref()
-            .map(|clock| self.value(clock.as_ref(), line));
+    /// Returns the index of the first rule that applies to a record.
+    pub(super) fn rule_for(&self, line: &Value) -> Option<usize> {
+        let mut rules = self.line.iter().map(Spanned::get_ref);
+        rules.position(|rule| rule.get("when").is_none_or(|when| applies(when, "", line)))
+    }
+
+    /// Returns whether there is a rule and it has a condition.
+    pub(super) fn is_specific(&self, rule: Option<usize>) -> bool {
+        rule.is_some_and(|rule| self.line[rule].get_ref().contains_key("when"))
+    }
+
+    /// Returns the record's vector clock, if the mapping names one.
+    pub(super) fn clock_of(&self, line: &Value) -> Option<Result<Value, String>> {
+        Some(self.value(self.clock.as_ref()?.as_ref(), line))
+    }
+
+    /// Adds the result of [`Rules::clock_of`] to a line, unless that is only ignored.
+    pub(super) fn add_clock(
+        &self,
+        said: &mut Map<String, Value>,
+        clock: Option<Result<Value, String>>,
+    ) -> Result<(), String> {
+        if let Some(clock) = clock.filter(|_| said.keys().any(|name| name != "ignore")) {
+            said.insert("clock".to_owned(), clock?);
+        }
+        Ok(())
+    }
+
+    /// Returns the meaning of a record by this rule or, if the mapping has no rules, by its own fields.
+    pub(super) fn event(&self, rule: Option<usize>, line: &mut Value) -> Result<Event, String> {
+        let clock = self.clock_of(line);
         let mut said;
         let said = match line {
             Value::Object(own) if self.line.is_empty() => {
@@ -169,20 +218,16 @@ impl Rules {
                 own
             }
             _ => {
-                said = self.by_rule(line)?;
+                said = self.by_rule(rule, line)?;
                 &mut said
             }
         };
-        if let Some(clock) = clock.filter(|_| said.keys().any(|name| name != "ignore")) {
-            said.insert("clock".to_owned(), clock?);
-        }
+        self.add_clock(said, clock)?;
         Event::read(said)
     }
 
-    fn by_rule(&self, line: &Value) -> Result<Map<String, Value>, String> {
-        let mut rules = self.line.iter().map(Spanned::get_ref);
-        let rule = rules.find(|rule| rule.get("when").is_none_or(|when| applies(when, "", line)));
-        let rule = rule.ok_or_else(|| {
+    fn by_rule(&self, rule: Option<usize>, line: &Value) -> Result<Map<String, Value>, String> {
+        let rule = rule.map(|rule| self.line[rule].get_ref()).ok_or_else(|| {
             let line = cut(line.to_string(), 200);
             format!("no rule of the mapping applies to {line}. Is it the log of another system? A last [[line]] with `ignore = true` skips such lines")
         })?;
@@ -228,10 +273,36 @@ fn filled(
     match template {
         Value::String(string) => value(string),
         Value::Array(parts) => parts.iter().map(|part| filled(part, value)).collect(),
-        Value::Object(parts) => parts
-            .iter()
-            .map(|(name, part)| Ok((text(&value(name)?).into_owned(), filled(part, value)?)))
-            .collect(),
+        Value::Object(parts) => {
+            let mut object = Map::new();
+            for (name, part) in parts {
+                merge(
+                    &mut object,
+                    text(&value(name)?).into_owned(),
+                    filled(part, value)?,
+                )?;
+            }
+            Ok(object.into())
+        }
         other => Ok(other.clone()),
     }
+}
+
+/// Adds a field to a pattern. Two names of a template may stand for one key, and then both patterns must hold.
+fn merge(object: &mut Map<String, Value>, name: String, part: Value) -> Result<(), String> {
+    match (object.get_mut(&name), part) {
+        (None, part) => _ = object.insert(name, part),
+        (Some(Value::Object(known)), Value::Object(fields)) => {
+            for (name, part) in fields {
+                merge(known, name, part)?;
+            }
+        }
+        (Some(known), part) if matches(known, &part) && matches(&part, known) => {}
+        (Some(known), part) => {
+            return Err(format!(
+                "the rule gives the key `{name}` twice, as {known} and as {part}"
+            ));
+        }
+    }
+    Ok(())
 }

@@ -5,22 +5,27 @@
 
 mod cases;
 mod coverage;
+mod depth_first;
 mod event;
 mod graph;
-mod import;
 mod log;
 mod mapping;
 mod model;
 mod order;
+mod partition;
+mod paths;
 mod pattern;
+mod read;
 pub(crate) mod records;
 mod refusal;
 mod search;
 mod space;
+mod stepper;
 #[cfg(test)]
 mod tests;
 mod validated;
 
+pub use crate::model::logged::LogLine;
 pub use cases::{Cases, Cover};
 pub use coverage::{Coverage, Share};
 pub use log::{Log, LogError, Place};

@@ -6,6 +6,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexMap;
 use serde_json::Value;
 
+use super::pattern::View;
 use crate::model::declared::Declared;
 use crate::model::{Action, Description, State};
 use crate::readable;
@@ -13,13 +14,20 @@ use crate::readable;
 /// A path as the index of its initial state, then of each action among those that its state lists.
 pub(super) type Numbers = Vec<u32>;
 
+/// A path by its actions, which a model need not list.
+pub(super) struct Trail {
+    /// The index of the initial state.
+    pub(super) initial: u32,
+    pub(super) actions: Vec<Action>,
+}
+
 /// Why a path that was found can be taken again.
 pub(super) const DETERMINISTIC: &str = "actions and next_state give the same steps at every call";
 
 /// An action as logs name it.
 pub(super) struct Label {
     pub(super) kind: String,
-    pub(super) args: Value,
+    pub(super) args: View,
     pub(super) text: String,
     action: Action,
 }
@@ -52,9 +60,12 @@ impl Labels {
             None => split_variant(readable::data(&value)),
         };
         let text = model.describe(action);
+        let source = action.clone();
         let label = Label {
             kind,
-            args,
+            args: View::new(args, &[], move || {
+                format!("{:?}", source.value().unwrap_or(&()))
+            }),
             text,
             action: action.clone(),
         };
@@ -71,10 +82,31 @@ fn split_variant(mut action: Value) -> (String, Value) {
 
 impl Description<'_> {
     /// Returns the state that log lines are compared with.
-    pub(super) fn view(&self, state: &State) -> Value {
-        match self.vocabulary().zip(state.value()) {
-            Some((declared, state)) => declared.logged_state(state),
-            None => readable::data(state),
+    pub(super) fn view(&self, state: &State) -> View {
+        let (value, counters) = match self.vocabulary().zip(state.value()) {
+            Some((declared, state)) => (declared.logged_state(state), declared.logged_counters()),
+            None => (readable::data(state), &[][..]),
+        };
+        let state = state.clone();
+        View::new(value, counters, move || format!("{state:?}"))
+    }
+
+    /// Returns the target of an action that a search has taken before.
+    pub(super) fn retake(&self, state: &State, action: &Action) -> State {
+        self.line_successor(state, action).expect(DETERMINISTIC).0
+    }
+
+    /// Returns the actions of a path that the model lists.
+    pub(super) fn trail(&self, numbers: &Numbers) -> Trail {
+        let mut state = self.initial().swap_remove(numbers[0] as usize);
+        let actions = numbers[1..].iter().map(|number| {
+            let action = self.listed(&state).swap_remove(*number as usize);
+            state = self.successor(&state, &action).expect(DETERMINISTIC);
+            action
+        });
+        Trail {
+            initial: numbers[0],
+            actions: actions.collect(),
         }
     }
 

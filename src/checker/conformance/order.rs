@@ -1,15 +1,18 @@
-//! Which lines may come next: each node's in their order, after the lines that sent what they receive, and after those with
-//! earlier vector clocks.
+//! The lines that may come next: each chain's in their order, after the lines that sent what they receive, and after
+//! those of other chains that precede them. A chain is a node, unless clocks or spans define the order.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::iter::Fuse;
+use std::rc::Rc;
 
 use serde_json::Value;
 
-use super::event::{ANY, VectorClock};
-use super::log::{Line, Log, LogError, Place, Read, Reader};
+use super::partition::Partition;
 use super::pattern::text;
+use super::read::{Line, Read, Reader};
+use super::{LogError, Place};
 use crate::model::Description;
+use crate::model::logged::ANY_KIND;
 use crate::readable::compact;
 use crate::search::fingerprint::hash;
 
@@ -25,15 +28,16 @@ pub(super) struct Order<'a> {
     sent: HashMap<u64, u64>,
     /// The kinds that the model is known to have.
     kinds: BTreeSet<String>,
-    has_clocks: Option<bool>,
+    /// Whether lines are packed, because all are kept.
+    pub(super) packs: bool,
     /// Lines so far that say nothing about the model.
     pub(super) ignored: usize,
 }
 
 struct Node<'a> {
-    reader: Fuse<Reader<'a>>,
+    reader: Fuse<Reader<'a, Rc<Line>>>,
     /// The lines between the least and the greatest cut, each with the number of constraints before it.
-    window: VecDeque<(Box<Line>, usize)>,
+    window: VecDeque<(Rc<Line>, usize)>,
     first: usize,
     constraints: usize,
     /// Where its files end within a line, and after how many of its lines.
@@ -65,7 +69,7 @@ impl Message {
 /// Why a line cannot come yet.
 pub(super) enum Wait<'a> {
     Message(&'a Value),
-    Clock(&'a Place),
+    Line(&'a Place),
 }
 
 impl Wait<'_> {
@@ -74,22 +78,17 @@ impl Wait<'_> {
             Wait::Message(id) => {
                 format!("it receives {}, which no line before it sends", compact(id))
             }
-            Wait::Clock(other) => format!("its clock puts it after {other}"),
+            Wait::Line(other) => format!("it comes after {other}"),
         }
     }
 }
 
-fn is_before(earlier: &VectorClock, later: &VectorClock) -> bool {
-    let is_within = |a: &VectorClock, b: &VectorClock| {
-        a.iter()
-            .all(|(node, time)| time <= b.get(node).unwrap_or(&0))
-    };
-    is_within(earlier, later) && !is_within(later, earlier)
-}
-
 impl<'a> Order<'a> {
-    pub(super) fn of(log: &'a Log, model: &'a Description<'a>) -> Result<Self, LogError> {
-        let node = |reader: Reader<'a>| Node {
+    pub(super) fn of(
+        partition: &'a Partition<'a>,
+        model: &'a Description<'a>,
+    ) -> Result<Self, LogError> {
+        let node = |reader: Reader<'a, Rc<Line>>| Node {
             reader: reader.fuse(),
             window: VecDeque::new(),
             first: 0,
@@ -98,15 +97,15 @@ impl<'a> Order<'a> {
         };
         let mut order = Order {
             model,
-            nodes: log.readers()?.into_iter().map(node).collect(),
+            nodes: partition.readers()?.into_iter().map(node).collect(),
             sending: HashMap::new(),
             sent: HashMap::new(),
-            kinds: BTreeSet::from([ANY.to_owned()]),
-            has_clocks: None,
+            kinds: BTreeSet::from([ANY_KIND.to_owned()]),
+            packs: false,
             ignored: 0,
         };
         order
-            .check_kinds(&log.rules.hidden.kinds)
+            .check_kinds(&partition.reading.log.rules.hidden.kinds)
             .map_err(|why| LogError::new("hidden steps", why))?;
         Ok(order)
     }
@@ -126,57 +125,53 @@ impl<'a> Order<'a> {
             });
             let node = &mut self.nodes[at];
             for (line, _) in node.window.drain(..least - node.first) {
-                for message in line.event.sends.iter().map(Message::of) {
+                for message in line.sends.iter().map(Message::of) {
                     self.sending.remove(&message);
                     *self.sent.entry(message.word).or_default() |= message.bit;
                 }
             }
             node.first = least;
-            // A clock is also compared with the next one of its own node.
-            while least + self.nodes[at].window.len()
-                <= most + usize::from(self.has_clocks == Some(true))
-                && let Some(read) = self.nodes[at].reader.next()
-            {
-                self.take(at, read?)?;
-            }
+            self.read(at, most + 1)?;
         }
         Ok(())
     }
 
-    fn take(&mut self, at: usize, read: Read) -> Result<(), LogError> {
+    /// Reads a chain until it has this many lines, or to its end.
+    pub(super) fn read(&mut self, at: usize, lines: usize) -> Result<(), LogError> {
+        while self.nodes[at].first + self.nodes[at].window.len() < lines
+            && let Some(read) = self.nodes[at].reader.next()
+        {
+            self.take(at, read?)?;
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, at: usize, read: Read<Rc<Line>>) -> Result<(), LogError> {
         let number = self.nodes[at].first + self.nodes[at].window.len();
         match read {
             Read::Ignored => self.ignored += 1,
             Read::Torn(place) => self.nodes[at].torn.push((place, number)),
-            Read::Line(line) => {
-                self.check(&line)
-                    .map_err(|why| LogError::new(&line.place, why))?;
-                for id in &line.event.sends {
+            Read::Line(mut line) => {
+                if let Some(constraint) = line.constraint() {
+                    let checked = self.check_kinds(&constraint.kinds);
+                    checked.map_err(|why| LogError::new(&line.place, why))?;
+                }
+                if let Some(line) = Rc::get_mut(&mut line).filter(|_| self.packs) {
+                    line.pack();
+                }
+                for id in &line.sends {
                     self.sending
                         .entry(Message::of(id))
                         .or_default()
                         .push((at, number));
                 }
-                let (node, constrains) = (&mut self.nodes[at], line.event.constraint.is_some());
+                let (node, constrains) = (&mut self.nodes[at], line.has_constraint());
                 node.window.push_back((line, node.constraints));
                 node.constraints += usize::from(constrains);
                 self.ignored += usize::from(!constrains);
             }
         }
         Ok(())
-    }
-
-    fn check(&mut self, line: &Line) -> Result<(), String> {
-        let has_clock = line.event.clock.is_some();
-        if *self.has_clocks.get_or_insert(has_clock) != has_clock {
-            return Err(
-                "some lines have a `clock` and some have none, expected all or none".to_owned(),
-            );
-        }
-        line.event
-            .constraint
-            .as_ref()
-            .map_or(Ok(()), |constraint| self.check_kinds(&constraint.kinds))
     }
 
     fn check_kinds(&mut self, kinds: &[String]) -> Result<(), String> {
@@ -189,7 +184,7 @@ impl<'a> Order<'a> {
         Ok(())
     }
 
-    fn line(&self, node: usize, number: usize) -> Option<&Line> {
+    pub(super) fn line(&self, node: usize, number: usize) -> Option<&Line> {
         let node = &self.nodes[node];
         node.window
             .get(number - node.first)
@@ -200,31 +195,22 @@ impl<'a> Order<'a> {
     pub(super) fn next(&self, cut: &Cut) -> impl Iterator<Item = (usize, &Line, Option<Wait<'_>>)> {
         (0..cut.len()).filter_map(|node| {
             let line = self.line(node, cut[node])?;
-            let unsent = line
-                .event
-                .receives
-                .iter()
-                .find(|id| !self.is_sent(Message::of(id), cut));
+            let unsent = (line.receives.iter()).find(|id| !self.is_sent(Message::of(id), cut));
             let earlier = || {
-                let clock = line.event.clock.as_ref()?;
-                let mut others = (0..cut.len())
-                    .filter_map(|other| self.line(other, cut[other] + usize::from(other == node)));
-                others.find(|other| {
-                    other
-                        .event
-                        .clock
-                        .as_ref()
-                        .is_some_and(|theirs| is_before(theirs, clock))
-                })
+                let mut after = line
+                    .after
+                    .iter()
+                    .map(|(other, lines)| (*other as usize, *lines as usize));
+                let (other, _) = after.find(|(other, lines)| cut[*other] < *lines)?;
+                Some(Wait::Line(&self.line(other, cut[other])?.place))
             };
-            Some((
-                node,
-                line,
-                unsent
-                    .map(Wait::Message)
-                    .or_else(|| Some(Wait::Clock(&earlier()?.place))),
-            ))
+            Some((node, line, unsent.map(Wait::Message).or_else(earlier)))
         })
+    }
+
+    /// Returns the next line of each chain that waits for no other.
+    pub(super) fn enabled(&self, cut: &Cut) -> impl Iterator<Item = (usize, &Line)> {
+        (self.next(cut)).filter_map(|(node, line, wait)| wait.is_none().then_some((node, line)))
     }
 
     fn is_sent(&self, message: Message, cut: &Cut) -> bool {

@@ -1,5 +1,6 @@
 //! Why no behaviour explains a line.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
@@ -7,19 +8,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::event::{Constraint, Hidden};
-use super::model::DETERMINISTIC;
-use super::pattern::differences;
-use super::search::{Search, States, Stepper};
-use super::space::Space;
-use super::{Log, LogError, Place, Specification};
+use super::partition::Partition;
+use super::pattern::View;
+use super::search::{Goal, Search};
+use super::space::{Space, Step};
+use super::stepper::{States, Stepper, Ways};
+use super::{LogError, Place, Specification};
 use crate::counterexample::explanation::Saved;
 use crate::counterexample::format::{Counterexample, Origin};
 use crate::counterexample::path::Path;
 use crate::counterexample::rerun::EXPLAINED;
 use crate::counterexample::walk::explain;
+use crate::model::logged::Request;
 use crate::model::{Description, Kind, PropertyInfo, State};
 use crate::readable::{changes, compact, cut, visible};
-use crate::search::limits::Limits;
+use crate::search::limits::{Clock, Limits};
 
 /// Maximum length of a saved prefix.
 const MAX_STEPS: usize = 100_000;
@@ -29,6 +32,10 @@ const EXAMINED: usize = 1_000;
 const STATES: usize = 3;
 const ALLOWED: usize = 8;
 const LENGTH: usize = 400;
+
+/// The maximum number of further hidden steps that are tried for a refused line, and of states to try them from.
+const EXTRA_HIDDEN: u16 = 8;
+const EXTRA_STATES: usize = 1_000;
 
 /// The first line that no behaviour explains.
 #[derive(Clone, Debug, Serialize)]
@@ -48,6 +55,8 @@ pub struct Refusal {
     pub allowed: Vec<Allowed>,
     /// How many more it allows.
     pub more_allowed: usize,
+    /// A number of hidden steps that would explain the line, if slightly more than the maximum do.
+    pub hidden_needed: Option<u16>,
     /// The longest part that is explained, unless that has over 100,000 steps or a limit is reached.
     #[serde(skip)]
     pub prefix: Option<Saved>,
@@ -72,15 +81,26 @@ struct Unexplained {
 /// Whether a line that was refused is explained from this state now.
 pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
-        let (limits, mut next) = (Limits::default(), States::default());
-        let mut stepper = Stepper::new(model, &hidden, &limits);
-        let states = stepper.begin(vec![state.clone()], false);
-        // What was found before a limit counts.
-        let _ = stepper
-            .with_hidden(&states)
-            .and_then(|states| stepper.step(&states, &line, &mut next));
-        !next.is_empty()
+        let limits = Limits::default();
+        let clock = Clock::start(&limits);
+        let mut stepper = Stepper::new(model, &hidden, &clock, None, Goal::Verdict);
+        let states = stepper.states([(state.clone(), Ways::initial(0))]);
+        explains(&mut stepper, &states, hidden.most, &line)
+            .is_some_and(|(is_explained, _)| is_explained)
     })
+}
+
+/// Returns whether a line fits after up to `most` hidden steps, and how many states these reach. Returns `None` at a limit.
+fn explains(
+    stepper: &mut Stepper<'_>,
+    states: &States,
+    most: u16,
+    line: &Constraint,
+) -> Option<(bool, usize)> {
+    let (states, mut next) = (stepper.with_hidden(states, most).ok()?, States::default());
+    // A step that was found before a limit counts.
+    let _ = stepper.step(&states, Some(line), None, &mut next);
+    Some((!next.is_empty(), states.len()))
 }
 
 impl Refusal {
@@ -88,12 +108,15 @@ impl Refusal {
     pub(super) fn of(
         mut search: Search<'_>,
         specification: &Specification,
-        log: &Log,
+        partition: &Partition<'_>,
     ) -> Result<Option<Self>, LogError> {
         let (end, refused) = search.end();
         let (end, mut first, mut others) = (end.clone(), None, Vec::new());
         for (node, line, wait) in search.order.next(&end) {
-            let constraint = line.event.constraint.clone().filter(|_| wait.is_none());
+            let constraint = line
+                .constraint()
+                .filter(|_| wait.is_none())
+                .map(Cow::into_owned);
             let says = constraint
                 .as_ref()
                 .map(|constraint| format!("nothing explains {}", cut(constraint.text(), LENGTH)));
@@ -109,7 +132,8 @@ impl Refusal {
         let steps =
             search.order.constraints(&end) + search.simplest().map_or(0, |ways| ways.hidden);
         let before = &search.layer[&end];
-        let states = search.stepper.with_hidden(before);
+        let most = search.stepper.hidden.most;
+        let states = search.stepper.with_hidden(before, most);
         let states: Vec<u32> = states
             .as_deref()
             .unwrap_or(before)
@@ -124,12 +148,24 @@ impl Refusal {
             states: Vec::new(),
             allowed: Vec::new(),
             more_allowed: 0,
+            hidden_needed: None,
             prefix: None,
         };
         refusal.examine(&mut search.stepper.space, &states, constraint.as_ref());
+        let mut size = states.len();
+        for most in most.saturating_add(1)..=most.saturating_add(EXTRA_HIDDEN) {
+            let line = constraint.as_ref().filter(|_| size <= EXTRA_STATES);
+            match line.and_then(|line| explains(&mut search.stepper, before, most, line)) {
+                Some((false, larger)) if larger > size => size = larger,
+                found => {
+                    refusal.hidden_needed = found.filter(|(fits, _)| *fits).map(|_| most);
+                    break;
+                }
+            }
+        }
         drop(search);
         if steps <= MAX_STEPS {
-            refusal.prefix = refusal.find_prefix(specification, log, constraint)?;
+            refusal.prefix = refusal.find_prefix(specification, partition, constraint)?;
         }
         Ok(Some(refusal))
     }
@@ -154,7 +190,7 @@ impl Refusal {
         self.states = nearest
             .iter()
             .take(STATES)
-            .map(|(_, at)| space.view(states[*at]).clone())
+            .map(|(_, at)| space.view(states[*at]).value.clone())
             .collect();
         // States may differ only in what no log sees.
         self.states.dedup();
@@ -172,18 +208,27 @@ impl Refusal {
     fn find_prefix(
         &self,
         specification: &Specification,
-        log: &Log,
+        partition: &Partition<'_>,
         line: Option<Constraint>,
     ) -> Result<Option<Saved>, LogError> {
-        let search = Search::run(specification, log, true)?;
+        let clock = Clock::start(&specification.limits);
+        let search = Search::run(specification, partition, &clock, Goal::Path)?;
         let origin = Origin {
             model: &specification.name,
             variant: &specification.variant,
         };
         let ways = search.simplest().filter(|_| search.stop.is_none());
         Ok(ways.map(|ways| {
-            let (model, hidden) = (&specification.model, log.rules.hidden.clone());
-            let path = Path::of_listed(model, &ways.path()).expect(DETERMINISTIC);
+            let (model, hidden) = (&specification.model, search.stepper.hidden.clone());
+            let trail = ways.trail();
+            let mut states = vec![model.initial().swap_remove(trail.initial as usize)];
+            for (at, action) in trail.actions.iter().enumerate() {
+                states.push(model.retake(&states[at], action));
+            }
+            let path = Path {
+                states,
+                actions: trail.actions,
+            };
             let property = PropertyInfo::new(EXPLAINED, Kind::Always);
             let mut explanation = explain(model, &path);
             explanation.statement =
@@ -203,15 +248,17 @@ fn alternatives(
     state: u32,
     line: &Constraint,
 ) -> Vec<([usize; 3], Allowed)> {
-    let compare = |place, pattern: &Option<Value>, value: &Value| {
-        let mut all = Vec::new();
-        pattern
-            .iter()
-            .for_each(|pattern| differences(place, pattern, value, &mut all));
-        all
+    let compare = |name, pattern: &Option<Value>, view: &View| {
+        (pattern.as_ref()).map_or_else(Vec::new, |pattern| view.differences(name, pattern))
+    };
+    let violated = |space: &Space<'_>, target| {
+        let holds = line.fields.is_none()
+            || (space.model).line_holds(&line.line(), space.state(state), space.state(target));
+        Vec::from_iter((!holds).then(|| "a line constraint does not hold".to_owned()))
     };
     let before = compare(line.before_name(), &line.before, space.view(state));
     if line.kinds.is_empty() {
+        let before = [before, violated(space, state)].concat();
         return vec![(
             [0, 0, before.len()],
             Allowed {
@@ -220,10 +267,17 @@ fn alternatives(
             },
         )];
     }
-    let labels: Vec<u32> = space.listed(state).collect();
-    let alternative = |(number, label)| {
-        let target = space.target(state, number)?;
-        let label = space.label(label);
+    let request = Request {
+        line: line.line(),
+        is_hidden: false,
+        lifts_bounds: false,
+    };
+    let (constructed, listed) = (space.constructed(state, &request), space.listed(state));
+    let alternative = |step: &Step| {
+        let target = space
+            .target(state, step)
+            .filter(|_| step.exceeds.get().is_none())?;
+        let label = space.label(step.label);
         let (action, args) = (label.text.clone(), compare("args", &line.args, &label.args));
         if !line.has_kind(label) {
             return Some((
@@ -238,8 +292,13 @@ fn alternatives(
             &args[..],
             &before,
             &compare("after", &line.after, space.view(target)),
+            &violated(space, target),
         ]
         .concat();
+        // A listed action that the line did not construct has no difference to show.
+        if differences.is_empty() {
+            return None;
+        }
         Some((
             [0, args.len(), differences.len()],
             Allowed {
@@ -248,7 +307,11 @@ fn alternatives(
             },
         ))
     };
-    (0..).zip(labels).filter_map(alternative).collect()
+    let steps = constructed
+        .iter()
+        .flat_map(|steps| steps.iter())
+        .chain(listed.iter());
+    steps.filter_map(alternative).collect()
 }
 
 impl Display for Refusal {
@@ -291,6 +354,12 @@ impl Display for Refusal {
         }
         if self.more_allowed > 0 {
             writeln!(f, "    and {} more", self.more_allowed)?;
+        }
+        if let Some(steps) = self.hidden_needed {
+            writeln!(
+                f,
+                "  {steps} hidden steps before the line would explain it, which is above the maximum"
+            )?;
         }
         self.others
             .iter()

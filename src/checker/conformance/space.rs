@@ -1,34 +1,46 @@
 //! The states that were met lately, with what was computed of them: long logs come back to the same ones.
 
+use std::cell::Cell;
+use std::rc::Rc;
+
 use foldhash::fast::FixedState;
 use indexmap::IndexMap;
-use serde_json::Value;
 
 use super::model::{DETERMINISTIC, Label, Labels};
+use super::pattern::View;
+use crate::model::logged::Request;
 use crate::model::{Action, Description, State};
 
 /// States and steps that are remembered beside those that are needed.
 const STATES: usize = 1 << 12;
 const STEPS: usize = 1 << 20;
 
+/// The name of the bound that [`Model::within_boundary`](stateright::Model::within_boundary) sets.
+const BOUNDARY: &str = "within_boundary";
+
 pub(super) struct Space<'a> {
     pub(super) model: &'a Description<'a>,
     nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
+    /// The number of actions that lines have constructed.
+    constructed: usize,
 }
 
 struct Node {
     state: State,
-    view: Option<Value>,
-    steps: Option<Box<[Step]>>,
+    view: Option<View>,
+    steps: Option<Rc<[Step]>>,
 }
 
-struct Step {
-    action: Action,
-    label: u32,
+pub(super) struct Step {
+    pub(super) action: Action,
+    pub(super) label: u32,
+    is_listed: bool,
+    /// The bound that rules it out. The boundary is known only once the target is.
+    pub(super) exceeds: Cell<Option<&'static str>>,
     /// Once it is computed: where it leads, if anywhere.
-    target: Option<Option<u32>>,
+    target: Cell<Option<Option<u32>>>,
 }
 
 impl<'a> Space<'a> {
@@ -38,6 +50,7 @@ impl<'a> Space<'a> {
             nodes: IndexMap::default(),
             labels: Labels::default(),
             steps: 0,
+            constructed: 0,
         }
     }
 
@@ -57,60 +70,84 @@ impl<'a> Space<'a> {
         self.add(self.model.initial().swap_remove(number as usize))
     }
 
-    pub(super) fn view(&mut self, id: u32) -> &Value {
+    pub(super) fn state(&self, id: u32) -> &State {
+        &self.nodes[id as usize].state
+    }
+
+    pub(super) fn view(&mut self, id: u32) -> &View {
         let node = &mut self.nodes[id as usize];
         node.view
             .get_or_insert_with(|| self.model.view(&node.state))
-    }
-
-    /// The label of each action that a state lists.
-    pub(super) fn listed(&mut self, id: u32) -> impl Iterator<Item = u32> {
-        self.steps_of(id).iter().map(|step| step.label)
     }
 
     pub(super) fn label(&self, label: u32) -> &Label {
         &self.labels.all[label as usize]
     }
 
-    /// Where the action of this number leads.
-    pub(super) fn target(&mut self, id: u32, number: u32) -> Option<u32> {
-        if let Some(target) = self.steps_of(id)[number as usize].target {
-            return target;
+    /// Returns the actions that a state lists.
+    pub(super) fn listed(&mut self, id: u32) -> Rc<[Step]> {
+        if let Some(steps) = &self.nodes[id as usize].steps {
+            return Rc::clone(steps);
         }
-        let node = &self.nodes[id as usize];
-        let next = self
-            .model
-            .successor(&node.state, &node.steps.as_ref()?[number as usize].action);
-        let target = next.map(|next| self.add(next));
-        self.steps_of(id)[number as usize].target = Some(target);
-        target
+        let actions = self.model.listed(self.state(id)).into_iter();
+        let steps: Rc<[_]> = actions
+            .map(|action| self.step(action, true, None))
+            .collect();
+        self.steps += steps.len();
+        Rc::clone(self.nodes[id as usize].steps.insert(steps))
     }
 
-    /// The label and the target of a step that was taken before.
-    pub(super) fn retake(&mut self, id: u32, number: u32) -> (u32, u32) {
-        (
-            self.steps_of(id)[number as usize].label,
-            self.target(id, number).expect(DETERMINISTIC),
+    /// Returns the actions that a line constructs in a state, or `None` if the listed ones apply.
+    pub(super) fn constructed(&mut self, id: u32, request: &Request<'_>) -> Option<Rc<[Step]>> {
+        let actions = self.model.line_actions(self.state(id), request)?;
+        self.constructed += actions.len();
+        Some(
+            actions
+                .into_iter()
+                .map(|(action, bound)| self.step(action, false, bound))
+                .collect(),
         )
     }
 
-    fn steps_of(&mut self, id: u32) -> &mut [Step] {
-        let node = &mut self.nodes[id as usize];
-        node.steps.get_or_insert_with(|| {
-            let actions = self.model.listed(&node.state);
-            self.steps += actions.len();
-            let step = |action| Step {
-                label: self.labels.number(self.model, &action),
-                action,
-                target: None,
-            };
-            actions.into_iter().map(step).collect()
-        })
+    fn step(&mut self, action: Action, is_listed: bool, exceeds: Option<&'static str>) -> Step {
+        Step {
+            label: self.labels.number(self.model, &action),
+            action,
+            is_listed,
+            exceeds: Cell::new(exceeds),
+            target: Cell::new(None),
+        }
     }
 
-    /// Whether it has much more than so many states that are needed.
+    /// Returns the target of a step, even if that is beyond the boundary.
+    pub(super) fn target(&mut self, id: u32, step: &Step) -> Option<u32> {
+        if let Some(target) = step.target.get() {
+            return target;
+        }
+        let (model, state) = (self.model, self.state(id));
+        let next = match step.is_listed.then(|| model.target(state, &step.action)) {
+            None | Some(Some(State::Beyond)) => model.line_successor(state, &step.action),
+            Some(next) => next.map(|next| (next, true)),
+        };
+        let target = next.map(|(next, is_within)| {
+            step.exceeds
+                .update(|bound| bound.or((!is_within).then_some(BOUNDARY)));
+            self.add(next)
+        });
+        step.target.set(Some(target));
+        target
+    }
+
+    /// Returns the label and the target of a listed step that was taken before.
+    pub(super) fn retake(&mut self, id: u32, number: u32) -> (u32, u32) {
+        let step = &self.listed(id)[number as usize];
+        (step.label, self.target(id, step).expect(DETERMINISTIC))
+    }
+
+    /// Returns whether it holds much more than this many needed states.
     pub(super) fn is_crowded(&self, needed: usize) -> bool {
         self.nodes.len() > 4 * needed + if self.steps > STEPS { 0 } else { STATES }
+            || self.constructed > 16 * needed + STATES
     }
 
     /// Forgets all but these states, whose ids become their positions. They are sorted and distinct.

@@ -4,10 +4,11 @@ use std::fmt::{self, Display};
 
 use serde::Serialize;
 
-use super::search::Search;
+use super::partition::Partition;
+use super::search::{Goal, Search};
 use super::{Log, LogError, Place, Refusal, Specification};
 use crate::readable::visible;
-use crate::search::limits::Stop;
+use crate::search::limits::{Clock, Stop};
 
 /// More ways are not counted, so that every reader of JSON has the same number.
 const MAX_WAYS: u64 = 1_000_000_000;
@@ -21,7 +22,7 @@ pub enum Conformance {
     Refused,
     /// A file ends within a line. All before is explained, or might be by what is missing.
     Incomplete,
-    /// A limit ended the search.
+    /// A limit ended the search, or a bound of the model ruled out an explanation.
     Inconclusive,
 }
 
@@ -43,7 +44,15 @@ pub struct Validated {
     pub width: usize,
     /// The lines within which files end.
     pub torn: Vec<Place>,
+    /// Whether `ways`, `hidden` and `width` cover all explanations. Otherwise they cover those that the search visited.
+    pub exhaustive: bool,
     pub refusal: Option<Refusal>,
+    /// The bound of the model that may be the reason for `refusal`, which makes the verdict inconclusive.
+    pub bound: Option<String>,
+    /// The key whose lines do not conform, if the mapping partitions the log.
+    pub key: Option<String>,
+    /// Empty files, dropped records, and rules that applied to no line.
+    pub warnings: Vec<String>,
     /// The limit that ended the search, if one did.
     #[serde(skip)]
     pub stop: Option<Stop>,
@@ -56,28 +65,34 @@ impl Specification {
     ///
     /// If a line cannot be read or mapped, or none says anything.
     pub fn validate(&self, log: &Log) -> Result<Validated, LogError> {
-        let search = Search::run(self, log, false)?;
-        let (end, refused) = search.end();
-        let torn = search.order.torn(&search.furthest);
         let mut validated = Validated {
             files: log.names(),
-            verdict: match (search.stop, &torn[..], refused) {
-                (Some(_), ..) => Conformance::Inconclusive,
-                (_, [_, ..], _) => Conformance::Incomplete,
-                (.., Some(_)) => Conformance::Refused,
-                _ => Conformance::Conforms,
-            },
-            lines: search.order.constraints(end),
-            ignored: search.order.ignored,
-            ways: search.layer[end]
-                .values()
-                .fold(0, |all, ways| ways.count.saturating_add(all).min(MAX_WAYS)),
-            hidden: search.simplest().map_or(0, |ways| ways.hidden),
-            width: search.stepper.width,
-            torn,
+            verdict: Conformance::Conforms,
+            lines: 0,
+            ignored: 0,
+            ways: 1,
+            hidden: 0,
+            width: 0,
+            torn: Vec::new(),
+            exhaustive: true,
             refusal: None,
-            stop: search.stop,
+            bound: None,
+            key: None,
+            warnings: Vec::new(),
+            stop: None,
         };
+        let (summary, stop) = self.for_each_partition(log, |partition, clock| {
+            self.validate_partition(partition, clock, &mut validated)?;
+            // An undecided key must not hide the refusal of a later one.
+            Ok(validated.verdict != Conformance::Refused
+                && matches!(validated.stop, None | Some(Stop::States)))
+        })?;
+        if stop.is_some() {
+            (validated.verdict, validated.stop) = (Conformance::Inconclusive, stop);
+        }
+        validated.ignored = summary.ignored.unwrap_or(validated.ignored);
+        let is_whole = summary.ignored.is_some() || validated.verdict == Conformance::Conforms;
+        validated.warnings = summary.reading.warnings(is_whole);
         if validated.verdict == Conformance::Conforms && validated.lines == 0 {
             let why = if validated.ignored == 0 {
                 "the log is empty"
@@ -86,13 +101,95 @@ impl Specification {
             };
             return Err(LogError::new(
                 validated.files.join(", "),
-                format!("{why}, so there is nothing to judge"),
+                [
+                    vec![format!("{why}, so there is nothing to validate")],
+                    validated.warnings,
+                ]
+                .concat()
+                .join("; "),
             ));
         }
-        if search.stop.is_none() {
-            validated.refusal = Refusal::of(search, self, log)?;
-        }
         Ok(validated)
+    }
+
+    /// Adds the result of one partition to those of the earlier ones.
+    fn validate_partition(
+        &self,
+        partition: &Partition<'_>,
+        clock: &Clock<'_>,
+        all: &mut Validated,
+    ) -> Result<(), LogError> {
+        let mut search = Search::run(self, partition, clock, Goal::Verdict)?;
+        let (end, refused) = search.end();
+        let ways = (search.layer[end].values()).fold(0, |sum, ways| ways.count.saturating_add(sum));
+        all.lines += search.order.constraints(end);
+        all.ignored += search.order.ignored;
+        all.ways = all.ways.saturating_mul(ways).min(MAX_WAYS);
+        all.hidden += search.simplest().map_or(0, |ways| ways.hidden);
+        all.width = all.width.max(search.stepper.width);
+        all.exhaustive &= search.is_exhaustive;
+        all.torn = search.order.torn(&search.furthest);
+        let (mut stop, mut bound) = (search.stop, None);
+        if stop.is_none() {
+            stop = std::mem::take(&mut search.stepper.paths).verify(self)?;
+        }
+        if stop.is_none() && refused.is_some() {
+            (stop, bound) = self.exhausted_bound(&search, partition)?;
+        }
+        let verdict = match (stop.is_some() || bound.is_some(), &all.torn[..], refused) {
+            (true, ..) => Conformance::Inconclusive,
+            (_, [_, ..], _) => Conformance::Incomplete,
+            (.., Some(_)) => Conformance::Refused,
+            _ => return Ok(()),
+        };
+        if verdict == Conformance::Refused
+            || all.key.is_none()
+            || stop.is_some_and(|stop| stop != Stop::States)
+        {
+            (all.verdict, all.stop, all.bound) = (verdict, stop, bound.map(str::to_owned));
+            all.refusal = match search.stop {
+                None => Refusal::of(search, self, partition)?,
+                Some(_) => None,
+            };
+            let is_at_fault = all.refusal.is_some() || stop.is_some();
+            all.key = partition.key.filter(|_| is_at_fault).map(str::to_owned);
+        }
+        Ok(())
+    }
+
+    /// Searches again with the model's bounds lifted. If that passes more lines, the refusal proves nothing.
+    fn exhausted_bound(
+        &self,
+        refused: &Search<'_>,
+        partition: &Partition<'_>,
+    ) -> Result<(Option<Stop>, Option<&'static str>), LogError> {
+        let declared = self.model.model.declared();
+        if declared.is_none() && !refused.stepper.is_cut {
+            return Ok((None, None));
+        }
+        let clock = Clock::start(&self.limits);
+        let lifted = Search::run(self, partition, &clock, Goal::Beyond(refused.depth))?;
+        if lifted.is_beyond() {
+            let mut ways = lifted.layer.values().flat_map(|states| states.values());
+            return Ok((None, ways.find_map(|ways| ways.exceeded)));
+        }
+        let fixed = refused.layer.iter().find_map(|(cut, states)| {
+            let mut lines = refused
+                .order
+                .enabled(cut)
+                .filter_map(|(_, line)| line.constraint());
+            lines.find_map(|line| {
+                let mut states = states
+                    .keys()
+                    .filter_map(|state| refused.stepper.space.state(*state).value());
+                states.find_map(|state| {
+                    line.kinds
+                        .iter()
+                        .find_map(|kind| declared?.exhausted_bound(state, kind))
+                })
+            })
+        });
+        Ok((lifted.stop, fixed))
     }
 }
 
@@ -118,21 +215,21 @@ impl Display for Validated {
             Conformance::Incomplete => "incomplete,",
             Conformance::Inconclusive => "inconclusive after",
         };
-        let ways = if self.ways < MAX_WAYS {
-            counted(self.ways, "way")
-        } else {
-            "a billion ways or more".to_owned()
+        let (ways, at_least) = match (self.ways, self.exhaustive) {
+            (MAX_WAYS, true) => (" in a billion ways or more".to_owned(), "at least "),
+            (ways, true) => (format!(" in {}", counted(ways, "way")), "at least "),
+            (_, false) => (String::new(), ""),
         };
         write!(
             f,
-            "{}: {verdict} {} explained in {ways}",
+            "{}: {verdict} {} explained{ways}",
             visible(&self.files.join(", ")),
             counted(self.lines as u64, "line")
         )?;
         if self.hidden > 0 {
             write!(
                 f,
-                ", with at least {}",
+                ", with {at_least}{}",
                 counted(self.hidden as u64, "hidden step")
             )?;
         }
@@ -140,6 +237,18 @@ impl Display for Validated {
             write!(f, "; {} ignored", self.ignored)?;
         }
         writeln!(f)?;
+        for warning in &self.warnings {
+            writeln!(f, "  warning: {warning}")?;
+        }
+        if let Some(key) = &self.key {
+            writeln!(f, "  for the key {}:", visible(key))?;
+        }
+        if let Some(bound) = &self.bound {
+            writeln!(
+                f,
+                "  the model's bound `{bound}` is exhausted; raise it to decide this:"
+            )?;
+        }
         for place in &self.torn {
             writeln!(
                 f,
@@ -151,16 +260,22 @@ impl Display for Validated {
                 }
             )?;
         }
-        match (self.stop, &self.refusal) {
-            (Some(Stop::States), _) => writeln!(
+        self.refusal.iter().try_for_each(|refusal| refusal.fmt(f))?;
+        if self.refusal.is_some() && self.stop.is_some() {
+            writeln!(
                 f,
-                "  the system can be in {} states or more, which is over the limit: let lines say more, join the logs of nodes, or hide fewer steps",
-                self.width
+                "  a limit ended the search for an explanation beyond the model's bounds:"
+            )?;
+        }
+        match self.stop {
+            Some(Stop::States) => writeln!(
+                f,
+                "  the system can be in more states at once than the maximum: let lines say more, join the logs of nodes, or hide fewer steps"
             ),
-            (Some(Stop::Time), _) => writeln!(f, "  the time is up"),
-            (Some(Stop::Memory), _) => writeln!(f, "  the limit of memory is reached"),
-            (Some(Stop::Interrupt), _) => writeln!(f, "  interrupted"),
-            (None, refusal) => refusal.iter().try_for_each(|refusal| refusal.fmt(f)),
+            Some(Stop::Time) => writeln!(f, "  the time is up"),
+            Some(Stop::Memory) => writeln!(f, "  the limit of memory is reached"),
+            Some(Stop::Interrupt) => writeln!(f, "  interrupted"),
+            None => Ok(()),
         }
     }
 }

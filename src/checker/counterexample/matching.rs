@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::format::Counterexample;
 use super::path::Path;
+use super::rerun::EXPLAINED;
 use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
 
@@ -141,6 +142,16 @@ impl Matcher<'_> {
                 (false, false) => continue,
             };
             candidates.push((evidence, (action, next)));
+        }
+        // The prefix of a log may have steps that its lines constructed.
+        if let RecordedAction::Value(saved) = saved
+            && self.recorded.property == EXPLAINED
+            && candidates
+                .iter()
+                .all(|(evidence, _)| *evidence == Evidence::Text)
+        {
+            let step = model.reconstruct(state, &**saved);
+            candidates.extend(step.map(|step| (Evidence::TextAndIdentity, step)));
         }
         candidates.sort_by_key(|(evidence, (action, _))| (*evidence, !saved.matches(action)));
         candidates.into_iter().map(|(_, step)| step).collect()

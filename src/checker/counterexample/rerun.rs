@@ -7,6 +7,7 @@ use super::explanation::Explanation;
 use super::format::{Counterexample, SCHEMA};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
+use crate::model::logged::CONSTRUCTED;
 use crate::model::{Action, Description, RecordedAction, State};
 use crate::readable;
 
@@ -232,6 +233,11 @@ pub(crate) fn reproduce(
         let property = readable::visible(&recorded.property);
         return Reproduction::unusable(format!("the model claims no property `{property}`"));
     }
+    if property.is_none() && recorded.steps.iter().any(|step| step.action == CONSTRUCTED) {
+        return Reproduction::unusable(
+            "its steps were constructed from log lines; validate the log again instead",
+        );
+    }
     let (model, actions) = &match decode(model, &recorded.actions(), recorded.is_failure()) {
         Ok(decoded) => decoded,
         Err((step, why)) => {
@@ -264,7 +270,7 @@ pub(crate) fn reproduce(
     };
     let step = path.actions.len();
     match (
-        failure(model, &path, is_whole(&path)),
+        failure(model, &path, is_whole(&path), property.is_some()),
         recorded.steps.get(step),
     ) {
         (Some(why), _) => Reproduction::unusable(format!("the model fails: {why}")),
@@ -279,15 +285,23 @@ pub(crate) fn reproduce(
     }
 }
 
-/// Returns a failure of the model's code on the path or where it is stuck, which must not pass for a repair.
-fn failure(model: &Description<'_>, path: &Path, is_whole: bool) -> Option<String> {
+/// Returns a failure of the model's code on the path or where it is stuck, which must not pass for a repair. Properties
+/// are not evaluated on the prefix of a log, which may have left the workload that they assume.
+fn failure(
+    model: &Description<'_>,
+    path: &Path,
+    is_whole: bool,
+    evaluates: bool,
+) -> Option<String> {
     let mut next = model.listed(path.last());
     next.retain(|action| !is_whole || matches!(action, Action::Fail(_)));
     let next = next
         .iter()
         .filter_map(|action| model.successor(path.last(), action));
-    let mut states = path.states.iter().cloned().chain(next);
-    states.find_map(|state| model.failure(&state))
+    let states = path.states.iter().cloned().chain(next);
+    states
+        .filter(|state| evaluates || state.value().is_none())
+        .find_map(|state| model.failure(&state))
 }
 
 /// Compares the states of a violating path with the recorded ones.

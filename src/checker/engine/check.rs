@@ -11,7 +11,7 @@ use super::checked::Checked;
 use super::findings::{Findings, Job};
 use super::run::Search;
 #[cfg(feature = "logs")]
-use crate::conformance::{Log, LogError, Specification, Validated};
+use crate::conformance::{Log, LogError, LogLine, Specification, Validated};
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Rerun;
 use crate::model::{
@@ -600,6 +600,36 @@ impl<M: Searchable> Check<M> {
         search.max_depth = self.max_depth;
         search.wants_examples = true;
         Ok(Checked::new(&model, job, run(&search, &model)?))
+    }
+
+    /// Constructs the actions of log lines, for values that [`Model::actions`] cannot enumerate.
+    ///
+    /// `construct` returns the actions that may explain a line in a state, or `None` to try those that the model lists.
+    /// They must still match the line's `kind`, `args` and `after`. They go straight to [`Model::next_state`], so one of
+    /// the two must reject actions that are not enabled.
+    #[cfg(feature = "logs")]
+    #[must_use]
+    pub fn line_actions(
+        mut self,
+        construct: impl Fn(&M, &M::State, &LogLine<'_>) -> Option<Vec<M::Action>>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        self.definition.line_actions = Some(Arc::new(construct));
+        self
+    }
+
+    /// Adds a predicate that the step of each log line must satisfy. It takes the line, and the states before and after
+    /// the step. For a line without a step, both are the current state.
+    #[cfg(feature = "logs")]
+    #[must_use]
+    pub fn line_constraint(
+        mut self,
+        holds: impl Fn(&M, &LogLine<'_>, &M::State, &M::State) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.definition.line_constraints.push(Arc::new(holds));
+        self
     }
 
     /// Checks whether a log of a real system is a behaviour of the model. Properties are not checked.

@@ -9,6 +9,7 @@ use serde_json::Value;
 use stateright::Model;
 
 use super::declared::SERIALIZABLE;
+use super::logged::{Candidates, Request};
 use super::mark::mark_of;
 use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
 use crate::readable;
@@ -86,6 +87,33 @@ pub trait Checkable:
     fn logged_action(&self, action: &Self::Action) -> (String, Value) {
         let json = serde_json::to_value(action).expect(SERIALIZABLE);
         (self.kind_of(action).to_owned(), arguments(json))
+    }
+
+    /// Returns the names of the maps in [`Checkable::logged_state`] whose missing keys have the value 0.
+    fn logged_counters(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Returns the actions to try for a log line, or `None` if the listed ones apply.
+    #[doc(hidden)]
+    fn logged_actions(
+        &self,
+        _state: &Self::State,
+        _request: &Request<'_>,
+    ) -> Option<Candidates<Self::Action>> {
+        None
+    }
+
+    /// As [`Model::next_state`], and also for the actions of [`Checkable::logged_actions`].
+    #[doc(hidden)]
+    fn logged_step(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
+        self.next_state(state, action)
+    }
+
+    /// Returns a bound that rules out actions of this kind here, and that [`Checkable::logged_actions`] cannot lift.
+    #[doc(hidden)]
+    fn exhausted_bound(&self, _state: &Self::State, _kind: &str) -> Option<&'static str> {
+        None
     }
 
     /// Whether [`Checkable::logged_action`] may give this kind.

@@ -7,7 +7,8 @@ use serde_json::Value;
 use stateright::Model;
 
 use super::erased::AnyValue;
-use super::{Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
+use super::logged::{self, Candidates, Request};
+use super::{Action, Bound, Bounds, Checkable, Claim, Condition, Lane, Mark};
 use crate::digest::digest;
 use crate::search::fairness::Instance;
 use crate::search::identifier::Identifier;
@@ -38,6 +39,8 @@ type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
 #[doc(hidden)]
 pub struct Tabling<'a>(pub(crate) Box<dyn Learner + 'a>, pub(crate) Machine);
 
+type Step<M, S = <M as Model>::State> = fn(&M, &S, <M as Model>::Action) -> Option<S>;
+
 /// The methods of [`Checkable`] that the search loop calls, or that mention the model's type.
 pub(super) struct Hooks<M: Model> {
     pub(super) claims: fn(&M) -> Vec<Claim<M>>,
@@ -45,6 +48,7 @@ pub(super) struct Hooks<M: Model> {
     pub(super) kind_of: fn(&M, &M::Action) -> &'static str,
     pub(super) instance_of: fn(&M, &M::Action, &Identifier) -> u64,
     pub(super) unreduced_actions: fn(&M, &M::State, &mut Vec<M::Action>),
+    pub(super) logged_step: Step<M>,
     pub(super) may_terminate: fn(&M, &M::State) -> bool,
     pub(super) representative: fn(&M, &M::State) -> Option<M::State>,
     pub(super) use_symmetry: fn(&mut M) -> Result<(), String>,
@@ -62,6 +66,7 @@ impl<M: Checkable> Hooks<M> {
             kind_of: M::kind_of,
             instance_of: M::exact_instance_of,
             unreduced_actions: M::unreduced_actions,
+            logged_step: M::logged_step,
             may_terminate: M::may_terminate,
             representative: M::representative,
             use_symmetry: M::use_symmetry,
@@ -89,6 +94,13 @@ pub(crate) trait Declared {
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
     fn logged_state(&self, state: &dyn AnyValue) -> Value;
     fn logged_action(&self, action: &dyn AnyValue) -> (String, Value);
+    fn logged_actions(
+        &self,
+        state: &dyn AnyValue,
+        request: &Request<'_>,
+    ) -> Option<Candidates<Action>>;
+    fn exhausted_bound(&self, state: &dyn AnyValue, kind: &str) -> Option<&'static str>;
+    fn logged_counters(&self) -> &'static [&'static str];
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
     fn conclusion(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<String>;
     fn renumbered(&self, action: &dyn AnyValue, removed: &[&dyn AnyValue]) -> Rc<dyn AnyValue>;
@@ -154,6 +166,25 @@ impl<M: Checkable> Declared for M {
 
     fn logged_action(&self, action: &dyn AnyValue) -> (String, Value) {
         Checkable::logged_action(self, action.get())
+    }
+
+    fn logged_actions(
+        &self,
+        state: &dyn AnyValue,
+        request: &Request<'_>,
+    ) -> Option<Candidates<Action>> {
+        Some(logged::erase(
+            Checkable::logged_actions(self, state.get(), request)?,
+            0,
+        ))
+    }
+
+    fn exhausted_bound(&self, state: &dyn AnyValue, kind: &str) -> Option<&'static str> {
+        Checkable::exhausted_bound(self, state.get(), kind)
+    }
+
+    fn logged_counters(&self) -> &'static [&'static str] {
+        Checkable::logged_counters(self)
     }
 
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram {

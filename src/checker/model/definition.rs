@@ -6,6 +6,7 @@ use stateright::Model;
 
 use super::bound::set_by_name;
 use super::declared::{Diagram, Hooks, Tabling, Wanted};
+use super::logged::{LineActions, LineConstraint};
 use super::probe::probe;
 use super::schema::Schema;
 use super::{Bound, Checkable, Goal, Predicate, Property, PropertyInfo, Stated};
@@ -126,6 +127,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) memoizer: Option<Memoizer<M>>,
     /// Replaces [`Checkable::lanes`] and [`Checkable::marks`].
     pub(crate) diagram: Option<Illustrator<M>>,
+    pub(crate) line_actions: Option<LineActions<M>>,
+    pub(crate) line_constraints: Vec<LineConstraint<M>>,
 }
 
 impl<M: Model + 'static> Definition<M> {
@@ -162,6 +165,8 @@ impl<M: Model + 'static> Definition<M> {
             boundary: None,
             memoizer: None,
             diagram: None,
+            line_actions: None,
+            line_constraints: Vec::new(),
         }
     }
 

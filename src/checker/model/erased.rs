@@ -9,6 +9,7 @@ use std::sync::Arc;
 use stateright::Model;
 
 use super::declared::{Declared, Diagram};
+use super::logged::{Candidates, LogLine};
 use super::schema::Schema;
 use super::{Description, Settings};
 use crate::search::disk::Reloading;
@@ -68,6 +69,13 @@ pub(crate) trait DynModel: Send + Sync {
     fn fingerprint(&self, of: &Description<'_>, state: &dyn AnyValue) -> Fingerprint;
     fn format_action(&self, action: &dyn AnyValue) -> String;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
+
+    /// Returns the actions that the user constructs from a log line.
+    fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>>;
+    fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)>;
+    fn line_holds(&self, line: &LogLine<'_>, before: &dyn AnyValue, after: &dyn AnyValue) -> bool;
+    /// Returns whether the user's code looks at log lines.
+    fn reads_lines(&self) -> bool;
 
     /// Returns the sequence diagram of a path, if the model has its own.
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram>;

@@ -12,6 +12,7 @@ mod definition;
 mod description;
 mod erased;
 mod kinds;
+pub(crate) mod logged;
 mod mark;
 mod presentation;
 pub(crate) mod probe;

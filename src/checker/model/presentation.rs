@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::declared::{Declared, Diagram, SERIALIZABLE};
 use super::erased::AnyValue;
+use super::logged::CONSTRUCTED;
 use super::mark::mark_of;
 use super::{Action, Description, State};
 use crate::digest::digest;
@@ -48,6 +49,7 @@ impl Description<'_> {
     /// Returns the action's JSON form, or its position if it has none or `by_position` is set.
     pub(crate) fn encode(&self, action: &Action, by_position: bool) -> Value {
         match (action, self.model.declared().filter(|_| !by_position)) {
+            (Action::Listed(_, CONSTRUCTED), _) => CONSTRUCTED.into(),
             (Action::Listed(value, position), Some(model)) => match model.encode(&**value) {
                 json if self.schema().is_strict => json.expect(SERIALIZABLE),
                 Ok(json) if model.decode(&json).is_ok_and(|back| value.equals(&*back)) => json,

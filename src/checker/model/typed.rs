@@ -11,6 +11,7 @@ use super::declared::{Declared, Diagram, cloned};
 use super::definition::TransitionFn;
 use super::erased::AnyValue;
 use super::kinds::variant_index;
+use super::logged::{self, CONSTRUCTED, Candidates, LogLine};
 use super::schema::Schema;
 use super::{
     Action, Checkable, Condition, Definition, Description, DynModel, Mode, NO_DEADLOCK,
@@ -301,6 +302,33 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
             Some(label) => Some(in_model("`label`", || label(self.model.get(), state.get()))),
             None => self.declared()?.label(state),
         }
+    }
+
+    fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>> {
+        let actions = self.definition.line_actions.as_ref()?(self.model.get(), state.get(), line)?;
+        let actions = actions.into_iter().map(|action| (action, None));
+        Some(logged::erase(actions.collect(), CONSTRUCTED))
+    }
+
+    fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)> {
+        let step = self
+            .definition
+            .hooks
+            .as_ref()
+            .map(|hooks| hooks.logged_step);
+        let action = action.get::<M::Action>().clone();
+        let next = step.unwrap_or(M::next_state)(self.model.get(), state.get(), action)?;
+        let is_within = self.is_within(&next);
+        Some((State::new(next), is_within))
+    }
+
+    fn line_holds(&self, line: &LogLine<'_>, before: &dyn AnyValue, after: &dyn AnyValue) -> bool {
+        let mut constraints = self.definition.line_constraints.iter();
+        constraints.all(|holds| holds(self.model.get(), line, before.get(), after.get()))
+    }
+
+    fn reads_lines(&self) -> bool {
+        self.definition.line_actions.is_some() || !self.definition.line_constraints.is_empty()
     }
 
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram> {

@@ -65,16 +65,34 @@ pub(super) fn data(text: &str) -> Value {
             parts.iter().map(|part| data(part.value)).collect()
         }
         (head, parts) => {
-            let fields = parts.iter().enumerate().map(|(at, part)| {
-                let name = part
-                    .key
-                    .map(|key| unquoted(key).unwrap_or_else(|| flat(key)));
-                (name.unwrap_or_else(|| at.to_string()), data(part.value))
-            });
+            let fields = parts.iter().enumerate();
+            let fields = fields.map(|(at, part)| (part.name(at), data(part.value)));
             let name = (!head.is_empty()).then(|| (NAME.to_owned(), Value::from(head)));
             name.into_iter().chain(fields).collect()
         }
     }
+}
+
+/// Returns the path of each value with parts, as [`data`] names it, and whether that value is a set or a map.
+#[cfg(feature = "logs")]
+pub(crate) fn groups(text: &str) -> Vec<(Vec<String>, bool)> {
+    let (mut groups, mut pending) = (Vec::new(), vec![(Vec::new(), text.trim())]);
+    while let Some((path, text)) = pending.pop() {
+        let Some(group) = Group::read(text) else {
+            continue;
+        };
+        if let ("Some", [part]) = (group.head, &group.parts[..]) {
+            pending.push((path, part.value));
+            continue;
+        }
+        for (at, part) in group.parts.iter().enumerate() {
+            if part.value.ends_with([')', ']', '}']) {
+                pending.push(([&path[..], &[part.name(at)]].concat(), part.value));
+            }
+        }
+        groups.push((path, group.open == b'{' && group.head.is_empty()));
+    }
+    groups
 }
 
 /// What a string or a character in quotes stands for.
@@ -195,6 +213,14 @@ impl<'a> Group<'a> {
 }
 
 impl<'a> Part<'a> {
+    /// Returns its key, or else its position.
+    fn name(&self, position: usize) -> String {
+        let key = self
+            .key
+            .map(|key| unquoted(key).unwrap_or_else(|| flat(key)));
+        key.unwrap_or_else(|| position.to_string())
+    }
+
     fn new(text: &'a str, from: usize, colon: Option<usize>, to: usize) -> Self {
         Part {
             key: colon.map(|colon| text[from..colon].trim()),

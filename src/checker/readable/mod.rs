@@ -13,6 +13,8 @@ use std::fmt::Debug;
 use serde_json::Value;
 
 pub use changes::{changes, compact, lines, short};
+#[cfg(feature = "logs")]
+pub(crate) use debug::groups;
 pub use patch::{apply, patch};
 
 /// The name that a struct or variant with fields has, among its fields.

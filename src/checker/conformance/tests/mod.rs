@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
+mod orders;
+mod verdicts;
+
 use std::collections::BTreeSet;
 
 use proptest::collection::vec;
@@ -70,6 +73,12 @@ fn judged(log: Log) -> Validated {
     dial().validate(&log).unwrap()
 }
 
+/// Skips the breadth-first search.
+fn depth_first(mut log: Log) -> Log {
+    log.max_visits = Some(0);
+    log
+}
+
 /// Counts behaviours one by one.
 fn ways(nodes: &[&[Value]], sent: &[&Value], at: u32, hidden: u16, most: u16) -> u64 {
     if nodes.iter().all(|lines| lines.is_empty()) {
@@ -118,7 +127,9 @@ proptest! {
 
     #[test]
     fn verdicts_and_ways_are_those_of_the_oracle(nodes in vec(lines(), 1..4), most in 0..3_u16) {
-        let found = judged(log(json!(nodes)).hidden(["Tick"], most));
+        let log = log(json!(nodes)).hidden(["Tick"], most);
+        let (first, found) = (judged(depth_first(log.clone())), judged(log));
+        prop_assert_eq!((first.verdict, first.lines), (found.verdict, found.lines));
         match ways(&Vec::from_iter(nodes.iter().map(Vec::as_slice)), &[], 0, most, most) {
             0 => prop_assert_eq!(found.verdict, Conformance::Refused),
             ways => prop_assert_eq!((found.verdict, found.ways), (Conformance::Conforms, ways)),
@@ -166,12 +177,9 @@ fn clocks_rule_out_the_order_that_would_explain_it() {
     assert_eq!(verdict(json!([0, 1])), Conformance::Conforms);
     assert_eq!(verdict(json!("[1, 1]")), Conformance::Refused);
     let backwards = judged(log(
-        json!([[{ "kind": "Tick", "clock": { "a": 2 } }, { "kind": "Tick", "clock": { "a": 1 } }]]),
+        json!([[{ "kind": "Tick", "after": 2, "clock": { "a": 2 } }, { "kind": "Tick", "clock": { "a": 1 } }]]),
     ));
-    assert_eq!(
-        backwards.refusal.unwrap().why,
-        "its clock puts it after a, line 2"
-    );
+    backwards.assert_conforms();
 }
 
 #[test]

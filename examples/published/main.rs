@@ -1,0 +1,38 @@
+//! Models for traces that other projects publish, and the command that validates such traces unconverted.
+
+mod ewd998;
+mod river;
+#[cfg(test)]
+mod tests;
+mod two_phase;
+
+use concord::stateright::Model;
+
+/// Allows every step, so that a log conforms exactly if it can be read and its lines can be ordered.
+struct Anything;
+
+impl Model for Anything {
+    type State = ();
+    type Action = &'static str;
+
+    fn init_states(&self) -> Vec<()> {
+        vec![()]
+    }
+
+    fn actions(&self, (): &(), actions: &mut Vec<&'static str>) {
+        actions.push("step");
+    }
+
+    fn next_state(&self, (): &(), _: &'static str) -> Option<()> {
+        Some(())
+    }
+}
+
+fn main() -> std::process::ExitCode {
+    concord::command([
+        concord::model("anything", Anything),
+        concord::model("ewd998", ewd998::Ring),
+        concord::model("river", river::River),
+        concord::model("two_phase", two_phase::check()),
+    ])
+}

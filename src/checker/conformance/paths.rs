@@ -1,0 +1,229 @@
+//! Finds paths in patterns that the model does not have. A misspelled field would otherwise match as absent.
+
+use std::collections::VecDeque;
+use std::hash::BuildHasher as _;
+
+use foldhash::fast::FixedState;
+use foldhash::{HashSet, HashSetExt as _};
+use indexmap::IndexMap;
+use rand::SeedableRng as _;
+use rand::seq::IndexedRandom as _;
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+
+use super::model::Labels;
+use super::pattern::{Path, View, child, elements};
+use super::{LogError, Place, Specification};
+use crate::model::{Description, State};
+use crate::search::limits::{Clock, Stop};
+
+/// The maximum number of paths that are remembered, in each of the two tables.
+const MAX_PATHS: usize = 1 << 14;
+
+/// The default number of states that are searched for a path.
+const MAX_STATES: usize = 20_000;
+const WALKS: usize = 100;
+const WALK_DEPTH: usize = 50;
+
+/// The value that a pattern describes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Root {
+    State,
+    Args,
+}
+
+#[derive(Default)]
+pub(super) struct Paths {
+    /// Hashes of the paths that some compared value had.
+    known: HashSet<u64>,
+    /// The other paths, by hash.
+    missing: IndexMap<u64, Missing, FixedState>,
+}
+
+struct Missing {
+    root: Root,
+    names: Vec<String>,
+    misses: usize,
+    /// The first line with this path.
+    place: Option<Place>,
+}
+
+impl Paths {
+    /// Records which paths of a pattern a view has. Returns whether all are known by now.
+    pub(super) fn record(
+        &mut self,
+        root: Root,
+        pattern: &Value,
+        view: &View,
+        place: Option<&Place>,
+    ) -> bool {
+        let mut are_known = true;
+        for_each_leaf(pattern, &Path::ROOT, root as u64, &mut |path, hash| {
+            if self.known.contains(&hash) {
+                return;
+            }
+            if self.missing.len() == MAX_PATHS && !self.missing.contains_key(&hash) {
+                return;
+            }
+            let missing = self.missing.entry(hash).or_insert_with(|| {
+                let mut names = Vec::from_iter(path.names().map(str::to_owned));
+                names.reverse();
+                Missing {
+                    root,
+                    names,
+                    misses: 0,
+                    place: place.cloned(),
+                }
+            });
+            missing.misses += 1;
+            // Asking for maps parses the `Debug` text, which is too slow for every comparison.
+            if has(
+                view,
+                &view.value,
+                &missing.names,
+                &Path::ROOT,
+                missing.misses.is_power_of_two(),
+            ) {
+                self.missing.swap_remove(&hash);
+                if self.known.len() == MAX_PATHS {
+                    self.known.clear();
+                }
+                self.known.insert(hash);
+            } else {
+                are_known = false;
+            }
+        });
+        are_known
+    }
+
+    /// Looks for the missing paths in the model's own states: random walks reach deep ones, and a breadth-first search
+    /// all that are near. Returns the limit that ended the search, if one did.
+    pub(super) fn verify(
+        mut self,
+        specification: &Specification,
+    ) -> Result<Option<Stop>, LogError> {
+        if self.missing.is_empty() {
+            return Ok(None);
+        }
+        let (model, limits) = (&specification.model, &specification.limits);
+        let (clock, mut random) = (Clock::start(limits), ChaCha8Rng::seed_from_u64(1));
+        let (initial, mut visited) = (model.initial(), HashSet::new());
+        let mut queue = VecDeque::from(initial.clone());
+        let (mut walks, mut walk) = (0, Vec::new());
+        let max_states = limits.max_states.unwrap_or(0).max(MAX_STATES);
+        while !self.missing.is_empty() && visited.len() < max_states {
+            if let Some(stop) = clock.stop_growing() {
+                return Ok(Some(stop));
+            }
+            if walks < WALKS * WALK_DEPTH {
+                let choices = if walks % WALK_DEPTH == 0 {
+                    &initial
+                } else {
+                    &walk
+                };
+                walk = choices
+                    .choose(&mut random)
+                    .map_or_else(Vec::new, |state| self.visit(model, state));
+                walks += 1;
+            } else if let Some(state) = queue.pop_front() {
+                let next = self.visit(model, &state).into_iter();
+                queue.extend(next.filter(|next| visited.insert(next.clone())));
+            } else {
+                break;
+            }
+        }
+        let Some(Missing {
+            root, names, place, ..
+        }) = self.missing.into_values().next()
+        else {
+            return Ok(None);
+        };
+        let (subject, path) = (
+            if root == Root::State {
+                "state"
+            } else {
+                "action"
+            },
+            names.join("."),
+        );
+        let extent = match queue.is_empty() {
+            true => String::new(),
+            false => format!(" (searched {max_states} states; `--max-states` searches more)"),
+        };
+        Err(LogError::new(
+            place.map_or_else(|| specification.name(), |place| place.to_string()),
+            format!("no {subject} of the model has the path `{path}`{extent}"),
+        ))
+    }
+
+    /// Drops the paths that a state or its actions have, and returns its successors.
+    fn visit(&mut self, model: &Description<'_>, state: &State) -> Vec<State> {
+        let wants = |paths: &Self, root| paths.missing.values().any(|missing| missing.root == root);
+        if wants(self, Root::State) {
+            self.drop_paths_of(Root::State, &model.view(state));
+        }
+        let (mut labels, mut successors) = (Labels::default(), Vec::new());
+        for (action, next) in model.enabled(state) {
+            if wants(self, Root::Args) {
+                let label = labels.number(model, &action);
+                self.drop_paths_of(Root::Args, &labels.all[label as usize].args);
+            }
+            successors.push(next);
+        }
+        successors
+    }
+
+    fn drop_paths_of(&mut self, root: Root, view: &View) {
+        (self.missing).retain(|_, it| {
+            it.root != root || !has(view, &view.value, &it.names, &Path::ROOT, true)
+        });
+    }
+}
+
+/// Visits the path of each leaf with its hash. Elements of lists are named `has`.
+fn for_each_leaf(
+    pattern: &Value,
+    path: &Path<'_>,
+    hash: u64,
+    visit: &mut dyn FnMut(&Path<'_>, u64),
+) {
+    let mut descend = |name: &str, pattern| {
+        let hash = FixedState::default().hash_one((hash, name));
+        for_each_leaf(pattern, &path.join(name), hash, visit);
+    };
+    match (elements(pattern), pattern) {
+        (Some(elements), _) if elements.iter().any(Value::is_object) => {
+            elements.iter().for_each(|element| descend("has", element));
+        }
+        (None, Value::Object(fields)) if !fields.is_empty() => {
+            fields
+                .iter()
+                .for_each(|(name, pattern)| descend(name, pattern));
+        }
+        _ => visit(path, hash),
+    }
+}
+
+/// Returns whether a value has a path. Any position of a list and any key of a map count as present.
+fn has(view: &View, value: &Value, names: &[String], path: &Path<'_>, knows_maps: bool) -> bool {
+    let Some((name, rest)) = names.split_first() else {
+        return true;
+    };
+    let has_rest = |value| has(view, value, rest, &path.join(name), knows_maps);
+    if child(value, name).is_some_and(has_rest) || name == "len" && rest.is_empty() {
+        return true;
+    }
+    match (elements(value), value) {
+        // An empty map has the form of an empty list.
+        (Some(elements), _)
+            if name == "has" || name.parse::<usize>().is_ok() || elements.is_empty() =>
+        {
+            rest.is_empty() || elements.iter().any(has_rest)
+        }
+        (None, Value::Object(entries)) => {
+            (rest.is_empty() || entries.values().any(has_rest))
+                && (view.is_counters(path) || knows_maps && view.is_unordered(path))
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,367 @@
+//! Turns the records of a log into lines, and collects the warnings about them.
+
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::iter;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use foldhash::fast::FixedState;
+use indexmap::IndexMap;
+use serde_json::{Map, Value, json};
+
+use super::event::{Constraint, Event, VectorClock};
+use super::log::{Log, LogError, Place, Source};
+use super::mapping::{Field, check_names};
+use super::pattern::text;
+use super::records::{self, Item, Record, Span};
+use crate::model::logged::ANY_KIND;
+use crate::readable::{cut, visible};
+
+/// The maximum number of nodes whose lines are streamed.
+const MAX_NODES: usize = 256;
+
+/// The maximum number of distinct warnings about records.
+const MAX_WARNINGS: usize = 100;
+
+/// A line as the search needs it.
+#[derive(Clone)]
+pub(super) struct Line {
+    pub(super) place: Place,
+    constraint: Option<Stored>,
+    /// Whether it describes a state without a step.
+    pub(super) is_observation: bool,
+    /// Message ids.
+    pub(super) sends: Vec<Value>,
+    pub(super) receives: Vec<Value>,
+    /// Other chains, each with the number of its lines that come before this one.
+    pub(super) after: Vec<(u32, u32)>,
+    /// Lines with lower ranks are tried first.
+    pub(super) rank: u64,
+    /// A hash of the set of lines that come after this one, if the log is held in memory.
+    pub(super) successors: Option<u128>,
+}
+
+#[derive(Clone)]
+enum Stored {
+    Parsed(Box<Constraint>),
+    /// JSON text, which takes a tenth of the memory.
+    Packed(Box<str>),
+}
+
+/// A line with all that determines its place in the order.
+pub(super) struct Entry {
+    pub(super) line: Line,
+    /// `None` if its file is its node.
+    pub(super) node: Option<String>,
+    pub(super) key: Option<String>,
+    pub(super) clock: Option<VectorClock>,
+    pub(super) span: Option<Box<Span>>,
+}
+
+pub(super) enum Read<T> {
+    Line(T),
+    Ignored,
+    /// A file ends within this line.
+    Torn(Place),
+}
+
+pub(super) type Reader<'a, T> = Box<dyn Iterator<Item = Result<Read<T>, LogError>> + 'a>;
+
+/// A log that is being read, possibly more than once.
+pub(super) struct Reading<'a> {
+    pub(super) log: &'a Log,
+    /// Whether the model's code needs the fields of each record.
+    keeps_fields: bool,
+    /// For each rule of the mapping, whether it has applied.
+    used: Vec<Cell<bool>>,
+    empty: RefCell<BTreeSet<Arc<str>>>,
+    warnings: RefCell<IndexMap<(Arc<str>, String), Occurrences, FixedState>>,
+}
+
+struct Occurrences {
+    first: Place,
+    /// The number of the last record, so that another pass over the file counts nothing twice.
+    last: u64,
+    count: usize,
+}
+
+impl Line {
+    pub(super) fn constraint(&self) -> Option<Cow<'_, Constraint>> {
+        Some(match self.constraint.as_ref()? {
+            Stored::Parsed(constraint) => Cow::Borrowed(constraint),
+            Stored::Packed(text) => Cow::Owned(Constraint::unpack(text)),
+        })
+    }
+
+    pub(super) fn has_constraint(&self) -> bool {
+        self.constraint.is_some()
+    }
+
+    /// Returns a text that is equal for equal constraints.
+    pub(super) fn packed(&self) -> Cow<'_, str> {
+        match &self.constraint {
+            None => "".into(),
+            Some(Stored::Parsed(constraint)) => constraint.pack().into(),
+            Some(Stored::Packed(text)) => Cow::Borrowed(text),
+        }
+    }
+
+    /// Reduces the memory that it takes while it is kept.
+    pub(super) fn pack(&mut self) {
+        if let Some(Stored::Parsed(constraint)) = &self.constraint
+            && constraint.is_packable()
+        {
+            self.constraint = Some(Stored::Packed(constraint.pack().into()));
+        }
+    }
+
+    /// Returns a copy that only orders other lines.
+    pub(super) fn silenced(&self) -> Self {
+        Line {
+            constraint: None,
+            ..self.clone()
+        }
+    }
+}
+
+impl<T> Read<T> {
+    fn map<U>(self, change: impl FnOnce(T) -> U) -> Read<U> {
+        match self {
+            Read::Line(line) => Read::Line(change(line)),
+            Read::Ignored => Read::Ignored,
+            Read::Torn(place) => Read::Torn(place),
+        }
+    }
+}
+
+impl<'a> Reading<'a> {
+    pub(super) fn new(log: &'a Log, keeps_fields: bool) -> Self {
+        Reading {
+            log,
+            keeps_fields,
+            used: vec![Cell::new(false); log.rules.places.len()],
+            empty: RefCell::default(),
+            warnings: RefCell::default(),
+        }
+    }
+
+    /// Returns whether each node's lines are in the order of its files, so that none has to be held in memory.
+    pub(super) fn is_streamable(&self) -> Result<bool, LogError> {
+        for file in self.files() {
+            for read in file {
+                if let Read::Line(entry) = read? {
+                    if entry.clock.is_some() || entry.span.is_some() || self.log.rules.key.is_some()
+                    {
+                        return Ok(false);
+                    }
+                    break;
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the lines of each node of a streamable log.
+    pub(super) fn streams(&self) -> Result<Vec<Reader<'_, Rc<Line>>>, LogError> {
+        let mut nodes = BTreeSet::new();
+        if self.log.rules.node.is_some() {
+            for read in self.files().flatten() {
+                if let Read::Line(entry) = read? {
+                    nodes.insert(entry.node);
+                    self.check_nodes(nodes.len())?;
+                }
+            }
+        }
+        if nodes.is_empty() {
+            self.check_nodes(self.log.sources.len())?;
+            return Ok(self.files().map(without_clocks).collect());
+        }
+        // Each node reads all files, so that no line waits in memory for a node that is behind.
+        let of_node = |(at, node): (usize, Option<String>)| {
+            without_clocks(Box::new(self.files().flatten().filter(
+                move |read| match read {
+                    Ok(Read::Line(entry)) => entry.node == node,
+                    Ok(Read::Ignored) => at == 0,
+                    _ => true,
+                },
+            )))
+        };
+        Ok(nodes.into_iter().enumerate().map(of_node).collect())
+    }
+
+    fn check_nodes(&self, nodes: usize) -> Result<(), LogError> {
+        match nodes {
+            ..=MAX_NODES => Ok(()),
+            _ => Err(LogError::new(
+                &self.log.sources[0].0,
+                format!("its run has more than the maximum of {MAX_NODES} nodes"),
+            )),
+        }
+    }
+
+    /// Returns the entries of each file.
+    pub(super) fn files(&self) -> impl Iterator<Item = Reader<'_, Entry>> {
+        (self.log.sources.iter()).map(|(name, source)| self.file(name, source))
+    }
+
+    fn file<'s>(&'s self, name: &'s Arc<str>, source: &'s Source) -> Reader<'s, Entry> {
+        let mut items = match source.open() {
+            Ok(input) => records::read(input, &self.log.rules.reader).peekable(),
+            Err(error) => return Box::new(iter::once(Err(LogError::new(name, error)))),
+        };
+        if items.peek().is_none() {
+            self.empty.borrow_mut().insert(Arc::clone(name));
+        }
+        let place = move |number, unit| Place::new(name, number, unit);
+        Box::new(items.filter_map(move |item| match item {
+            Ok(Item::Record(record)) => Some(self.entry(place(record.number, record.unit), record)),
+            Ok(Item::Torn { number, unit }) => Some(Ok(Read::Torn(place(number, unit)))),
+            Ok(Item::Dropped { number, unit, why }) => {
+                self.warn(&place(number, unit), why);
+                None
+            }
+            Err(error) => Some(Err(match error.at {
+                Some((number, unit)) => LogError::new(place(number, unit), error.why),
+                None => LogError::new(name, error.why),
+            })),
+        }))
+    }
+
+    fn entry(&self, place: Place, record: Record) -> Result<Read<Entry>, LogError> {
+        let (rules, span, mut fields) = (&self.log.rules, record.span, Value::from(record.fields));
+        let named = |field: &Option<Field>| {
+            let value = rules.value(field.as_ref()?.as_ref(), &fields);
+            Some(value.map(|value| text(&value).into_owned()))
+        };
+        let (node, key) = (named(&rules.node), named(&rules.key));
+        let original = self.keeps_fields.then(|| fields.clone());
+        let rule = rules
+            .rule_for(&fields)
+            .filter(|_| self.log.translate.is_none());
+        let mut event = match self.event(rule, (record.number, record.unit), &mut fields) {
+            Ok(event) => event,
+            // A mapping may be written for spans alone.
+            Err(_) if span.is_some() && record.unit != "span" && !rules.is_specific(rule) => {
+                self.warn(
+                    &place,
+                    "ignored, because no rule of the mapping applies".to_owned(),
+                );
+                return Ok(Read::Ignored);
+            }
+            Err(why) => return Err(LogError::new(place, why)),
+        };
+        rule.into_iter().for_each(|rule| self.used[rule].set(true));
+        let (is_silent, has_constraint) = (event.is_silent(), event.constraint.is_some());
+        if is_silent && span.is_none() {
+            return Ok(Read::Ignored);
+        }
+        let required = |name: Option<Result<String, String>>, is_needed| match name.transpose() {
+            Err(why) if is_needed => Err(LogError::new(&place, why)),
+            name => Ok(name.unwrap_or_default()),
+        };
+        if let Some(constraint) = &mut event.constraint {
+            constraint.fields = original;
+        }
+        Ok(Read::Line(Entry {
+            node: required(node, !is_silent)?,
+            key: required(key, has_constraint)?.filter(|_| has_constraint),
+            clock: event.clock,
+            span,
+            line: Line {
+                is_observation: event
+                    .constraint
+                    .as_ref()
+                    .is_some_and(|it| it.kinds.is_empty()),
+                constraint: event.constraint.map(|it| Stored::Parsed(Box::new(it))),
+                sends: event.sends,
+                receives: event.receives,
+                after: Vec::new(),
+                rank: place.line,
+                successors: None,
+                place,
+            },
+        }))
+    }
+
+    fn event(
+        &self,
+        rule: Option<usize>,
+        (number, unit): (u64, &str),
+        fields: &mut Value,
+    ) -> Result<Event, String> {
+        let rules = &self.log.rules;
+        let mut said = match (&self.log.translate, &mut *fields) {
+            (Some(translate), _) => translate(fields),
+            (None, Value::Object(variables)) if unit == "state" && rules.places.is_empty() => {
+                itf_step(variables, number == 1)
+            }
+            _ => return rules.event(rule, fields),
+        };
+        let Value::Object(said) = &mut said else {
+            return Err(format!("it is translated to {said}, expected an object"));
+        };
+        check_names(said.keys())?;
+        rules.add_clock(said, rules.clock_of(fields))?;
+        Event::read(said)
+    }
+
+    /// Records that something in a record was not used.
+    pub(super) fn warn(&self, place: &Place, why: String) {
+        let (mut warnings, mut key) = (self.warnings.borrow_mut(), (Arc::clone(&place.file), why));
+        if warnings.len() >= MAX_WARNINGS && !warnings.contains_key(&key) {
+            key.1 = "further warnings are omitted".to_owned();
+        }
+        let known = warnings.entry(key).or_insert_with(|| Occurrences {
+            first: place.clone(),
+            last: place.line,
+            count: 1,
+        });
+        if place.line > known.last {
+            (known.last, known.count) = (place.line, known.count + 1);
+        }
+    }
+
+    /// Returns the warnings. Unused rules are known only once every line was read.
+    pub(super) fn warnings(&self, is_whole: bool) -> Vec<String> {
+        let (rules, empty, warnings) =
+            (&self.log.rules, self.empty.borrow(), self.warnings.borrow());
+        let empty = empty
+            .iter()
+            .map(|name| format!("{name}: the file is empty"));
+        let records = warnings
+            .iter()
+            .map(|((_, why), known)| match known.count - 1 {
+                0 => format!("{}: {why}", known.first),
+                more => format!("{} and {more} more: {why}", known.first),
+            });
+        let unused = (0..self.used.len())
+            .filter(|rule| is_whole && !self.used[*rule].get() && rules.is_specific(Some(*rule)))
+            .filter(|_| self.log.translate.is_none())
+            .map(|rule| format!("{}: this rule applied to no line", rules.places[rule]));
+        let all = empty.chain(records).chain(unused);
+        all.map(|warning| visible(&cut(warning, 400))).collect()
+    }
+}
+
+/// The first state of an ITF trace is an initial state, and each further one follows by a step.
+fn itf_step(variables: &mut Map<String, Value>, is_first: bool) -> Value {
+    variables.retain(|name, _| name != "#meta" && !name.starts_with("mbt::"));
+    match is_first {
+        true => json!({ "state": variables }),
+        false => json!({ "kind": ANY_KIND, "after": variables }),
+    }
+}
+
+pub(super) const MIXED_CLOCKS: &str =
+    "some lines have a `clock` and some have none, expected all or none";
+
+fn without_clocks(entries: Reader<'_, Entry>) -> Reader<'_, Rc<Line>> {
+    Box::new(entries.map(|read| match read? {
+        Read::Line(entry) if entry.clock.is_some() => {
+            Err(LogError::new(entry.line.place, MIXED_CLOCKS))
+        }
+        read => Ok(read.map(|entry| Rc::new(entry.line))),
+    }))
+}

@@ -1,0 +1,330 @@
+//! Applies lines and hidden steps to sets of states.
+
+use std::borrow::Cow;
+use std::rc::Rc;
+
+use foldhash::fast::FixedState;
+use indexmap::IndexMap;
+use indexmap::map::Entry;
+use serde_json::Value;
+
+use super::event::{Constraint, Hidden};
+use super::model::Trail;
+use super::paths::{Paths, Root};
+use super::search::Goal;
+use super::space::Space;
+use super::{Place, Specification};
+use crate::model::logged::Request;
+use crate::model::{Action, Description, State};
+use crate::search::limits::{Clock, Stop};
+
+/// The number of states that are stepped from between two checks of the limits.
+const CHECK_EVERY: usize = 64;
+
+/// States by their ids in a [`Space`].
+pub(super) type States = IndexMap<u32, Ways, FixedState>;
+
+/// The ways in which the system can have reached a state.
+#[derive(Clone)]
+pub(super) struct Ways {
+    /// Saturates.
+    pub(super) count: u64,
+    /// The fewest hidden steps of any way.
+    pub(super) hidden: usize,
+    /// A bound that this way exceeds.
+    pub(super) exceeded: Option<&'static str>,
+    initial: u32,
+    /// The last action of this way, if paths are kept.
+    last: Option<Rc<Link>>,
+}
+
+struct Link {
+    action: Action,
+    before: Option<Rc<Link>>,
+}
+
+/// Recursion would overflow the stack.
+impl Drop for Link {
+    fn drop(&mut self) {
+        while let Some(mut before) = self.before.take().and_then(Rc::into_inner) {
+            self.before = before.before.take();
+        }
+    }
+}
+
+impl Ways {
+    pub(super) fn initial(initial: u32) -> Self {
+        Ways {
+            count: 1,
+            hidden: 0,
+            exceeded: None,
+            initial,
+            last: None,
+        }
+    }
+
+    pub(super) fn trail(&self) -> Trail {
+        let links = std::iter::successors(self.last.as_deref(), |link| link.before.as_deref());
+        let mut actions = Vec::from_iter(links.map(|link| link.action.clone()));
+        actions.reverse();
+        let initial = self.initial;
+        Trail { initial, actions }
+    }
+}
+
+pub(super) fn join(states: &mut States, state: u32, ways: Ways) {
+    match states.entry(state) {
+        Entry::Vacant(new) => _ = new.insert(ways),
+        Entry::Occupied(known) => {
+            let known = known.into_mut();
+            let count = known.count.saturating_add(ways.count);
+            if (ways.exceeded.is_some(), ways.hidden) < (known.exceeded.is_some(), known.hidden) {
+                *known = ways;
+            }
+            known.count = count;
+        }
+    }
+}
+
+/// Why a set of states was not stepped.
+pub(super) enum Interruption {
+    Limit(Stop),
+    /// The breadth-first search has used up its share of work.
+    Budget,
+}
+
+pub(super) struct Stepper<'a> {
+    pub(super) space: Space<'a>,
+    pub(super) paths: Paths,
+    pub(super) hidden: &'a Hidden,
+    clock: &'a Clock<'a>,
+    goal: Goal,
+    max_states: usize,
+    /// The largest size of a set or a layer.
+    pub(super) width: usize,
+    /// The number of states that were stepped from, and its maximum.
+    pub(super) visits: usize,
+    pub(super) max_visits: usize,
+    /// Whether a step was left out because it crosses the boundary.
+    pub(super) is_cut: bool,
+    /// For each label, the number of the last constraint that it was compared with, and the result.
+    answers: Vec<(u64, bool)>,
+    constraints: u64,
+}
+
+/// A constraint while it is applied.
+struct Applied<'a> {
+    constraint: &'a Constraint,
+    place: Option<&'a Place>,
+    is_hidden: bool,
+    /// Whether the paths of `args`, `before` and `after` are known to exist.
+    are_known: [bool; 3],
+}
+
+impl<'a> Stepper<'a> {
+    pub(super) fn new(
+        model: &'a Description<'a>,
+        hidden: &'a Hidden,
+        clock: &'a Clock<'a>,
+        max_states: Option<usize>,
+        goal: Goal,
+    ) -> Self {
+        Stepper {
+            space: Space::new(model),
+            paths: Paths::default(),
+            hidden,
+            clock,
+            goal,
+            max_states: max_states.unwrap_or(Specification::DEFAULT_WIDTH),
+            width: 0,
+            visits: 0,
+            max_visits: usize::MAX,
+            is_cut: false,
+            answers: Vec::new(),
+            constraints: 0,
+        }
+    }
+
+    pub(super) fn states(&mut self, states: impl IntoIterator<Item = (State, Ways)>) -> States {
+        (states.into_iter())
+            .map(|(state, ways)| (self.space.add(state), ways))
+            .collect()
+    }
+
+    /// Returns these states, and those that up to `most` hidden steps lead to.
+    pub(super) fn with_hidden<'s>(
+        &mut self,
+        states: &'s States,
+        most: u16,
+    ) -> Result<Cow<'s, States>, Interruption> {
+        let (mut all, mut last) = (Cow::Borrowed(states), Cow::Borrowed(states));
+        if self.hidden.kinds.is_empty() {
+            return Ok(all);
+        }
+        let hidden = Constraint {
+            kinds: self.hidden.kinds.clone(),
+            ..Constraint::default()
+        };
+        for _ in 0..most {
+            if last.is_empty() {
+                break;
+            }
+            let mut next = States::default();
+            self.apply(&last, &hidden, None, true, &mut next)?;
+            for (state, ways) in &mut next {
+                ways.hidden += 1;
+                join(all.to_mut(), *state, ways.clone());
+            }
+            self.measure(all.len())?;
+            last = Cow::Owned(next);
+        }
+        Ok(all)
+    }
+
+    /// Adds to `next` the states that the system can be in after a line. Without a constraint they are unchanged.
+    pub(super) fn step(
+        &mut self,
+        states: &States,
+        constraint: Option<&Constraint>,
+        place: Option<&Place>,
+        next: &mut States,
+    ) -> Result<(), Interruption> {
+        let Some(constraint) = constraint else {
+            return states.iter().try_for_each(|(state, ways)| {
+                join(next, *state, ways.clone());
+                self.visit()
+            });
+        };
+        self.apply(states, constraint, place, false, next)
+    }
+
+    fn apply(
+        &mut self,
+        states: &States,
+        constraint: &Constraint,
+        place: Option<&Place>,
+        is_hidden: bool,
+        next: &mut States,
+    ) -> Result<(), Interruption> {
+        self.constraints += 1;
+        let mut applied = Applied {
+            constraint,
+            place,
+            is_hidden,
+            are_known: [false; 3],
+        };
+        let request = Request {
+            line: constraint.line(),
+            is_hidden,
+            lifts_bounds: matches!(self.goal, Goal::Beyond(_)),
+        };
+        for (&state, ways) in states {
+            self.visit()?;
+            if !self.state_matches(&mut applied, 1, state) {
+                continue;
+            }
+            if constraint.kinds.is_empty() {
+                if self.holds(&applied, state, state) {
+                    join(next, state, ways.clone());
+                }
+                continue;
+            }
+            let steps = self.space.constructed(state, &request);
+            for step in &*steps.unwrap_or_else(|| self.space.listed(state)) {
+                if !self.label_matches(&mut applied, step.label) {
+                    continue;
+                }
+                let Some(target) = self.space.target(state, step) else {
+                    continue;
+                };
+                if step.exceeds.get().is_some() && !request.lifts_bounds {
+                    self.is_cut = true;
+                } else if self.state_matches(&mut applied, 2, target)
+                    && self.holds(&applied, state, target)
+                {
+                    let last = (self.goal == Goal::Path).then(|| {
+                        Rc::new(Link {
+                            action: step.action.clone(),
+                            before: ways.last.clone(),
+                        })
+                    });
+                    let exceeded = ways.exceeded.or(step.exceeds.get());
+                    join(
+                        next,
+                        target,
+                        Ways {
+                            last,
+                            exceeded,
+                            ..*ways
+                        },
+                    );
+                }
+            }
+            self.measure(next.len())?;
+        }
+        Ok(())
+    }
+
+    /// Matches a state against `before` (part 1) or `after` (part 2).
+    fn state_matches(&mut self, applied: &mut Applied<'_>, part: usize, state: u32) -> bool {
+        let constraint = applied.constraint;
+        let pattern: &Option<Value> = if part == 1 {
+            &constraint.before
+        } else {
+            &constraint.after
+        };
+        let Some(pattern) = pattern else {
+            return true;
+        };
+        let (view, is_known) = (self.space.view(state), &mut applied.are_known[part]);
+        *is_known = *is_known || self.paths.record(Root::State, pattern, view, applied.place);
+        view.matches(pattern)
+    }
+
+    fn label_matches(&mut self, applied: &mut Applied<'_>, label: u32) -> bool {
+        if self.answers.len() <= label as usize {
+            self.answers.resize(label as usize + 1, (0, false));
+        }
+        let answer = &mut self.answers[label as usize];
+        if answer.0 != self.constraints {
+            let (label, is_known) = (self.space.label(label), &mut applied.are_known[0]);
+            let matches = applied.constraint.has_kind(label)
+                && applied.constraint.args.as_ref().is_none_or(|args| {
+                    *is_known = *is_known
+                        || self
+                            .paths
+                            .record(Root::Args, args, &label.args, applied.place);
+                    label.args.matches(args)
+                });
+            *answer = (self.constraints, matches);
+        }
+        answer.1
+    }
+
+    fn holds(&self, applied: &Applied<'_>, before: u32, after: u32) -> bool {
+        let (space, constraint) = (&self.space, applied.constraint);
+        applied.is_hidden
+            || constraint.fields.is_none()
+            || (space.model).line_holds(&constraint.line(), space.state(before), space.state(after))
+    }
+
+    fn visit(&mut self) -> Result<(), Interruption> {
+        if self.visits.is_multiple_of(CHECK_EVERY)
+            && let Some(stop) = self.clock.stop_growing()
+        {
+            return Err(Interruption::Limit(stop));
+        }
+        self.visits += 1;
+        (self.visits <= self.max_visits)
+            .then_some(())
+            .ok_or(Interruption::Budget)
+    }
+
+    /// Fails if the system can be in too many states at once.
+    pub(super) fn measure(&mut self, states: usize) -> Result<(), Interruption> {
+        self.width = self.width.max(states);
+        (states <= self.max_states)
+            .then_some(())
+            .ok_or(Interruption::Limit(Stop::States))
+    }
+}

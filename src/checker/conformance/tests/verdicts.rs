@@ -1,0 +1,298 @@
+//! Sets, unknown paths, bounds, constructed actions and warnings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use stateright::Model;
+
+use super::{Conformance, Dial, Log, Turn, Validated, dial, judged, log};
+use crate::Check;
+use crate::conformance::LogError;
+
+/// A bag that holds each number it was given in several forms.
+struct Bag;
+
+#[derive(Clone, Debug, Default, Hash, PartialEq)]
+struct Contents {
+    set: BTreeSet<u8>,
+    list: Vec<u8>,
+    pairs: BTreeSet<(u8, Vec<u8>)>,
+    last: Option<Last>,
+    by_number: BTreeMap<u8, Last>,
+}
+
+#[derive(Clone, Debug, Hash, PartialEq)]
+struct Last {
+    is_odd: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Add {
+    numbers: BTreeSet<u8>,
+}
+
+impl Model for Bag {
+    type State = Contents;
+    type Action = Add;
+
+    fn init_states(&self) -> Vec<Contents> {
+        vec![Contents::default()]
+    }
+
+    fn actions(&self, contents: &Contents, actions: &mut Vec<Add>) {
+        actions.extend(contents.set.is_empty().then(|| Add {
+            numbers: [1, 2].into(),
+        }));
+    }
+
+    fn next_state(&self, contents: &Contents, add: Add) -> Option<Contents> {
+        let mut next = contents.clone();
+        for number in add.numbers {
+            next.set.insert(number);
+            next.list.push(number);
+            next.pairs.insert((number, next.list.clone()));
+            let last = next.last.insert(Last {
+                is_odd: number % 2 == 1,
+            });
+            next.by_number.insert(number, last.clone());
+        }
+        Some(next)
+    }
+}
+
+fn bag(line: Value) -> Result<Validated, LogError> {
+    Check::new(Bag).observed_by(log(json!([[line]])))
+}
+
+#[test]
+fn sets_compare_as_sets_and_lists_as_lists() {
+    for (after, conforms) in [
+        (json!({ "set": [2, 1] }), true),
+        (json!({ "set": ["2", 1, 2] }), true),
+        (json!({ "set": [1, 1] }), false),
+        (json!({ "set": [2] }), false),
+        (json!({ "set": [3, 2, 1] }), false),
+        (json!({ "list": [2, 1] }), false),
+        (json!({ "list": { "#set": [2, 1] } }), true),
+        (json!({ "pairs": [[2, [1, 2]], [1, [1]]] }), true),
+        (json!({ "pairs": [[2, [2, 1]], [1, [1]]] }), false),
+        // The first pattern fits both elements, and must give way to the second.
+        (
+            json!({ "pairs": [{ "1": { "has": 1 } }, { "0": 1 }] }),
+            true,
+        ),
+        (json!({ "pairs": [{ "0": 1 }, { "1": [1] }] }), false),
+    ] {
+        let found =
+            bag(json!({ "kind": "Add", "args": { "numbers": [2, 1] }, "after": after })).unwrap();
+        assert_eq!(
+            found.verdict == Conformance::Conforms,
+            conforms,
+            "{after}: {found}"
+        );
+    }
+}
+
+#[test]
+fn a_path_that_no_state_has_is_an_error() {
+    for (line, path) in [
+        (
+            json!({ "state": { "sett": [] } }),
+            "state of the model has the path `sett`",
+        ),
+        (json!({ "state": { "sett": [1] } }), "`sett`"),
+        (
+            json!({ "state": { "last": { "is_od": false } } }),
+            "`last.is_od`",
+        ),
+        (
+            json!({ "state": { "by_number": { "7": { "is_od": false } } } }),
+            "`by_number.7.is_od`",
+        ),
+        (
+            json!({ "kind": "Add", "args": { "number": "none" } }),
+            "action of the model has the path `number`",
+        ),
+    ] {
+        let error = bag(line).unwrap_err();
+        assert!(
+            error.place == "a, line 1" && error.why.ends_with(path),
+            "{error}"
+        );
+    }
+    // Later states have `last`, and a map may lack any key.
+    let absent = json!({ "last": { "is_odd": false }, "by_number": { "7": { "is_odd": false }, "8": "none" } });
+    bag(json!({ "state": absent })).unwrap().assert_conforms();
+}
+
+/// A dial whose boundary is 2.
+struct Bounded;
+
+impl Model for Bounded {
+    type State = u32;
+    type Action = Turn;
+
+    fn init_states(&self) -> Vec<u32> {
+        vec![0]
+    }
+
+    fn actions(&self, at: &u32, turns: &mut Vec<Turn>) {
+        Dial(9).actions(at, turns);
+    }
+
+    fn next_state(&self, at: &u32, turn: Turn) -> Option<u32> {
+        Dial(9).next_state(at, turn)
+    }
+
+    fn within_boundary(&self, at: &u32) -> bool {
+        *at <= 2
+    }
+}
+
+#[test]
+fn an_exhausted_boundary_is_inconclusive_only_if_it_matters() {
+    let verdict = |lines, most| {
+        let found = Check::new(Bounded)
+            .observed_by(log(json!([lines])).hidden(["Tick"], most))
+            .unwrap();
+        (found.verdict, found.bound)
+    };
+    let exhausted = (
+        Conformance::Inconclusive,
+        Some("within_boundary".to_owned()),
+    );
+    let tick = json!({ "kind": "Tick" });
+    assert_eq!(verdict(json!([tick, tick, tick]), 0), exhausted);
+    assert_eq!(verdict(json!([{ "state": 4 }]), 4), exhausted);
+    assert_eq!(
+        verdict(json!([tick, tick, { "kind": "Tick", "after": 0 }]), 0),
+        (Conformance::Refused, None)
+    );
+    assert_eq!(
+        verdict(json!([{ "state": 2 }, { "state": 1 }]), 4),
+        (Conformance::Refused, None)
+    );
+}
+
+#[test]
+fn a_refusal_says_how_many_hidden_steps_would_do() {
+    let needed = |state| {
+        judged(log(json!([[{ "state": state }]])).hidden(["Tick"], 1))
+            .refusal
+            .unwrap()
+            .hidden_needed
+    };
+    assert_eq!([needed(3), needed(4)], [Some(3), None]);
+}
+
+#[test]
+fn lines_construct_actions_and_predicates_constrain_them() {
+    let validate = |lines| {
+        let check = Check::new(Dial(u32::MAX))
+            .line_actions(|_, _, line| {
+                Some(vec![Turn::Set {
+                    to: line.args["to"].as_u64()? as u32,
+                }])
+            })
+            .line_constraint(|_, line, before, after| {
+                line.fields["rises"]
+                    .as_bool()
+                    .is_none_or(|rises| rises == (after > before))
+            });
+        check.observed_by(log(json!([lines]))).unwrap()
+    };
+    let set = |to, rises| json!({ "kind": "Set", "args": { "to": to }, "rises": rises });
+    validate(json!([set(700, true), { "kind": "Tick", "after": 701 }, set(9, false)]))
+        .assert_conforms();
+    // `next_state` still decides whether an action is enabled.
+    assert_eq!(
+        validate(json!([set(7, true), set(7, false)])).verdict,
+        Conformance::Refused
+    );
+    let refusal = validate(json!([set(700, true), set(9, true)]))
+        .refusal
+        .unwrap();
+    assert_eq!(
+        refusal.allowed[0].differences,
+        ["a line constraint does not hold"]
+    );
+    assert_eq!(
+        refusal.prefix.unwrap().counterexample.steps[0].text,
+        "Set { to: 700 }"
+    );
+}
+
+#[test]
+fn what_was_not_used_is_reported() {
+    let mapping = "node = '$n'\n[[line]]\nwhen.op = 'tick'\nkind = 'Tick'\n[[line]]\nwhen.op = 'Set'\nkind = 'Set'\n[[line]]\nignore = true";
+    let lines =
+        json!([[{ "n": 1, "op": "tick" }, { "n": 2, "op": "set" }, { "n": 2, "op": "tick" }], []]);
+    let found = judged(log(lines).mapped(mapping.parse().unwrap()));
+    assert_eq!(
+        found.warnings,
+        [
+            "b: the file is empty",
+            "the mapping, line 5: this rule applied to no line"
+        ]
+    );
+
+    let mapping = "node = '$n'\npattern = 'tick (?<n>\\d)'\n[[line]]\nkind = 'Tick'";
+    let found = judged(
+        Log::default()
+            .text("a", "tick 1\nnoise\ntick 2\nnoise\n")
+            .mapped(mapping.parse().unwrap()),
+    );
+    assert!(
+        matches!(&found.warnings[..], [only] if only.starts_with("a, line 2")),
+        "{found}"
+    );
+}
+
+#[test]
+fn keys_that_coincide_both_hold() {
+    let validate = |after: &str, other| {
+        let mapping = format!("[[line]]\nkind = 'Add'\n{after}");
+        let line = json!({ "one": "set", "other": "set", "value": other });
+        Check::new(Bag).observed_by(log(json!([[line]])).mapped(mapping.parse().unwrap()))
+    };
+    let merged = "after.'$one'.len = '$value'\nafter.'$other'.has = 1";
+    validate(merged, 2).unwrap().assert_conforms();
+    assert_eq!(validate(merged, 3).unwrap().verdict, Conformance::Refused);
+    let error = validate("after.'$one'.len = '$value'\nafter.'$other'.len = 2", 3).unwrap_err();
+    assert!(error.why.contains("the key `len` twice"), "{error}");
+}
+
+#[test]
+fn an_itf_trace_needs_no_mapping() {
+    let trace = |second| {
+        let states = json!([{ "set": { "#set": [] } }, { "set": { "#set": second }, "mbt::actionTaken": "add" }]);
+        let trace = json!({ "#meta": {}, "vars": ["set"], "states": states });
+        Check::new(Bag)
+            .observed_by(Log::default().text("a", trace.to_string()))
+            .unwrap()
+            .verdict
+    };
+    assert_eq!(trace(json!([{ "#bigint": "2" }, 1])), Conformance::Conforms);
+    assert_eq!(trace(json!([1])), Conformance::Refused);
+}
+
+#[test]
+fn clocks_are_on_all_lines_or_on_none() {
+    let (with, without) = (
+        json!({ "kind": "Tick", "clock": [1] }),
+        json!({ "kind": "Tick" }),
+    );
+    for lines in [
+        json!([[with, without]]),
+        json!([[without, with]]),
+        json!([[without], [with]]),
+    ] {
+        assert!(
+            dial()
+                .validate(&log(lines))
+                .unwrap_err()
+                .why
+                .contains("expected all or none")
+        );
+    }
+}

@@ -1,0 +1,110 @@
+//! The steps that a log line allows, beyond those that a model lists.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use serde_json::Value;
+use stateright::Model;
+
+use super::erased::AnyValue;
+use super::{Action, Description, State};
+use crate::search::invalid::in_model;
+
+/// The position of an action that [`Check::line_actions`](crate::Check::line_actions) constructed.
+pub(crate) const CONSTRUCTED: u32 = u32::MAX - 2;
+
+/// The kind that matches every action.
+pub(crate) const ANY_KIND: &str = "*";
+
+/// A line of a log, as [`Check::line_actions`](crate::Check::line_actions) and
+/// [`Check::line_constraint`](crate::Check::line_constraint) receive it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct LogLine<'a> {
+    /// The action kinds that the line allows. Empty if the line only describes a state.
+    pub kinds: &'a [String],
+    /// The line's `args`, or null.
+    pub args: &'a Value,
+    /// The record as it was logged, before any mapping.
+    pub fields: &'a Value,
+}
+
+/// A request for the actions that may explain a line, or that may be hidden before it.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    pub(crate) line: LogLine<'a>,
+    pub(crate) is_hidden: bool,
+    /// Whether actions beyond the model's bounds are wanted too.
+    pub(crate) lifts_bounds: bool,
+}
+
+/// Actions, each with the bound that it exceeds, if any.
+pub(crate) type Candidates<A> = Vec<(A, Option<&'static str>)>;
+
+pub(crate) type LineActions<M, S = <M as Model>::State, A = <M as Model>::Action> =
+    Arc<dyn Fn(&M, &S, &LogLine<'_>) -> Option<Vec<A>> + Send + Sync>;
+pub(crate) type LineConstraint<M, S = <M as Model>::State> =
+    Arc<dyn Fn(&M, &LogLine<'_>, &S, &S) -> bool + Send + Sync>;
+
+pub(super) fn erase<A: AnyValue>(actions: Candidates<A>, position: u32) -> Candidates<Action> {
+    let erase = |(action, bound)| (Action::Listed(Rc::new(action), position), bound);
+    actions.into_iter().map(erase).collect()
+}
+
+impl Description<'_> {
+    /// Returns the actions to try for a line, or `None` if the listed ones apply.
+    pub(crate) fn line_actions(
+        &self,
+        state: &State,
+        request: &Request<'_>,
+    ) -> Option<Candidates<Action>> {
+        // Without a strict schema, lines name kinds by `Debug` text, which the model does not know.
+        let any = (!self.schema().is_strict && self.model.declared().is_some())
+            .then(|| [ANY_KIND.to_owned()]);
+        let mut own = *request;
+        own.line.kinds = any.as_ref().map_or(request.line.kinds, |any| any);
+        in_model("the actions of a log line", || {
+            let state = state.value()?;
+            let users = (!request.is_hidden).then(|| self.model.line_actions(state, &request.line));
+            (users.flatten()).or_else(|| self.model.declared()?.logged_actions(state, &own))
+        })
+    }
+
+    /// Returns the target of a listed or constructed action, and whether it is within the boundary.
+    pub(crate) fn line_successor(&self, state: &State, action: &Action) -> Option<(State, bool)> {
+        in_model("a transition", || {
+            self.model.line_successor(state.value()?, action.value()?)
+        })
+    }
+
+    /// Returns whether the model's line constraints hold for a step.
+    pub(crate) fn line_holds(&self, line: &LogLine<'_>, before: &State, after: &State) -> bool {
+        let states = before.value().zip(after.value());
+        in_model("a line constraint", || {
+            states.is_some_and(|(before, after)| self.model.line_holds(line, before, after))
+        })
+    }
+
+    /// Returns a saved action with its target, if a log line could construct it in this state.
+    pub(crate) fn reconstruct(
+        &self,
+        state: &State,
+        saved: &dyn AnyValue,
+    ) -> Option<(Action, State)> {
+        let (kind, args) = self.model.declared()?.logged_action(saved);
+        let request = Request {
+            line: LogLine {
+                kinds: &[kind],
+                args: &args,
+                fields: &Value::Null,
+            },
+            is_hidden: false,
+            lifts_bounds: false,
+        };
+        let mut actions = self.line_actions(state, &request)?.into_iter();
+        let (action, _) = actions.find(|(it, _)| it.value().is_some_and(|it| it.equals(saved)))?;
+        let (next, is_within) = self.line_successor(state, &action)?;
+        is_within.then_some((action, next))
+    }
+}
