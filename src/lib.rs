@@ -12,7 +12,7 @@
 //! | `systems` | the six built-in systems, their models, and `goals` |
 //! | `nodes` | `adapters`, and the subcommands that run nodes; implies `systems` |
 //! | `distributed` | `Process`, `--hosts` and `--workers` |
-//! | `logs`, `graphs` | log validation; state graphs and drawings |
+//! | `logs`, `graphs` | log validation and `history`; state graphs and drawings |
 //! | `proptest` | CRDT schedules as a proptest strategy |
 //! | `registry` | `model`, `logs` and `graphs`; implied by `cli` and `systems` |
 
@@ -33,6 +33,8 @@ pub use concord_checker as models;
 pub use concord_checker::checker::Process;
 #[cfg(feature = "logs")]
 pub use concord_checker::conformance::{self, Log, LogLine, Mapping};
+#[cfg(feature = "logs")]
+pub use concord_checker::history;
 #[cfg(feature = "graphs")]
 pub use concord_checker::petgraph;
 pub use concord_checker::{Check, Checked, Disk, Verdict, crdt, processes, stateright};

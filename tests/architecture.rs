@@ -179,13 +179,14 @@ fn only_sync_names_primitives_of_concurrency() {
 
 #[test]
 fn checker_folders_import_only_from_lower_layers() {
-    const LAYERS: [&str; 12] = [
+    const LAYERS: [&str; 13] = [
         "readable",
         "search",
         "model",
         "counterexample",
         "cluster",
         "conformance",
+        "history",
         "graph",
         "engine",
         "actors",

@@ -6,6 +6,7 @@
 //! - [`processes`]: memoized search for processes that share memory or a store.
 //! - [`checker`]: reports, counterexamples, and the [`Checkable`](checker::Checkable) trait.
 //! - [`conformance`]: validates logs against a model, and generates test cases from it.
+//! - [`history`]: checks recorded histories of concurrent operations for consistency.
 //! - [`laws`]: algebraic laws of merging, delivery and codecs.
 //! - [`registry`]: models and their variants by name, for the command.
 
@@ -21,6 +22,8 @@ mod digest;
 mod engine;
 #[cfg(feature = "graphs")]
 mod graph;
+#[cfg(feature = "logs")]
+pub mod history;
 pub mod laws;
 #[cfg_attr(
     not(feature = "registry"),

@@ -1,0 +1,144 @@
+//! Checks recorded histories of concurrent operations for consistency.
+
+mod operation;
+mod report;
+
+pub use operation::{Event, Operation, Outcome};
+pub use report::{Counts, Report, Violation};
+
+pub use crate::conformance::{Conformance, LogError};
+pub use crate::search::limits::{Limits, Stop};
+
+use std::fmt::{self, Display};
+
+use serde_json::Value;
+
+/// The operations that clients performed in one run.
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    operations: Vec<Operation>,
+    /// The position after the latest event.
+    end: u64,
+    files: Vec<String>,
+    /// The number of records that are not client operations.
+    ignored: usize,
+    /// The places at which records are missing.
+    torn: Vec<String>,
+}
+
+impl History {
+    /// Returns an empty history.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds an operation that has its positions already: see [`Operation::during`].
+    pub fn push(&mut self, operation: Operation) {
+        let last = operation.completed.as_ref().unwrap_or(&operation.invoked);
+        self.end = self.end.max(last.position.saturating_add(1));
+        self.operations.push(operation);
+    }
+
+    /// Records an invocation after all earlier events, and returns its index for [`History::complete`].
+    pub fn invoke(&mut self, mut operation: Operation) -> usize {
+        operation.invoked.position = self.end;
+        self.push(operation);
+        self.operations.len() - 1
+    }
+
+    /// Records a completion after all earlier events.
+    ///
+    /// # Panics
+    ///
+    /// If no operation has this index.
+    pub fn complete(&mut self, index: usize, outcome: Outcome, result: impl Into<Value>) {
+        let operation = &mut self.operations[index];
+        operation.outcome = outcome;
+        operation.result = result.into();
+        operation.completed = Some(Event::at(self.end));
+        self.end = self.end.saturating_add(1);
+    }
+
+    /// Returns the operations in the order in which they were added or read.
+    #[must_use]
+    pub fn operations(&self) -> &[Operation] {
+        &self.operations
+    }
+
+    /// Fails if the history is empty, or if an operation's positions contradict its outcome.
+    fn validate(&self) -> Result<(), LogError> {
+        if self.operations.is_empty() {
+            let place = match &self.files[..] {
+                [] => "history".to_owned(),
+                files => files.join(", "),
+            };
+            return Err(error(place, "the history has no client operations"));
+        }
+        for operation in &self.operations {
+            match &operation.completed {
+                Some(completed) if completed.position < operation.invoked.position => {
+                    return Err(operation.error("the operation completes before it is invoked"));
+                }
+                None if operation.outcome == Outcome::Ok => {
+                    return Err(operation.error("the operation succeeded but has no completion"));
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl FromIterator<Operation> for History {
+    fn from_iter<I: IntoIterator<Item = Operation>>(operations: I) -> Self {
+        let mut history = History::new();
+        for operation in operations {
+            history.push(operation);
+        }
+        history
+    }
+}
+
+/// A built-in data type. Operations with different keys act on independent objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Model {
+    /// A register that is initially null: `read`, `write`, `cas` and `delete`.
+    Register,
+    /// A map whose values are initially null: `get`, `put`, `append`, `cas` and `delete`.
+    Kv,
+    /// A set that is initially empty: `add`, `remove`, `contains` and `read`.
+    Set,
+    /// An integer that is initially zero: `add`, `increment`, `decrement` and `read`.
+    Counter,
+}
+
+impl Model {
+    /// All built-in models.
+    pub const ALL: &[Model] = &[Model::Register, Model::Kv, Model::Set, Model::Counter];
+
+    /// Returns the name in lower case.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Model::Register => "register",
+            Model::Kv => "kv",
+            Model::Set => "set",
+            Model::Counter => "counter",
+        }
+    }
+}
+
+impl Display for Model {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+fn error(place: impl Display, why: impl Display) -> LogError {
+    LogError {
+        place: place.to_string(),
+        why: why.to_string(),
+    }
+}

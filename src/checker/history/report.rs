@@ -1,0 +1,192 @@
+//! The result of checking a history.
+
+use std::fmt::{self, Display};
+
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+
+use super::{Conformance, History, Operation, Outcome, Stop};
+use crate::readable::visible;
+
+/// The maximum number of operations of a violation that are printed.
+const MAX_PRINTED: usize = 40;
+
+/// The verdict on a history.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    pub files: Vec<String>,
+    pub model: String,
+    /// The property that was checked, such as `linearizable`.
+    pub consistency: String,
+    pub verdict: Conformance,
+    pub counts: Counts,
+    /// The places at which records are missing.
+    pub torn: Vec<String>,
+    pub violation: Option<Violation>,
+    /// The limit that made the check inconclusive.
+    #[serde(serialize_with = "serialize_limit")]
+    pub limit: Option<Stop>,
+}
+
+/// The size of a history and of its check.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Counts {
+    pub operations: usize,
+    pub ok: usize,
+    pub failed: usize,
+    /// Operations that ended with `info` or never completed.
+    pub unknown: usize,
+    /// Records that are not client operations, such as those of Jepsen's nemesis.
+    pub ignored: usize,
+    /// Parts of the history that are checked independently.
+    pub partitions: usize,
+    /// Search states visited.
+    pub states: usize,
+}
+
+/// A part of a history that violates the property by itself.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Violation {
+    /// One sentence that states the error.
+    pub message: String,
+    pub key: Option<Value>,
+    /// The sub-history, in the order of invocation.
+    pub operations: Vec<Operation>,
+    /// The index in `operations` of the operation that cannot be explained.
+    pub culprit: usize,
+    /// False if minimization reached a limit.
+    pub minimal: bool,
+}
+
+impl Report {
+    /// Returns the report of a check that found this violation or reached this limit.
+    pub(super) fn new(
+        history: &History,
+        model: &str,
+        consistency: &str,
+        result: Result<Option<Violation>, Stop>,
+    ) -> Self {
+        let count = |outcome| {
+            let operations = history.operations.iter();
+            operations.filter(|o| o.outcome == outcome).count()
+        };
+        Report {
+            files: history.files.clone(),
+            model: model.to_owned(),
+            consistency: consistency.to_owned(),
+            verdict: match &result {
+                Err(_) => Conformance::Inconclusive,
+                Ok(_) if !history.torn.is_empty() => Conformance::Incomplete,
+                Ok(Some(_)) => Conformance::Refused,
+                Ok(None) => Conformance::Conforms,
+            },
+            counts: Counts {
+                operations: history.operations.len(),
+                ok: count(Outcome::Ok),
+                failed: count(Outcome::Fail),
+                unknown: count(Outcome::Info),
+                ignored: history.ignored,
+                ..Counts::default()
+            },
+            torn: history.torn.clone(),
+            limit: result.as_ref().err().copied(),
+            violation: result.ok().flatten(),
+        }
+    }
+
+    /// Asserts that the history conforms.
+    ///
+    /// # Panics
+    ///
+    /// With the report, if the verdict is any other.
+    #[track_caller]
+    pub fn assert_conforms(&self) {
+        assert!(self.verdict == Conformance::Conforms, "{self}");
+    }
+}
+
+fn limit_name(limit: Stop) -> &'static str {
+    match limit {
+        Stop::States => "max_states",
+        Stop::Time => "timeout",
+        Stop::Memory => "memory",
+        Stop::Interrupt => "interrupt",
+    }
+}
+
+fn serialize_limit<S: Serializer>(limit: &Option<Stop>, serializer: S) -> Result<S::Ok, S::Error> {
+    limit.map(limit_name).serialize(serializer)
+}
+
+impl Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.files.is_empty() {
+            write!(f, "{}: ", visible(&self.files.join(", ")))?;
+        }
+        let verdict = match self.verdict {
+            Conformance::Conforms => "conforms",
+            Conformance::Refused => "refused",
+            Conformance::Incomplete => "incomplete",
+            Conformance::Inconclusive => "inconclusive",
+        };
+        let (model, consistency) = (visible(&self.model), &self.consistency);
+        writeln!(f, "{verdict} ({model}, {consistency}), {}", self.counts)?;
+        for place in &self.torn {
+            writeln!(f, "  records are missing at {}", visible(place))?;
+        }
+        match self.limit {
+            Some(Stop::States) => writeln!(f, "  the maximum number of states was reached")?,
+            Some(Stop::Time) => writeln!(f, "  the timeout was reached")?,
+            Some(Stop::Memory) => writeln!(f, "  the memory limit was reached")?,
+            Some(Stop::Interrupt) => writeln!(f, "  interrupted")?,
+            None => {}
+        }
+        self.violation.iter().try_for_each(|v| v.fmt(f))
+    }
+}
+
+impl Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = if self.operations == 1 { "" } else { "s" };
+        write!(f, "{} operation{plural}: {} ok", self.operations, self.ok)?;
+        for (count, name) in [(self.failed, "failed"), (self.unknown, "unknown")] {
+            if count > 0 {
+                write!(f, ", {count} {name}")?;
+            }
+        }
+        if self.ignored > 0 {
+            write!(f, "; {} ignored", self.ignored)?;
+        }
+        Ok(())
+    }
+}
+
+impl Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "  {}", visible(&self.message))?;
+        let first = (self.culprit + 1).saturating_sub(MAX_PRINTED);
+        let operations = self.operations.iter().enumerate();
+        for (index, operation) in operations.skip(first).take(MAX_PRINTED) {
+            let mark = if index == self.culprit { '>' } else { ' ' };
+            let end = operation.deadline().map(|end| end.to_string());
+            let start = operation.invoked.position;
+            let span = format!("{start}..{}", end.unwrap_or_default());
+            let process = visible(&operation.process);
+            write!(f, "  {mark} {span:<12} process {process}: {operation}")?;
+            match operation.file {
+                Some(_) => writeln!(f, "  ({})", visible(&operation.place()))?,
+                None => writeln!(f)?,
+            }
+        }
+        if let Some(more @ 1..) = self.operations.len().checked_sub(MAX_PRINTED) {
+            writeln!(f, "    and {more} more")?;
+        }
+        if !self.minimal {
+            writeln!(f, "  a smaller sub-history may exist")?;
+        }
+        Ok(())
+    }
+}
