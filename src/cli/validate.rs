@@ -1,17 +1,16 @@
 //! `concord validate`: whether logs are behaviours of a model.
 
-use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io;
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
+use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clap::Args;
 use concord_checker::conformance::{Conformance, Log, Mapping, Specification, Validated};
 use serde_json::json;
-use tempfile::NamedTempFile;
 
-use crate::check::saved;
+use crate::check::{junit, saved};
+use crate::inputs::{InputArgs, Inputs};
 use crate::options::Format;
 use crate::registry::Registry;
 use crate::specification::{ModelArgs, table};
@@ -66,6 +65,13 @@ pub struct Validate {
     /// Also writes verdicts, counterexamples and coverage to this page.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+
+    /// Also writes a JUnit report with a case for each run.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+
+    #[command(flatten)]
+    inputs: InputArgs,
 }
 
 impl Validate {
@@ -82,15 +88,23 @@ impl Validate {
         specification: &Specification,
         console: &mut Console<'_>,
     ) -> Result<u8> {
-        let mut copies = Vec::new();
-        let logs = self.runs(console, &mut copies)?;
+        let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
+        let logs = self.runs(console, &mut inputs)?;
+        self.junit.as_deref().map(junit::create).transpose()?;
         if let Some(directory) = &self.out {
             saved::create(directory)?;
         }
         console.catch_signals()?;
-        let mut runs = Vec::new();
+        let (mut runs, mut cases) = (Vec::new(), Vec::new());
         for (number, log) in (1..).zip(&logs) {
+            let start = Instant::now();
             let run = specification.validate(log)?;
+            cases.push(junit::FileCase {
+                name: run.files.join(", "),
+                code: exit_code(run.verdict),
+                text: run.to_string(),
+                time: start.elapsed(),
+            });
             if self.format == Format::Human {
                 console.print(&run)?;
             }
@@ -111,51 +125,26 @@ impl Validate {
             let page = page::logs(program, &specification.name(), &runs, coverage.as_ref());
             fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
         }
-        let count = |verdict| runs.iter().filter(|run| run.verdict == verdict).count();
-        Ok(match count(Conformance::Refused) {
-            0 if count(Conformance::Conforms) == runs.len() => exit::HOLDS,
-            0 => exit::INCONCLUSIVE,
-            _ => exit::VIOLATED,
-        })
+        if let Some(file) = &self.junit {
+            let command = format!("{program} validate");
+            junit::write_files(file, &command, &specification.name(), &cases)?;
+        }
+        Ok(overall_code(&cases))
     }
 
-    /// The log of each run. What cannot be read twice is copied.
-    fn runs(&self, console: &mut Console<'_>, copies: &mut Vec<NamedTempFile>) -> Result<Vec<Log>> {
+    /// Returns the log of each run.
+    fn runs(&self, console: &mut Console<'_>, inputs: &mut Inputs) -> Result<Vec<Log>> {
         let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         let mut empty = Log::default().mapped(mapping.unwrap_or_default());
         if !self.hidden.is_empty() {
             empty = empty.hidden(&self.hidden, self.max_hidden);
         }
-        let same = |file: &PathBuf| fs::canonicalize(file).unwrap_or_else(|_| file.clone());
-        let (mut runs, mut given) = (
-            Vec::new(),
-            BTreeSet::from_iter(self.html.iter().chain(&self.mapping).map(same)),
-        );
-        for paths in self
-            .logs
-            .chunks(if self.apart { 1 } else { self.logs.len() })
-        {
+        let mut runs = Vec::new();
+        let arguments_per_run = if self.apart { 1 } else { self.logs.len() };
+        for arguments in self.logs.chunks(arguments_per_run) {
             let mut log = empty.clone();
-            for file in paths
-                .iter()
-                .map(|path| files(path))
-                .collect::<Result<Vec<_>>>()?
-                .concat()
-            {
-                let name = file.to_string_lossy();
-                ensure!(given.insert(same(&file)), "{name} is given twice");
-                if file.is_file() && name != "-" {
-                    log = log.file(&name, &file);
-                    continue;
-                }
-                let mut copy = NamedTempFile::new().context("cannot make a temporary file")?;
-                let copied = match &*name {
-                    "-" => io::copy(console.input, &mut copy),
-                    _ => File::open(&file).and_then(|mut pipe| io::copy(&mut pipe, &mut copy)),
-                };
-                copied.with_context(|| format!("cannot read {name}"))?;
-                log = log.file(&name, copy.path());
-                copies.push(copy);
+            for input in inputs.resolve(arguments, console)? {
+                log = log.file(&input.name, &input.path);
             }
             runs.push(log);
         }
@@ -178,25 +167,18 @@ impl Validate {
     }
 }
 
-/// A file, or those of a folder that are not hidden.
-fn files(path: &Path) -> Result<Vec<PathBuf>> {
-    if !path.is_dir() {
-        return Ok(vec![path.to_owned()]);
+fn exit_code(verdict: Conformance) -> u8 {
+    match verdict {
+        Conformance::Conforms => exit::HOLDS,
+        Conformance::Refused => exit::VIOLATED,
+        _ => exit::INCONCLUSIVE,
     }
-    let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let entries = entries.with_context(|| format!("cannot read the folder {}", path.display()))?;
-    let shown = entries
-        .iter()
-        .filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
-    let mut files: Vec<_> = shown
-        .map(fs::DirEntry::path)
-        .filter(|file| file.is_file())
-        .collect();
-    ensure!(
-        !files.is_empty(),
-        "the folder {} has no logs",
-        path.display()
-    );
-    files.sort();
-    Ok(files)
+}
+
+/// Returns the exit code of all cases: a violation outranks an inconclusive case.
+pub(crate) fn overall_code(cases: &[junit::FileCase]) -> u8 {
+    [exit::VIOLATED, exit::INCONCLUSIVE]
+        .into_iter()
+        .find(|code| cases.iter().any(|case| case.code == *code))
+        .unwrap_or(exit::HOLDS)
 }

@@ -1,4 +1,4 @@
-//! A report for continuous integration: a suite for each model, a case for each run.
+//! JUnit reports: a suite for each model, and a case for each run, log or history.
 
 use std::fs::File;
 use std::path::Path;
@@ -10,9 +10,20 @@ use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::failures::{stop_reason, unexpected, why};
 use super::{Check, Finished};
+use crate::exit;
+
+/// The result of checking a log or a history.
+pub(crate) struct FileCase {
+    pub(crate) name: String,
+    /// The exit code for this case alone.
+    pub(crate) code: u8,
+    /// The human report. Its first line states the verdict.
+    pub(crate) text: String,
+    pub(crate) time: Duration,
+}
 
 /// Creates the file before anything is searched, so that a wrong name is known at once.
-pub(super) fn create(file: &Path) -> Result<()> {
+pub(crate) fn create(file: &Path) -> Result<()> {
     File::create(file)
         .map(drop)
         .with_context(|| format!("cannot write {}", file.display()))
@@ -29,6 +40,31 @@ pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64)
         suite.add_test_cases(runs.iter().map(|done| case(check, done)));
         report.add_test_suite(suite);
     }
+    save(file, &report)
+}
+
+/// Writes the report of `command` on files that were checked against one model.
+pub(crate) fn write_files(file: &Path, command: &str, model: &str, cases: &[FileCase]) -> Result<()> {
+    let time = cases.iter().map(|case| case.time).sum();
+    let mut suite = TestSuite::new(model);
+    suite.set_time(time);
+    for case in cases {
+        let verdict = case.text.lines().next().unwrap_or_default();
+        let status = match case.code {
+            exit::HOLDS => TestCaseStatus::success(),
+            exit::VIOLATED => failed(NonSuccessKind::Failure, verdict, &case.text),
+            _ => failed(NonSuccessKind::Error, verdict, &case.text),
+        };
+        let mut test = TestCase::new(&case.name, status);
+        test.set_classname(model).set_time(case.time);
+        suite.add_test_case(test);
+    }
+    let mut report = quick_junit::Report::new(command);
+    report.set_time(time).add_test_suite(suite);
+    save(file, &report)
+}
+
+fn save(file: &Path, report: &quick_junit::Report) -> Result<()> {
     let context = || format!("cannot write {}", file.display());
     let written = File::create(file).with_context(context)?;
     report.serialize(written).with_context(context)
@@ -36,6 +72,7 @@ pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64)
 
 fn case(check: &Check, done: &Finished) -> TestCase {
     let run = &done.outcome.run;
+    let reproduce = || format!("reproduce: {}", check.command(run));
     let status = match run.judgement() {
         Judgement::Pass => TestCaseStatus::success(),
         Judgement::Fail => {
@@ -45,16 +82,15 @@ fn case(check: &Check, done: &Finished) -> TestCase {
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
                 format!("{}:\n{lines}", found.property)
             });
-            let steps = parts.collect();
+            let steps: String = parts.collect();
             let why = why(done).join("; ");
-            failed(NonSuccessKind::Failure, why, steps, check.command(run))
+            failed(NonSuccessKind::Failure, &why, &(steps + &reproduce()))
         }
         // What is not known must not look like success.
         Judgement::Inconclusive => failed(
             NonSuccessKind::Error,
-            stop_reason(check, done),
-            String::new(),
-            check.command(run),
+            &stop_reason(check, done),
+            &reproduce(),
         ),
     };
     let mut case = TestCase::new(&run.variant, status);
@@ -64,7 +100,7 @@ fn case(check: &Check, done: &Finished) -> TestCase {
 }
 
 /// The cause stands once, as the message; the text below it has what led there.
-fn failed(kind: NonSuccessKind, why: String, steps: String, command: String) -> TestCaseStatus {
+fn failed(kind: NonSuccessKind, why: &str, description: &str) -> TestCaseStatus {
     let ty = match kind {
         NonSuccessKind::Failure => "failure",
         NonSuccessKind::Error => "inconclusive",
@@ -72,6 +108,6 @@ fn failed(kind: NonSuccessKind, why: String, steps: String, command: String) -> 
     let mut status = TestCaseStatus::non_success(kind);
     status.set_type(ty);
     status.set_message(why);
-    status.set_description(format!("{steps}reproduce: {command}"));
+    status.set_description(description);
     status
 }

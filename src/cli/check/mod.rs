@@ -7,7 +7,7 @@ mod distributed;
 mod document;
 mod failures;
 mod github;
-mod junit;
+pub(crate) mod junit;
 mod resume;
 mod runner;
 pub(crate) mod saved;

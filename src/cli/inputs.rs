@@ -1,0 +1,112 @@
+//! The input files of `validate` and `history`: folders are expanded, and pipes are copied.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use tempfile::NamedTempFile;
+
+use crate::Console;
+use crate::options::parse_size;
+use crate::text::grouped;
+
+#[derive(Args)]
+pub(crate) struct InputArgs {
+    /// Maximum size of standard input or another pipe, which is copied to a temporary file.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, default_value = "1GiB")]
+    max_pipe: usize,
+}
+
+/// A regular file, which can be read more than once.
+pub(crate) struct Input {
+    /// The name in reports.
+    pub(crate) name: String,
+    pub(crate) path: PathBuf,
+}
+
+/// Resolves arguments to files. The copies of pipes are deleted when it is dropped.
+pub(crate) struct Inputs {
+    max_pipe: u64,
+    given: BTreeSet<PathBuf>,
+    copies: Vec<NamedTempFile>,
+}
+
+impl Inputs {
+    /// `others` are the files that other flags name. They are refused as inputs, so that no report overwrites one.
+    pub(crate) fn new(args: &InputArgs, others: &[&Option<PathBuf>]) -> Self {
+        let others = others.iter().filter_map(|file| file.as_deref());
+        Self {
+            max_pipe: args.max_pipe as u64,
+            given: others.map(canonical).collect(),
+            copies: Vec::new(),
+        }
+    }
+
+    /// Returns the files that `arguments` name, in order.
+    pub(crate) fn resolve(
+        &mut self,
+        arguments: &[PathBuf],
+        console: &mut Console<'_>,
+    ) -> Result<Vec<Input>> {
+        let files: Result<Vec<_>> = arguments.iter().map(|path| files(path)).collect();
+        let mut inputs = Vec::new();
+        for file in files?.concat() {
+            let name = file.to_string_lossy().into_owned();
+            ensure!(self.given.insert(canonical(&file)), "{name} is given twice");
+            let path = if name == "-" {
+                self.copy(&name, console.input)?
+            } else if file.is_file() {
+                file
+            } else {
+                let mut pipe = File::open(&file).with_context(|| format!("cannot read {name}"))?;
+                self.copy(&name, &mut pipe)?
+            };
+            inputs.push(Input { name, path });
+        }
+        Ok(inputs)
+    }
+
+    fn copy(&mut self, name: &str, pipe: &mut dyn Read) -> Result<PathBuf> {
+        let mut copy = NamedTempFile::new().context("cannot make a temporary file")?;
+        let size = io::copy(&mut pipe.take(self.max_pipe.saturating_add(1)), &mut copy)
+            .with_context(|| format!("cannot copy {name} to a temporary file"))?;
+        ensure!(
+            size <= self.max_pipe,
+            "{name}: the pipe exceeds the maximum of {} bytes; save it as a file, or raise --max-pipe",
+            grouped(self.max_pipe)
+        );
+        let path = copy.path().to_owned();
+        self.copies.push(copy);
+        Ok(path)
+    }
+}
+
+fn canonical(file: &Path) -> PathBuf {
+    fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
+}
+
+/// A file, or those of a folder that are not hidden.
+fn files(path: &Path) -> Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let entries = entries.with_context(|| format!("cannot read the folder {}", path.display()))?;
+    let shown = entries
+        .iter()
+        .filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
+    let mut files: Vec<_> = shown
+        .map(fs::DirEntry::path)
+        .filter(|file| file.is_file())
+        .collect();
+    ensure!(
+        !files.is_empty(),
+        "the folder {} has no logs",
+        path.display()
+    );
+    files.sort();
+    Ok(files)
+}
