@@ -1,8 +1,10 @@
 //! Checks recorded histories of concurrent operations for consistency.
 
+mod eventual;
 mod operation;
 mod report;
 
+pub use eventual::{Convergence, Eventual};
 pub use operation::{Event, Operation, Outcome};
 pub use report::{Counts, Report, Violation};
 

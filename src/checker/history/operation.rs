@@ -62,6 +62,9 @@ pub struct Operation {
     /// `None` if the client crashed.
     pub completed: Option<Event>,
     pub file: Option<Arc<str>>,
+    /// Whether this is a read that was taken after the replicas had time to converge.
+    #[serde(rename = "final")]
+    pub is_final: bool,
 }
 
 impl Operation {
@@ -77,6 +80,7 @@ impl Operation {
             invoked: Event::default(),
             completed: None,
             file: None,
+            is_final: false,
         }
     }
 
@@ -107,6 +111,13 @@ impl Operation {
     #[must_use]
     pub fn failed(mut self) -> Self {
         self.outcome = Outcome::Fail;
+        self
+    }
+
+    /// Marks a read as final, for [`History::check_eventual`](super::History::check_eventual).
+    #[must_use]
+    pub fn mark_final(mut self) -> Self {
+        self.is_final = true;
         self
     }
 

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::{Conformance, History, Operation, Outcome, Stop};
+use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
 use crate::readable::visible;
 
 /// The maximum number of operations of a violation that are printed.
@@ -24,6 +24,8 @@ pub struct Report {
     /// The places at which records are missing.
     pub torn: Vec<String>,
     pub violation: Option<Violation>,
+    /// The final reads, if eventual consistency was checked.
+    pub convergence: Option<Convergence>,
     /// The limit that made the check inconclusive.
     #[serde(serialize_with = "serialize_limit")]
     pub limit: Option<Stop>,
@@ -92,6 +94,7 @@ impl Report {
                 ..Counts::default()
             },
             torn: history.torn.clone(),
+            convergence: None,
             limit: result.as_ref().err().copied(),
             violation: result.ok().flatten(),
         }
@@ -136,6 +139,9 @@ impl Display for Report {
         writeln!(f, "{verdict} ({model}, {consistency}), {}", self.counts)?;
         for place in &self.torn {
             writeln!(f, "  records are missing at {}", visible(place))?;
+        }
+        if let Some(convergence) = &self.convergence {
+            writeln!(f, "  {convergence}")?;
         }
         match self.limit {
             Some(Stop::States) => writeln!(f, "  the maximum number of states was reached")?,

@@ -1,0 +1,267 @@
+//! A read of a counter returns the sum of the updates that it sees.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::super::operation::shown;
+use super::super::values::{Function, delta};
+use super::sums::Sums;
+use super::{Anomaly, Eventual, Operation, Outcome, Pass};
+
+/// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
+const MAX_MINIMIZED: usize = 1_000;
+
+/// Amounts and results have at most 64 bits, so no sum overflows.
+#[derive(Clone, Copy)]
+pub(super) enum Action {
+    Add(i128),
+    Read(i128),
+}
+
+type Step<'a> = super::Step<'a, Action>;
+
+/// Lower bounds on the increments and decrements that a session has seen.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    up: i128,
+    down: i128,
+}
+
+impl Seen {
+    fn after(self, action: Action) -> Self {
+        let up = match action {
+            Action::Add(amount) => self.up + amount.max(0),
+            Action::Read(value) => self.up.max(self.down + value),
+        };
+        let down = match action {
+            Action::Add(amount) => self.down - amount.min(0),
+            Action::Read(value) => up - value,
+        };
+        Seen { up, down }
+    }
+}
+
+#[derive(Default)]
+struct Session {
+    seen: Seen,
+    /// The steps that contribute to `seen`.
+    steps: Vec<usize>,
+}
+
+#[derive(Default)]
+pub(super) struct Counter {
+    /// The sums of the updates so far.
+    possible: Sums,
+    /// The sums of those with an unknown outcome.
+    unknown: Sums,
+    acknowledged: i128,
+    /// The first final read since the last update, and its result.
+    final_read: Option<(usize, i128)>,
+    sessions: BTreeMap<usize, Session>,
+}
+
+impl<'a> Pass<'a> for Counter {
+    type Action = Action;
+
+    fn parse(operation: &'a Operation) -> Result<Action, String> {
+        match Function::of(operation) {
+            Some(Function::Add | Function::Subtract) => delta(operation).map(Action::Add),
+            Some(Function::Read) if operation.outcome != Outcome::Ok => Ok(Action::Read(0)),
+            Some(Function::Read) if operation.result.is_null() => Ok(Action::Read(0)),
+            Some(Function::Read) => {
+                let result = &operation.result;
+                let value = result.as_number().and_then(|number| number.as_i128());
+                let value = value.map(Action::Read);
+                value.ok_or_else(|| format!("expected an integer result, got {}", shown(result)))
+            }
+            _ => Err(format!(
+                "a counter has no operation {:?}; expected add, increment, decrement or read",
+                operation.function
+            )),
+        }
+    }
+
+    fn is_read(action: &Action) -> bool {
+        matches!(action, Action::Read(_))
+    }
+
+    fn advance(&mut self, steps: &[Step<'a>], options: Eventual) -> Result<(), Anomaly> {
+        let step = &steps[steps.len() - 1];
+        match step.action {
+            Action::Add(amount) => {
+                self.possible.include(amount);
+                self.final_read = None;
+                match step.operation.outcome {
+                    Outcome::Ok => self.acknowledged += amount,
+                    _ => self.unknown.include(amount),
+                }
+            }
+            Action::Read(value) => {
+                self.check_possible(step, value)?;
+                if step.is_final {
+                    self.check_complete(steps, value)?;
+                    self.check_agreement(steps, value)?;
+                }
+            }
+        }
+        self.check_session(steps, options)
+    }
+}
+
+impl Counter {
+    fn check_possible(&self, read: &Step<'_>, value: i128) -> Result<(), Anomaly> {
+        if self.possible.contains(value) {
+            return Ok(());
+        }
+        let cause = match self.possible.bounds() {
+            (_, high) if value > high => format!("the updates invoked by then add at most {high}"),
+            (low, _) if value < low => format!("the updates invoked by then cannot go below {low}"),
+            _ => "no subset of the updates invoked by then has that sum".to_owned(),
+        };
+        let process = &read.operation.process;
+        let message = format!("process {process} read {value}, but {cause}");
+        Err(Anomaly::new(message, []))
+    }
+
+    /// Checks that a final read includes every successful update.
+    fn check_complete(&self, steps: &[Step<'_>], value: i128) -> Result<(), Anomaly> {
+        if self.unknown.contains(value - self.acknowledged) {
+            return Ok(());
+        }
+        let process = &steps[steps.len() - 1].operation.process;
+        let mut message = format!(
+            "the final read of process {process} returned {value}, but the successful updates sum to {}",
+            self.acknowledged
+        );
+        if self.unknown.bounds() != (0, 0) {
+            message += ", and those with an unknown outcome cannot explain the difference";
+        }
+        let is_acknowledged = |at: &usize| steps[*at].operation.outcome == Outcome::Ok;
+        let acknowledged = || (0..steps.len()).filter(is_acknowledged);
+        Err(match self.fewest_updates(steps, acknowledged(), value) {
+            Some(causes) => Anomaly::new(message, causes),
+            // The value lies in a gap between the possible sums.
+            None => Anomaly {
+                minimal: false,
+                ..Anomaly::new(message, acknowledged().filter(|at| !steps[*at].is_read))
+            },
+        })
+    }
+
+    fn check_agreement(&mut self, steps: &[Step<'_>], value: i128) -> Result<(), Anomaly> {
+        let index = steps.len() - 1;
+        let (first, expected) = *self.final_read.get_or_insert((index, value));
+        if value == expected {
+            return Ok(());
+        }
+        let [one, other] = [first, index].map(|at| &steps[at].operation.process);
+        let message = format!(
+            "the final reads disagree: process {one} read {expected}, and process {other} read {value}"
+        );
+        Err(Anomaly::new(message, [first]))
+    }
+
+    /// Returns the fewest updates among `visible` that put `value` out of bounds, if any do.
+    fn fewest_updates(
+        &self,
+        steps: &[Step<'_>],
+        visible: impl Iterator<Item = usize>,
+        value: i128,
+    ) -> Option<Vec<usize>> {
+        let updates = visible.filter_map(|at| match steps[at].action {
+            Action::Add(amount) => Some((at, amount)),
+            Action::Read(_) => None,
+        });
+        let mut updates = Vec::from_iter(updates);
+        let (low, high) = self.possible.bounds();
+        for (sign, mut slack) in [(1, value - low), (-1, high - value)] {
+            updates.sort_by_key(|(_, amount)| Reverse(sign * amount));
+            let last = updates.iter().position(|(_, amount)| {
+                slack -= sign * amount;
+                slack < 0
+            });
+            if let Some(last) = last {
+                return Some(updates[..=last].iter().map(|(at, _)| *at).collect());
+            }
+        }
+        None
+    }
+
+    /// Checks that the updates so far suffice for what the session of the last step has seen.
+    fn check_session(&mut self, steps: &[Step<'_>], options: Eventual) -> Result<(), Anomaly> {
+        let index = steps.len() - 1;
+        let step = &steps[index];
+        let is_checked = options.read_your_writes || options.monotonic_reads;
+        let Some(id) = step.session.filter(|_| is_checked) else {
+            return Ok(());
+        };
+        let (low, high) = self.possible.bounds();
+        let is_impossible = |seen: Seen| seen.up > high || seen.down > -low;
+        let session = self.sessions.entry(id).or_default();
+        let seen = session.seen.after(step.action);
+        let is_kept = match step.action {
+            Action::Add(_) => options.read_your_writes,
+            Action::Read(_) if !is_impossible(seen) => options.monotonic_reads,
+            Action::Read(value) => {
+                let earlier = std::mem::take(&mut session.steps);
+                let own = self.fewest_updates(steps, earlier.iter().copied(), value);
+                let (causes, minimal) = own.map(|own| (own, true)).unwrap_or_else(|| {
+                    minimize(&earlier, |causes| {
+                        let actions = causes.iter().chain([&index]).map(|at| steps[*at].action);
+                        is_impossible(actions.fold(Seen::default(), Seen::after))
+                    })
+                });
+                let message = session_message(steps, &causes, value);
+                return Err(Anomaly {
+                    message,
+                    causes,
+                    minimal,
+                });
+            }
+        };
+        if is_kept {
+            session.seen = seen;
+            session.steps.push(index);
+        }
+        Ok(())
+    }
+}
+
+/// Returns a short subsequence that still `fails`, and whether it is minimal. Adding a step never repairs a failure.
+fn minimize(steps: &[usize], fails: impl Fn(&[usize]) -> bool) -> (Vec<usize>, bool) {
+    let starts = Vec::from_iter(1..steps.len());
+    let start = starts.partition_point(|start| fails(&steps[*start..]));
+    let mut kept = steps[start..].to_vec();
+    if kept.len() > MAX_MINIMIZED {
+        return (kept, false);
+    }
+    for at in (0..kept.len()).rev() {
+        let step = kept.remove(at);
+        if !fails(&kept) {
+            kept.insert(at, step);
+        }
+    }
+    (kept, true)
+}
+
+fn session_message(steps: &[Step<'_>], causes: &[usize], value: i128) -> String {
+    let (mut added, mut last_read) = (None, None);
+    for at in causes {
+        match steps[*at].action {
+            Action::Add(amount) => *added.get_or_insert(0) += amount,
+            Action::Read(value) => last_read = Some(value),
+        }
+    }
+    let (guarantee, before) = match (last_read, added) {
+        (None, added) => ("read-your-writes", format!("adding {}", added.unwrap_or(0))),
+        (Some(read), None) => ("monotonic reads", format!("reading {read}")),
+        (Some(read), Some(added)) => (
+            "read-your-writes with monotonic reads",
+            format!("reading {read} and adding {added}"),
+        ),
+    };
+    let process = &steps[steps.len() - 1].operation.process;
+    format!(
+        "process {process} read {value} after {before}, which no other updates explain: a violation of {guarantee}"
+    )
+}

@@ -1,0 +1,304 @@
+//! Eventual consistency of counters and sets.
+//!
+//! A read sees any subset of the updates that were invoked before it completed and did not fail. A final read sees every
+//! successful update, and agrees with the other final reads. No order is searched: each key is checked in one pass, which
+//! reaches an update at its invocation and a read at its completion.
+
+mod counter;
+mod set;
+mod sums;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{HashMap, HashSet};
+use std::fmt::{self, Display};
+
+use indexmap::IndexMap;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation, error};
+use crate::search::limits::Clock;
+
+/// The number of operations between two checks of the limits.
+const LIMITS_INTERVAL: usize = 1024;
+
+/// The options of [`History::check_eventual`]. All are off by default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[must_use]
+pub struct Eventual {
+    read_your_writes: bool,
+    monotonic_reads: bool,
+    only_marked_final: bool,
+}
+
+impl Eventual {
+    /// Returns the default options.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Requires that an operation sees the earlier successful updates of its process.
+    pub fn read_your_writes(mut self, required: bool) -> Self {
+        self.read_your_writes = required;
+        self
+    }
+
+    /// Requires that a read sees the updates that the earlier reads of its process saw.
+    pub fn monotonic_reads(mut self, required: bool) -> Self {
+        self.monotonic_reads = required;
+        self
+    }
+
+    /// Treats no read as final unless it is [marked](Operation::mark_final), even if no read is marked.
+    pub fn only_marked_final(mut self, enabled: bool) -> Self {
+        self.only_marked_final = enabled;
+        self
+    }
+
+    fn name(self) -> String {
+        let parts = [
+            (true, "eventual"),
+            (self.read_your_writes, "read-your-writes"),
+            (self.monotonic_reads, "monotonic-reads"),
+        ];
+        let names = parts.iter().filter(|(on, _)| *on).map(|(_, name)| *name);
+        Vec::from_iter(names).join("+")
+    }
+}
+
+/// The extent to which a history allows convergence to be checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Convergence {
+    /// The number of final reads.
+    pub final_reads: usize,
+    /// True if no read is marked, so that the last read of each process counts as final.
+    pub inferred: bool,
+    /// The number of keys without a final read after their last update.
+    pub unchecked_keys: usize,
+}
+
+impl Display for Convergence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = |count| if count == 1 { "" } else { "s" };
+        let (reads, keys) = (self.final_reads, self.unchecked_keys);
+        if reads == 0 {
+            return f.write_str("convergence was not checked: the history has no final reads");
+        }
+        write!(f, "{reads} final read{}", plural(reads))?;
+        if self.inferred {
+            f.write_str(" (none is marked, so each process's last read after all updates counts)")?;
+        }
+        if keys > 0 {
+            write!(
+                f,
+                "; convergence was not checked for {keys} key{}",
+                plural(keys)
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// An operation that succeeded, or an update with an unknown outcome.
+struct Step<'a, A> {
+    operation: &'a Operation,
+    action: A,
+    is_read: bool,
+    is_final: bool,
+    /// The index of the process, if the operation succeeded and follows the previous operation of that session. Session
+    /// guarantees define no order for other operations.
+    session: Option<usize>,
+}
+
+/// A violation, by the indices of steps.
+struct Anomaly {
+    message: String,
+    /// The steps that contradict the read at which the anomaly is found.
+    causes: Vec<usize>,
+    minimal: bool,
+}
+
+impl Anomaly {
+    fn new(message: String, causes: impl IntoIterator<Item = usize>) -> Self {
+        Anomaly {
+            message,
+            causes: causes.into_iter().collect(),
+            minimal: true,
+        }
+    }
+}
+
+/// The state of the pass over the steps of one key.
+trait Pass<'a>: Default {
+    type Action;
+
+    /// Interprets an operation. The result of a read is interpreted only if it succeeded.
+    fn parse(operation: &'a Operation) -> Result<Self::Action, String>;
+
+    fn is_read(action: &Self::Action) -> bool;
+
+    /// Returns the element that a read is limited to.
+    fn scope(_action: &Self::Action) -> Option<&'a Value> {
+        None
+    }
+
+    /// Processes the last of `steps`.
+    fn advance(
+        &mut self,
+        steps: &[Step<'a, Self::Action>],
+        options: Eventual,
+    ) -> Result<(), Anomaly>;
+}
+
+impl History {
+    /// Checks that a counter or a set is eventually consistent, in time O(n log n) for a history of size n.
+    ///
+    /// Reads that are [marked](Operation::mark_final) are final, unless they overlap an update of their key. If none is
+    /// marked, the last read of each process and key is final if it began after all updates had ended.
+    /// [`Report::convergence`] tells whether there were any.
+    ///
+    /// # Errors
+    ///
+    /// If the model is not a counter or a set, the history is empty, or an operation does not belong to the model.
+    pub fn check_eventual(
+        &self,
+        model: Model,
+        options: Eventual,
+        limits: &Limits,
+    ) -> Result<Report, LogError> {
+        self.validate()?;
+        let history = self.keyed(model);
+        match model {
+            Model::Counter => check::<counter::Counter>(&history, model, options, limits),
+            Model::Set => check::<set::Set<'_>>(&history, model, options, limits),
+            Model::Register | Model::Kv => Err(error(
+                format_args!("model {model}"),
+                "eventual consistency is defined only for counters and sets",
+            )),
+        }
+    }
+}
+
+fn check<'a, P: Pass<'a>>(
+    history: &'a History,
+    model: Model,
+    options: Eventual,
+    limits: &Limits,
+) -> Result<Report, LogError> {
+    let clock = Clock::start(limits);
+    let mut keys = IndexMap::<_, Vec<_>, foldhash::fast::RandomState>::default();
+    let (mut is_marked, mut updates_end) = (options.only_marked_final, None);
+    for operation in history.operations() {
+        let action = P::parse(operation).map_err(|why| operation.error(why))?;
+        let is_read = P::is_read(&action);
+        is_marked |= is_read && operation.is_final;
+        if !is_read && operation.outcome != Outcome::Fail {
+            updates_end = updates_end.max(Some(end(operation)));
+        }
+        keys.entry(&operation.key).or_default().push(Step {
+            operation,
+            action,
+            is_read,
+            is_final: is_read && operation.is_final,
+            session: None,
+        });
+    }
+    let mut convergence = Convergence {
+        inferred: !is_marked,
+        ..Convergence::default()
+    };
+    let mut result = Ok(None);
+    for steps in keys.values_mut() {
+        steps.sort_by_cached_key(|step| match step.is_read {
+            true => (end(step.operation), true),
+            false => (step.operation.invoked.position, false),
+        });
+        if !is_marked {
+            infer_final_reads::<P>(steps, updates_end);
+        }
+        prepare(steps);
+        convergence.final_reads += steps.iter().filter(|step| step.is_final).count();
+        let mut last_reads = steps.iter().rev().take_while(|step| step.is_read);
+        convergence.unchecked_keys += usize::from(!last_reads.any(|step| step.is_final));
+        if let Ok(None) = result {
+            result = first_violation::<P>(steps, options, &clock);
+        }
+    }
+    let mut report = Report::new(history, model.name(), &options.name(), result);
+    report.counts.partitions = keys.len();
+    report.convergence = Some(convergence);
+    Ok(report)
+}
+
+/// Returns the position of the last recorded event of an operation.
+fn end(operation: &Operation) -> u64 {
+    let last = operation.completed.as_ref().unwrap_or(&operation.invoked);
+    last.position
+}
+
+/// Marks the reads that began after `updates_end`, and that no later read of their process repeats.
+fn infer_final_reads<'a, P: Pass<'a>>(steps: &mut [Step<'a, P::Action>], updates_end: Option<u64>) {
+    let mut later = HashSet::new();
+    for step in steps.iter_mut().rev().take_while(|step| step.is_read) {
+        let process = &step.operation.process;
+        let is_last =
+            !later.contains(&(process, None)) && later.insert((process, P::scope(&step.action)));
+        step.is_final = is_last && updates_end < Some(step.operation.invoked.position);
+    }
+}
+
+/// Drops the steps that constrain nothing, assigns sessions, and unmarks final reads that overlap an update.
+fn prepare<A>(steps: &mut Vec<Step<'_, A>>) {
+    steps.retain(|step| match step.operation.outcome {
+        Outcome::Ok => true,
+        Outcome::Info => !step.is_read,
+        Outcome::Fail => false,
+    });
+    let mut sessions =
+        HashMap::<&str, (usize, Option<u64>), foldhash::fast::RandomState>::default();
+    let mut updates_end = None;
+    for step in steps {
+        let operation = step.operation;
+        let start = Some(operation.invoked.position);
+        step.is_final &= updates_end < start;
+        if !step.is_read {
+            updates_end = updates_end.max(Some(end(operation)));
+        }
+        let next = sessions.len();
+        let (index, deadline) = sessions.entry(&operation.process).or_insert((next, None));
+        if operation.outcome == Outcome::Ok && *deadline < start {
+            *deadline = operation.deadline();
+            step.session = Some(*index);
+        }
+    }
+}
+
+fn first_violation<'a, P: Pass<'a>>(
+    steps: &[Step<'a, P::Action>],
+    options: Eventual,
+    clock: &Clock<'_>,
+) -> Result<Option<Violation>, Stop> {
+    let mut pass = P::default();
+    for index in 0..steps.len() {
+        if index % LIMITS_INTERVAL == 0 {
+            clock.stop_growing().map_or(Ok(()), Err)?;
+        }
+        let Err(anomaly) = pass.advance(&steps[..=index], options) else {
+            continue;
+        };
+        let order = |index: &usize| (steps[*index].operation.invoked.position, *index);
+        let mut indices = anomaly.causes;
+        indices.push(index);
+        indices.sort_by_key(order);
+        return Ok(Some(Violation {
+            message: anomaly.message,
+            key: steps[index].operation.key.clone(),
+            culprit: indices.partition_point(|other| order(other) < order(&index)),
+            operations: Vec::from_iter(indices.iter().map(|at| steps[*at].operation.clone())),
+            minimal: anomaly.minimal,
+        }));
+    }
+    Ok(None)
+}
