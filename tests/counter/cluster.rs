@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use common::proxy::Link;
 use common::served::{Node, until};
 use common::{seed, soak};
+use concord::history::{self, Eventual, History, Limits, Model, Operation};
 use concord::systems::counter::trace::replay;
 use concord::systems::replay::Outcome;
 use rand::seq::SliceRandom as _;
@@ -50,9 +51,10 @@ struct Cluster {
     links: BTreeMap<(usize, usize), Link>,
     nodes: Vec<Node>,
     listening: Vec<SocketAddr>,
-    /// Increments of each key that were answered, and those that a kill left without an answer.
-    answered: Vec<u64>,
-    unknown: Vec<u64>,
+    keys: usize,
+    history: History,
+    /// The number of starts of each node. Each start is a process of its own in the history.
+    starts: [usize; 3],
 }
 
 impl Cluster {
@@ -66,8 +68,9 @@ impl Cluster {
             links: pairs.map(|pair| (pair, Link::default())).collect(),
             nodes: Vec::new(),
             listening: Vec::new(),
-            answered: vec![0; keys],
-            unknown: vec![0; keys],
+            keys,
+            history: History::new(),
+            starts: [0; 3],
         };
         for node in 0..3 {
             let (started, address) = cluster.start(node);
@@ -80,6 +83,7 @@ impl Cluster {
 
     fn start(&mut self, node: usize) -> (Node, SocketAddr) {
         let name = NAMES[node];
+        self.starts[node] += 1;
         let previous = self.previous.clone().filter(|_| node == 0);
         let mut command = Command::new(previous.unwrap_or(env!("CARGO_BIN_EXE_concord").into()));
         command.current_dir(self.folder.path());
@@ -116,22 +120,36 @@ impl Cluster {
         links.for_each(|(_, link)| link.reset(None));
     }
 
-    fn increment(&mut self, node: usize, keys: &[usize]) {
-        for key in keys {
+    fn operation(&self, node: usize, function: &str, key: usize) -> Operation {
+        let process = format!("{}{}", NAMES[node], self.starts[node]);
+        Operation::new(process, function, ()).key(key)
+    }
+
+    /// Sends increments, and returns their indices in the history.
+    fn increment(&mut self, node: usize, keys: &[usize]) -> Vec<usize> {
+        let send = |key: &usize| {
             self.nodes[node].tell("increment", &json!({"key": format!("/K/{key}")}));
+            self.history.invoke(self.operation(node, "increment", *key))
+        };
+        keys.iter().map(send).collect()
+    }
+
+    fn hear(&mut self, node: usize, calls: &[usize]) {
+        for call in calls {
+            assert_eq!(self.nodes[node].hear(), json!({"returns": null}));
+            self.history.complete(*call, history::Outcome::Ok, ());
         }
     }
 
-    fn hear(&mut self, node: usize, keys: &[usize]) {
-        for key in keys {
-            assert_eq!(self.nodes[node].hear(), json!({"returns": null}));
-            self.answered[*key] += 1;
-        }
+    fn increments(&self, outcome: history::Outcome) -> usize {
+        let operations = self.history.operations().iter();
+        let matches = |it: &&Operation| it.function == "increment" && it.outcome == outcome;
+        operations.filter(matches).count()
     }
 
     fn draw_keys(&mut self, count: u64) -> Vec<usize> {
         (0..count)
-            .map(|_| self.rng.random_range(0..self.answered.len()))
+            .map(|_| self.rng.random_range(0..self.keys))
             .collect()
     }
 
@@ -143,11 +161,9 @@ impl Cluster {
                 increments -= burst;
                 self.draw_keys(burst)
             });
-            for (node, asked) in asked.iter().enumerate() {
-                self.increment(node, asked);
-            }
-            for (node, asked) in asked.iter().enumerate() {
-                self.hear(node, asked);
+            let calls = [0, 1, 2].map(|node| self.increment(node, &asked[node]));
+            for (node, calls) in calls.iter().enumerate() {
+                self.hear(node, calls);
             }
         }
     }
@@ -167,9 +183,9 @@ impl Cluster {
         match fault {
             Fault::Cut => self.cut(node),
             Fault::Restore => {
-                self.increment(node, &asked);
+                let calls = self.increment(node, &asked);
                 self.nodes[node].freeze(|| self.copy(node, "", ".backup"));
-                self.hear(node, &asked);
+                self.hear(node, &calls);
             }
             Fault::Kill | Fault::Terminate | Fault::LoseStore => {}
         }
@@ -177,18 +193,19 @@ impl Cluster {
         match fault {
             Fault::Cut => return self.join(node),
             Fault::Kill | Fault::Terminate => {
-                self.increment(node, &asked);
+                let calls = self.increment(node, &asked);
                 let stopping = self.nodes.remove(node);
                 let responses = if fault == Fault::Kill {
                     stopping.kill()
                 } else {
                     stopping.signal("-TERM")
                 };
-                for (at, key) in asked.iter().enumerate() {
-                    match responses.get(at) {
-                        Some(_) => self.answered[*key] += 1,
-                        None => self.unknown[*key] += 1,
-                    }
+                for (at, call) in calls.into_iter().enumerate() {
+                    let outcome = match responses.get(at) {
+                        Some(_) => history::Outcome::Ok,
+                        None => history::Outcome::Info,
+                    };
+                    self.history.complete(call, outcome, ());
                 }
             }
             Fault::LoseStore | Fault::Restore => {
@@ -206,14 +223,14 @@ impl Cluster {
         self.nodes.insert(node, started);
         self.listening[node] = address;
         // The node counts before it learns what it is missing.
-        self.increment(node, &asked);
-        self.hear(node, &asked);
+        let calls = self.increment(node, &asked);
+        self.hear(node, &calls);
         self.join(node);
     }
 
-    /// Waits until all read the same under every key, and checks that.
+    /// Waits until all read the same under every key, and checks the history so far.
     fn converge(&mut self) {
-        let keys = self.answered.len();
+        let keys = self.keys;
         let read = |node: &mut Node| -> Vec<u64> {
             for key in 0..keys {
                 node.tell("read", &json!({"key": format!("/K/{key}")}));
@@ -221,27 +238,31 @@ impl Cluster {
             let mut value = || node.hear()["returns"].as_u64().unwrap();
             (0..keys).map(|_| value()).collect()
         };
-        let nodes = &mut self.nodes;
-        let counts = until(|| {
-            let mut counts: Vec<Vec<u64>> = nodes.iter_mut().map(read).collect();
-            let differ = counts[1..].iter().any(|other| *other != counts[0]);
-            match differ {
-                true => {
-                    // Every read stands in the traces.
-                    thread::sleep(Duration::from_millis(500));
-                    Err("nodes read different counts".to_owned())
+        until(|| {
+            let counts: Vec<Vec<u64>> = self.nodes.iter_mut().map(read).collect();
+            let agree = counts.iter().all(|other| *other == counts[0]);
+            for (node, counts) in counts.iter().enumerate() {
+                for (key, count) in counts.iter().enumerate() {
+                    let mut read = self.operation(node, "read", key);
+                    read.is_final = agree;
+                    let call = self.history.invoke(read);
+                    self.history.complete(call, history::Outcome::Ok, *count);
                 }
-                false => Ok(counts.swap_remove(0)),
             }
+            if !agree {
+                // Every read stands in the traces.
+                thread::sleep(Duration::from_millis(500));
+                return Err("nodes read different counts".to_owned());
+            }
+            Ok(())
         });
-        let told = self.answered.iter().zip(&self.unknown);
-        for (key, (count, (answered, unknown))) in counts.iter().zip(told).enumerate() {
-            let possible = *answered..=answered + unknown;
-            assert!(
-                possible.contains(count),
-                "key {key}: {count}, not {possible:?}"
-            );
-        }
+        let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
+        let report = self
+            .history
+            .check_eventual(Model::Counter, options, &Limits::default());
+        let report = report.unwrap();
+        report.assert_conforms();
+        assert_eq!(report.convergence.unwrap().unchecked_keys, 0);
     }
 }
 
@@ -295,8 +316,8 @@ fn every_answered_increment_is_in_every_sum_once() {
     println!(
         "cluster: {} increments answered, {} without an answer, faults {counts:?}, {} ms to converge after the last \
          fault, {status:?}",
-        cluster.answered.iter().sum::<u64>(),
-        cluster.unknown.iter().sum::<u64>(),
+        cluster.increments(history::Outcome::Ok),
+        cluster.increments(history::Outcome::Info),
         begun.elapsed().as_millis(),
     );
     cluster.nodes.into_iter().for_each(Node::close);

@@ -12,9 +12,10 @@ use std::{env, fs};
 
 use common::proxy::Link;
 use common::served::{Node, PATIENCE};
+use concord::history::Outcome::{Info, Ok as Acknowledged};
 use tempfile::TempDir;
 
-use crate::oracle::{View, WriteId, check_convergence, check_error_exit, check_safety};
+use crate::oracle::{Oracle, View, WriteId, check_error_exit};
 use crate::schedule::{CLONE, Fault, HOSTS, MEMBERS, Step};
 use crate::systems::{Launch, NAMES, System, binary};
 
@@ -59,7 +60,7 @@ pub(crate) struct Cluster<S> {
     isolated: Option<usize>,
     /// The link that leads to the clone instead of its original.
     clone_link: Option<(usize, usize)>,
-    sent: usize,
+    oracle: Oracle,
     history: Vec<String>,
     pub(crate) injected: BTreeSet<Fault>,
     pub(crate) acknowledged: usize,
@@ -81,7 +82,7 @@ impl<S: System> Cluster<S> {
             blocked: BTreeSet::new(),
             isolated: None,
             clone_link: None,
-            sent: 0,
+            oracle: Oracle::default(),
             history: Vec::new(),
             injected: BTreeSet::new(),
             acknowledged: 0,
@@ -131,9 +132,12 @@ impl<S: System> Cluster<S> {
             Step::Write { host, count } => self.write(host, count)?,
             Step::Observe { millis } => {
                 let deadline = Instant::now() + Duration::from_millis(millis);
-                while check_convergence(&self.observe()?, &BTreeSet::new()).is_err()
-                    && Instant::now() < deadline
-                {
+                loop {
+                    let views = self.observe()?;
+                    let agreement = self.oracle.check_convergence(&views, &BTreeSet::new());
+                    if agreement.is_ok() || Instant::now() >= deadline {
+                        break;
+                    }
                     sleep(POLL_INTERVAL);
                 }
             }
@@ -181,6 +185,11 @@ impl<S: System> Cluster<S> {
     fn stderr(&self, host: usize) -> PathBuf {
         let name = format!("stderr-{host}-{}", self.hosts[host].starts);
         self.folder.path().join(name)
+    }
+
+    /// Returns the name of a host's current process in the history.
+    fn process_name(&self, host: usize) -> String {
+        format!("{host}.{}", self.hosts[host].starts)
     }
 
     /// Returns the process of a host if it can answer requests.
@@ -334,18 +343,18 @@ impl<S: System> Cluster<S> {
 
     /// Sends writes without waiting for the responses.
     fn send(&mut self, host: usize, count: usize) -> Range<WriteId> {
-        let first = self.sent;
+        let (first, name) = (self.oracle.sent(), self.process_name(host));
         for id in first..first + count {
             let process = self.hosts[host].process.as_mut();
             let Some(process) = process.filter(|process| !process.is_paused) else {
                 break;
             };
             let (op, args) = self.system.write(id);
+            self.oracle.send(&name);
             // If the process has exited, `collect` finds no response.
             let _ = process.node.try_tell(op, &args);
-            self.sent += 1;
         }
-        first..self.sent
+        first..self.oracle.sent()
     }
 
     /// Reads the responses to writes, and returns whether all were acknowledged.
@@ -357,6 +366,9 @@ impl<S: System> Cluster<S> {
             if response.is_some_and(|response| response.get("returns").is_some()) {
                 acknowledged.push(id);
                 host.exits = 0;
+                self.oracle.complete(id, Acknowledged);
+            } else {
+                self.oracle.complete(id, Info);
             }
         }
         host.writes.extend(&acknowledged);
@@ -468,18 +480,19 @@ impl<S: System> Cluster<S> {
             {
                 let read = self
                     .system
-                    .read(&mut process.node, self.sent, &process.view);
+                    .read(&mut process.node, self.oracle.sent(), &process.view);
                 let Some(view) = read else {
                     self.handle_exit(host)?;
                     continue;
                 };
-                check_safety(&view, self.sent).map_err(blame(host))?;
                 process.view = view.clone();
+                self.oracle.read(&self.process_name(host), &view);
                 self.hosts[host].writes.extend(view.counts.keys());
                 views.insert(host, view);
                 break;
             }
         }
+        self.oracle.check_safety()?;
         Ok(views)
     }
 
@@ -493,7 +506,10 @@ impl<S: System> Cluster<S> {
             self.connect()?;
             let views = self.observe()?;
             let required = views.keys().flat_map(|host| &self.hosts[*host].writes);
-            match check_convergence(&views, &required.copied().collect()) {
+            match self
+                .oracle
+                .check_convergence(&views, &required.copied().collect())
+            {
                 Ok(()) if views.is_empty() => return Err("all nodes refuse to run".to_owned()),
                 Ok(()) => return Ok(()),
                 Err(found) if start.elapsed() > timeout => {

@@ -1,8 +1,12 @@
 //! The property: every write with a surviving copy reaches every live node exactly once, or the node refuses to run.
+//!
+//! The writes of every system are recorded as adds to a set, and checked for eventual consistency.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat_n;
 use std::process::ExitStatus;
 
+use concord::history::{Conformance, Eventual, History, Limits, Model, Operation, Outcome};
 use serde_json::Value;
 
 /// Writes are numbered from 0 in the order in which they are sent.
@@ -19,42 +23,88 @@ pub(crate) struct View {
     pub(crate) clock: Value,
 }
 
-/// Checks that a node has duplicated and invented nothing, after `sent` writes.
-pub(crate) fn check_safety(view: &View, sent: usize) -> Result<(), String> {
-    for (write, count) in &view.counts {
-        if *write >= sent {
-            return Err(format!("has write {write}, which was never sent"));
-        }
-        if *count != 1 {
-            return Err(format!("has write {write} {count} times"));
-        }
-    }
-    match view.surplus {
-        0 => Ok(()),
-        surplus => Err(format!("has {surplus} items that match no write")),
+impl View {
+    /// Returns the result of a read of the set, with null for each item that matches no write.
+    fn elements(&self) -> Value {
+        let counts = self.counts.iter();
+        let writes = counts.flat_map(|(id, count)| repeat_n(Value::from(*id), *count as usize));
+        let surplus = repeat_n(Value::Null, usize::from(self.surplus > 0));
+        writes.chain(surplus).collect()
     }
 }
 
-/// Checks that the nodes on these hosts agree, and have all `required` writes.
-pub(crate) fn check_convergence(
-    views: &BTreeMap<usize, View>,
-    required: &BTreeSet<WriteId>,
-) -> Result<(), String> {
-    let mut expected = required.clone();
-    expected.extend(views.values().flat_map(|view| view.counts.keys()));
-    let lacks = views.iter().filter_map(|(host, view)| {
-        let missing = expected.iter().filter(|id| !view.counts.contains_key(id));
-        let missing: Vec<_> = missing.collect();
-        (!missing.is_empty()).then(|| format!("host {host} lacks writes {missing:?}"))
-    });
-    let lacks: Vec<_> = lacks.collect();
-    if !lacks.is_empty() {
-        return Err(lacks.join(", "));
+/// The history of a cluster. Each start of a node is a process of its own.
+#[derive(Default)]
+pub(crate) struct Oracle {
+    history: History,
+    /// The index of each write in the history.
+    writes: Vec<usize>,
+}
+
+impl Oracle {
+    pub(crate) fn sent(&self) -> usize {
+        self.writes.len()
     }
-    let clocks: Vec<_> = views.values().map(|view| view.clock.to_string()).collect();
-    match clocks.iter().all(|clock| *clock == clocks[0]) {
-        true => Ok(()),
-        false => Err(format!("the clocks differ: {}", clocks.join(", "))),
+
+    /// Records the invocation of the next write.
+    pub(crate) fn send(&mut self, process: &str) {
+        let add = Operation::new(process, "add", self.sent());
+        self.writes.push(self.history.invoke(add));
+    }
+
+    pub(crate) fn complete(&mut self, write: WriteId, outcome: Outcome) {
+        self.history.complete(self.writes[write], outcome, ());
+    }
+
+    pub(crate) fn read(&mut self, process: &str, view: &View) {
+        let call = self.history.invoke(Operation::new(process, "read", ()));
+        self.history.complete(call, Outcome::Ok, view.elements());
+    }
+
+    /// Checks that no process has duplicated or invented a write, or forgotten one that it acknowledged or showed.
+    pub(crate) fn check_safety(&self) -> Result<(), String> {
+        let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
+        check(&self.history, options.only_marked_final(true))
+    }
+
+    /// Checks that the nodes on these hosts agree, and have all `required` writes.
+    pub(crate) fn check_convergence(
+        &self,
+        views: &BTreeMap<usize, View>,
+        required: &BTreeSet<WriteId>,
+    ) -> Result<(), String> {
+        // An acknowledged write may be gone with a store, so only the required ones count as successful.
+        let writes = self.writes.iter().enumerate().map(|(id, index)| {
+            let mut write = self.history.operations()[*index].clone();
+            write.outcome = match required.contains(&id) {
+                true => Outcome::Ok,
+                false => Outcome::Info,
+            };
+            write
+        });
+        let mut history = History::from_iter(writes);
+        for (host, view) in views {
+            let call = history.invoke(Operation::new(host, "read", ()).mark_final());
+            history.complete(call, Outcome::Ok, view.elements());
+        }
+        check(&history, Eventual::new())?;
+        let clocks: Vec<_> = views.values().map(|view| view.clock.to_string()).collect();
+        match clocks.iter().all(|clock| *clock == clocks[0]) {
+            true => Ok(()),
+            false => Err(format!("the clocks differ: {}", clocks.join(", "))),
+        }
+    }
+}
+
+fn check(history: &History, options: Eventual) -> Result<(), String> {
+    if history.operations().is_empty() {
+        return Ok(());
+    }
+    let report = history.check_eventual(Model::Set, options, &Limits::default());
+    let report = report.expect("these are operations of a set");
+    match report.verdict {
+        Conformance::Conforms => Ok(()),
+        _ => Err(report.to_string()),
     }
 }
 
@@ -79,21 +129,38 @@ mod tests {
         }
     }
 
+    /// Returns the oracle after process `a` has acknowledged writes 0 and 1.
+    fn oracle() -> Oracle {
+        let mut oracle = Oracle::default();
+        for write in 0..2 {
+            oracle.send("a");
+            oracle.complete(write, Outcome::Ok);
+        }
+        oracle
+    }
+
     #[test]
-    fn rejects_duplicated_and_invented_writes() {
-        assert_eq!(check_safety(&view(&[(0, 1), (1, 1)]), 2), Ok(()));
-        assert!(check_safety(&view(&[(0, 2)]), 2).is_err());
-        assert!(check_safety(&view(&[(2, 1)]), 2).is_err());
+    fn rejects_duplicated_invented_and_forgotten_writes() {
+        let check = |process, views: &[View]| {
+            let mut oracle = oracle();
+            views.iter().for_each(|view| oracle.read(process, view));
+            oracle.check_safety()
+        };
+        assert_eq!(check("b", &[view(&[]), view(&[(1, 1)])]), Ok(()));
+        assert!(check("b", &[view(&[(0, 2)])]).is_err());
+        assert!(check("b", &[view(&[(2, 1)])]).is_err());
+        assert!(check("b", &[view(&[(1, 1)]), view(&[])]).is_err());
+        assert!(check("a", &[view(&[(1, 1)])]).is_err());
         let mut surplus = view(&[]);
         surplus.surplus = 1;
-        assert!(check_safety(&surplus, 2).is_err());
+        assert!(check("b", &[surplus]).is_err());
     }
 
     #[test]
     fn rejects_lost_writes_and_disagreement() {
         let check = |other: View, required: &[WriteId]| {
             let views = BTreeMap::from([(0, view(&[(0, 1)])), (1, other)]);
-            check_convergence(&views, &required.iter().copied().collect())
+            oracle().check_convergence(&views, &required.iter().copied().collect())
         };
         let mut other = view(&[(0, 1)]);
         assert_eq!(check(other.clone(), &[0]), Ok(()));
