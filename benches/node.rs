@@ -2,10 +2,14 @@
 //!
 //! `crdts` does less: it has one counter, integers for actors, and no threads. Valkey does not replicate here, and
 //! neither does the node that it is compared with. Results are checked before or after they are timed.
+//!
+//! The argument `history` measures only how long it takes to check the history of three nodes.
 
 #[path = "common/mod.rs"]
 #[allow(dead_code, reason = "each bench takes what it needs")]
 mod common;
+#[path = "node/history.rs"]
+mod history;
 #[path = "node/server.rs"]
 mod server;
 
@@ -46,6 +50,9 @@ fn main() -> ExitCode {
     if env::args().nth(1).as_deref() == Some(server::SUBCOMMAND) && !common::is_bench() {
         return concord::cli::main(&[]);
     }
+    if common::arguments() == ["history"] {
+        common::repeat("node", history::growth);
+    }
     let comparisons = RefCell::new(Vec::new());
     common::measure("node", |goals| {
         let comparisons = &mut comparisons.borrow_mut();
@@ -54,6 +61,7 @@ fn main() -> ExitCode {
         merges(&mut results);
         durable_increments(&mut results);
         growth(&mut results);
+        history::growth(results.goals);
     });
     let comparisons = comparisons.into_inner();
     if !comparisons.is_empty() {
