@@ -65,6 +65,8 @@ mod manual {
     struct Counter;
     #[doc = include_str!("../docs/use/crdts.md")]
     struct Crdts;
+    #[doc = include_str!("../docs/use/histories.md")]
+    struct Histories;
     #[doc = include_str!("../docs/use/library.md")]
     struct Library;
     #[doc = include_str!("../docs/use/logs.md")]

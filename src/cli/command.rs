@@ -11,8 +11,8 @@ use concord_checker::registry::System;
 
 use crate::registry::Registry;
 use crate::{
-    Console, cases, check, console, explore, graph, list, program, report, rerun, simulate,
-    validate,
+    Console, cases, check, console, explore, graph, history, list, program, report, rerun,
+    simulate, validate,
 };
 
 const SYSTEMS: &[System] = &[System {
@@ -55,6 +55,7 @@ enum Command {
 #[doc(hidden)]
 pub enum Inspect {
     Validate(validate::Validate),
+    History(history::HistoryCommand),
     Cases(cases::Cases),
     Rerun(rerun::Rerun),
     Explore(explore::Explore),
@@ -66,6 +67,7 @@ impl Inspect {
     pub fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         match self {
             Self::Validate(validate) => validate.run(registry, console),
+            Self::History(history) => history.run(&registry.program, console),
             Self::Cases(cases) => cases.run(registry, console),
             Self::Rerun(rerun) => rerun.run(registry, console),
             Self::Explore(explore) => explore.run(registry, console),
@@ -74,8 +76,8 @@ impl Inspect {
     }
 }
 
-/// The subcommands `list`, `check`, `resume`, `simulate`, `validate`, `cases`, `rerun`, `explore`, `graph` and `report` over
-/// these models, as the whole of a program's `main`.
+/// The subcommands `list`, `check`, `resume`, `simulate`, `validate`, `history`, `cases`, `rerun`, `explore`, `graph` and
+/// `report` over these models, as the whole of a program's `main`.
 ///
 /// ```no_run
 /// # mod concord { pub use {concord_checker::*, concord_cli::command}; }

@@ -9,6 +9,7 @@ mod console;
 mod explore;
 mod graph;
 mod http;
+mod history;
 mod inputs;
 mod list;
 mod options;

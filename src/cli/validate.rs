@@ -167,7 +167,8 @@ impl Validate {
     }
 }
 
-fn exit_code(verdict: Conformance) -> u8 {
+/// Returns the exit code of one verdict.
+pub(crate) fn exit_code(verdict: Conformance) -> u8 {
     match verdict {
         Conformance::Conforms => exit::HOLDS,
         Conformance::Refused => exit::VIOLATED,

@@ -10,6 +10,7 @@ mod explore;
 mod files;
 mod following;
 mod graph;
+mod history;
 mod logs;
 mod names;
 mod output;

@@ -14,10 +14,10 @@ use crate::toy;
 const FILL: &str = "{\"kind\":\"fill\",\"args\":0}\n";
 
 /// Stands for `~` in arguments.
-struct Folder(TempDir);
+pub(crate) struct Folder(TempDir);
 
 impl Folder {
-    fn with(files: &[(&str, &[u8])]) -> Self {
+    pub(crate) fn with(files: &[(&str, &[u8])]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         files
             .iter()
@@ -25,11 +25,11 @@ impl Folder {
         Folder(folder)
     }
 
-    fn expand(&self, text: &str) -> String {
+    pub(crate) fn expand(&self, text: &str) -> String {
         text.replace('~', self.0.path().to_str().unwrap())
     }
 
-    fn toys(&self, arguments: &str) -> Ran {
+    pub(crate) fn toys(&self, arguments: &str) -> Ran {
         toys(&self.expand(arguments))
     }
 }

@@ -89,6 +89,7 @@ fn every_flag_is_described() {
         ("resume", "large-spaces"),
         ("simulate", "large-spaces"),
         ("validate", "logs"),
+        ("history", "histories"),
         ("cases", "logs"),
         ("rerun", "command"),
         ("explore", "command"),

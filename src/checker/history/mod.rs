@@ -1,12 +1,37 @@
 //! Checks recorded histories of concurrent operations for consistency.
+//!
+//! A [`History`] is built in code or read from files. [`History::check`] checks linearizability against a built-in
+//! [`Model`], and [`History::check_with`] against any [`Sequential`] specification. [`History::check_eventual`] checks
+//! eventual consistency.
+//!
+//! ```
+//! use concord_checker::history::{Conformance, History, Limits, Model, Operation};
+//!
+//! let history = History::from_iter([
+//!     Operation::new("a", "write", 1).during(0, 10).ok(()),
+//!     Operation::new("b", "read", ()).during(2, 4).ok(1),
+//!     Operation::new("c", "read", ()).during(6, 8).ok(()),
+//! ]);
+//! let report = history.check(Model::Register, &Limits::default())?;
+//! assert_eq!(report.verdict, Conformance::Refused);
+//! # Ok::<(), concord_checker::history::LogError>(())
+//! ```
 
 mod eventual;
+mod linearizability;
+mod models;
 mod operation;
+mod read;
 mod report;
+mod sequential;
+#[cfg(test)]
+mod tests;
+mod values;
 
 pub use eventual::{Convergence, Eventual};
 pub use operation::{Event, Operation, Outcome};
 pub use report::{Counts, Report, Violation};
+pub use sequential::{Effect, Sequential};
 
 pub use crate::conformance::{Conformance, LogError};
 pub use crate::search::limits::{Limits, Stop};

@@ -120,6 +120,16 @@ fn limit_name(limit: Stop) -> &'static str {
     }
 }
 
+/// Returns the statement that a limit was reached.
+pub(super) fn reached(limit: Stop) -> &'static str {
+    match limit {
+        Stop::States => "the maximum number of states was reached",
+        Stop::Time => "the timeout was reached",
+        Stop::Memory => "the memory limit was reached",
+        Stop::Interrupt => "interrupted",
+    }
+}
+
 fn serialize_limit<S: Serializer>(limit: &Option<Stop>, serializer: S) -> Result<S::Ok, S::Error> {
     limit.map(limit_name).serialize(serializer)
 }
@@ -143,12 +153,8 @@ impl Display for Report {
         if let Some(convergence) = &self.convergence {
             writeln!(f, "  {convergence}")?;
         }
-        match self.limit {
-            Some(Stop::States) => writeln!(f, "  the maximum number of states was reached")?,
-            Some(Stop::Time) => writeln!(f, "  the timeout was reached")?,
-            Some(Stop::Memory) => writeln!(f, "  the memory limit was reached")?,
-            Some(Stop::Interrupt) => writeln!(f, "  interrupted")?,
-            None => {}
+        if let Some(limit) = self.limit {
+            writeln!(f, "  {}", reached(limit))?;
         }
         self.violation.iter().try_for_each(|v| v.fmt(f))
     }

@@ -44,7 +44,12 @@ pub(super) fn write(file: &Path, check: &Check, done: &[Finished], seconds: f64)
 }
 
 /// Writes the report of `command` on files that were checked against one model.
-pub(crate) fn write_files(file: &Path, command: &str, model: &str, cases: &[FileCase]) -> Result<()> {
+pub(crate) fn write_files(
+    file: &Path,
+    command: &str,
+    model: &str,
+    cases: &[FileCase],
+) -> Result<()> {
     let time = cases.iter().map(|case| case.time).sum();
     let mut suite = TestSuite::new(model);
     suite.set_time(time);

@@ -3,9 +3,11 @@
 //! All of it is written here, so that it can be read, printed and searched without scripts. `page.js` shows one
 //! part at a time and steps through it. Text of models is escaped by `maud`.
 
+mod histories;
 mod logs;
 mod models;
 mod paths;
+mod timeline;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +17,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use crate::check::saved;
 use crate::registry::Selected;
 
+pub(crate) use histories::{HistoryView, histories};
 pub(crate) use logs::logs;
 pub(crate) use paths::walk;
 

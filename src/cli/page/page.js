@@ -21,6 +21,7 @@
     }
     // Of a counterexample the last step is what matters.
     if (view && !view.querySelector("li.current")) select(view, Infinity);
+    view?.querySelector(".lanes .culprit")?.scrollIntoView({ block: "nearest", inline: "center" });
     scrollTo(0, 0);
   }
 
@@ -95,7 +96,7 @@
   });
   addEventListener("keydown", (event) => {
     const by = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
-    if (!by || event.target.closest("input, select") || !shown()) return;
+    if (!by || event.target.closest("input, select, .lanes") || !shown()) return;
     event.preventDefault();
     select(shown(), current(shown()) + by);
   });

@@ -3,10 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::super::operation::shown;
-use super::super::values::{Function, delta};
 use super::sums::Sums;
 use super::{Anomaly, Eventual, Operation, Outcome, Pass};
+use crate::history::values::{Function, delta, integer, result, unknown_function};
 
 /// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
 const MAX_MINIMIZED: usize = 1_000;
@@ -66,17 +65,14 @@ impl<'a> Pass<'a> for Counter {
     fn parse(operation: &'a Operation) -> Result<Action, String> {
         match Function::of(operation) {
             Some(Function::Add | Function::Subtract) => delta(operation).map(Action::Add),
-            Some(Function::Read) if operation.outcome != Outcome::Ok => Ok(Action::Read(0)),
-            Some(Function::Read) if operation.result.is_null() => Ok(Action::Read(0)),
-            Some(Function::Read) => {
-                let result = &operation.result;
-                let value = result.as_number().and_then(|number| number.as_i128());
-                let value = value.map(Action::Read);
-                value.ok_or_else(|| format!("expected an integer result, got {}", shown(result)))
-            }
-            _ => Err(format!(
-                "a counter has no operation {:?}; expected add, increment, decrement or read",
-                operation.function
+            // A store has no value for a counter that was never updated.
+            Some(Function::Read) => match result(operation).filter(|value| !value.is_null()) {
+                Some(value) => integer(value).map(Action::Read),
+                None => Ok(Action::Read(0)),
+            },
+            _ => Err(unknown_function(
+                operation,
+                "add, increment, decrement or read",
             )),
         }
     }

@@ -169,10 +169,9 @@ impl History {
         limits: &Limits,
     ) -> Result<Report, LogError> {
         self.validate()?;
-        let history = self.keyed(model);
         match model {
-            Model::Counter => check::<counter::Counter>(&history, model, options, limits),
-            Model::Set => check::<set::Set<'_>>(&history, model, options, limits),
+            Model::Counter => check::<counter::Counter>(self, model, options, limits),
+            Model::Set => check::<set::Set<'_>>(self, model, options, limits),
             Model::Register | Model::Kv => Err(error(
                 format_args!("model {model}"),
                 "eventual consistency is defined only for counters and sets",

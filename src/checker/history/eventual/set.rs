@@ -8,9 +8,9 @@ use std::ops::RangeInclusive;
 use indexmap::IndexMap;
 use serde_json::Value;
 
-use super::super::operation::shown;
-use super::super::values::{Function, elements};
 use super::{Anomaly, Eventual, Operation, Outcome, Pass};
+use crate::history::operation::shown;
+use crate::history::values::{Function, elements, unknown_function};
 
 #[derive(Clone, Copy)]
 pub(super) enum Action<'a> {
@@ -117,10 +117,7 @@ impl<'a> Pass<'a> for Set<'a> {
                 None if is_ok => Err(expected("a list or a set")),
                 found => Ok(Action::Read(found.unwrap_or_default())),
             },
-            _ => Err(format!(
-                "a set has no operation {:?}; expected add, remove, contains or read",
-                operation.function
-            )),
+            _ => Err(unknown_function(operation, "add, remove, contains or read")),
         }
     }
 

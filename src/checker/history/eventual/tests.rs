@@ -130,7 +130,7 @@ fn unchecked_convergence_is_reported() {
 #[test]
 fn foreign_operations_and_models_are_errors() {
     for (model, text, why) in [
-        (Model::Counter, "0 write 1", "no operation \"write\""),
+        (Model::Counter, "0 write 1", "unknown function \"write\""),
         (Model::Counter, "0 read 1.5", "expected an integer"),
         (Model::Set, "0 read 1", "expected a list"),
         (Model::Set, "0 contains [1,1]", "expected true or false"),

@@ -1,0 +1,242 @@
+//! Finds a small part of a history that is not linearizable.
+//!
+//! Every reduction weakens the history, so the remaining violation is one that the whole history has. In particular, an
+//! update is left out only if the violation remains whether or not, and whenever, that update takes effect.
+
+use super::Meter;
+use super::plan::Plan;
+use super::search::{Answer, Search};
+use super::view::{Entry, View, without_outcome};
+use crate::history::{Operation, Sequential, Violation};
+
+/// Checks weakened histories with bounded effort.
+pub(super) struct Reducer<'a, 'b, S> {
+    spec: &'a S,
+    meter: &'a mut Meter<'b>,
+    /// The remaining effort, in moves and planned operations.
+    budget: usize,
+    /// The maximum number of moves of one check.
+    max_moves: usize,
+    /// Whether every check so far was decided.
+    is_exact: bool,
+}
+
+impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
+    pub(super) fn new(spec: &'a S, meter: &'a mut Meter<'b>, budget: usize) -> Self {
+        Reducer {
+            spec,
+            meter,
+            budget,
+            max_moves: budget / 8,
+            is_exact: true,
+        }
+    }
+
+    fn is_spent(&mut self) -> bool {
+        let is_spent = self.budget == 0 || self.meter.check().is_err();
+        self.is_exact &= !is_spent;
+        is_spent
+    }
+
+    fn is_refused(&mut self, view: &View<'_>) -> bool {
+        if self.is_spent() {
+            return false;
+        }
+        let before = self.meter.states;
+        let answer = match Plan::new(self.spec, view).map(Search::new) {
+            Ok(Some(mut search)) => search.run(self.max_moves, self.meter).ok(),
+            Ok(None) => Some(Answer::Linearizable),
+            Err(_) => None,
+        };
+        let effort = self.meter.states - before + view.entries.len();
+        self.budget = self.budget.saturating_sub(effort);
+        self.is_exact &= matches!(answer, Some(Answer::Linearizable | Answer::Refused));
+        answer == Some(Answer::Refused)
+    }
+
+    /// Looks for a violation in ever longer stretches that end with the suspect. Refuting the whole history instead
+    /// would mean trying every linearization of all that came before.
+    pub(super) fn localize<'v>(&mut self, view: &View<'v>, suspect: usize) -> Option<View<'v>> {
+        let (spec, mut entries) = (self.spec, view.entries.iter());
+        let last = entries.find(|entry| entry.operation == suspect)?;
+        let prefix = view.until(last);
+        let mut overwrites = prefix.overwrites_before(spec, last);
+        let mut skipped = 0;
+        while !self.is_spent() {
+            let overwrite = overwrites.nth(skipped);
+            let stretch = overwrite.map_or_else(|| prefix.clone(), |at| prefix.since(spec, &at));
+            let entries = stretch.entries.iter().copied();
+            let alone = entries.filter(|e| e.operation == suspect || !view.is_read(spec, e));
+            for candidate in [stretch.with(alone), stretch] {
+                if self.is_refused(&candidate) {
+                    return Some(candidate);
+                }
+            }
+            overwrite?;
+            skipped = skipped * 3 + 2;
+        }
+        None
+    }
+
+    /// Reduces `refused`, a weakened form of `whole`, in which `suspect` was found to be impossible.
+    pub(super) fn minimize(
+        mut self,
+        whole: &View<'_>,
+        refused: View<'_>,
+        suspect: usize,
+    ) -> Violation {
+        let spec = self.spec;
+        let mut view = self.localize(&refused, suspect).unwrap_or(refused);
+        self.is_exact = true;
+
+        let mut ends = view.entries.clone();
+        ends.retain(|entry| entry.deadline.is_some());
+        ends.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.completion()));
+        let cuts = self.count_refused(&ends[1..], |last| view.until(last));
+        let culprit = ends[cuts];
+        view = view.until(&culprit);
+
+        let mut starts: Vec<_> = view.overwrites_before(spec, &culprit).collect();
+        starts.reverse();
+        let cuts = self.count_refused(&starts, |overwrite| view.since(spec, overwrite));
+        if let Some(overwrite) = starts[..cuts].last() {
+            view = view.since(spec, overwrite);
+        }
+
+        let goal = view.call(spec, &culprit).ok().flatten();
+        let contributes = |entry: &Entry| match (whole.call(spec, entry), &goal) {
+            (Ok(Some(update)), Some(goal)) => spec.contributes(&update, goal),
+            _ => true,
+        };
+        self.relax(&mut view, &culprit, |entry| whole.is_read(spec, entry));
+        self.relax(&mut view, &culprit, |entry| !contributes(entry));
+        let mut entries = self.relevant(&view);
+
+        // The overwrite proves the violation alone, but readers look for the origin of a stale value.
+        let overwrite = starts[..cuts].last();
+        let origin = overwrite.and_then(|overwrite| {
+            let mut earlier = whole.overwrites_before(spec, overwrite);
+            earlier.find(contributes)
+        });
+        entries.extend(origin);
+        entries.sort_unstable_by_key(|entry| (entry.start, entry.operation));
+        let operations: Vec<_> = (entries.iter())
+            .map(|entry| self.shown(whole, entry, overwrite, &culprit))
+            .collect();
+        let is_culprit = |entry: &Entry| entry.operation == culprit.operation;
+        let culprit = entries.iter().position(is_culprit).unwrap_or_default();
+        Violation {
+            message: message(&operations, culprit),
+            key: operations[culprit].key.clone(),
+            operations,
+            culprit,
+            minimal: self.is_exact,
+        }
+    }
+
+    /// Returns how many of these ever deeper cuts leave a violation.
+    fn count_refused<'v>(&mut self, cuts: &[Entry], cut: impl Fn(&Entry) -> View<'v>) -> usize {
+        let (mut low, mut high) = (0, cuts.len());
+        // The view is usually tight already, so the shallowest cut is tried first.
+        let mut next = 0;
+        while low < high {
+            match self.is_refused(&cut(&cuts[next])) {
+                true => low = next + 1,
+                false => high = next,
+            }
+            next = low.midpoint(high);
+        }
+        low
+    }
+
+    /// Forgets the outcomes of as many selected operations as the violation allows, by bisection.
+    fn relax(&mut self, view: &mut View<'_>, culprit: &Entry, select: impl Fn(&Entry) -> bool) {
+        let is_candidate = |entry: &Entry| {
+            entry.deadline.is_some() && entry.operation != culprit.operation && select(entry)
+        };
+        let indices = 0..view.entries.len();
+        let candidates: Vec<_> = indices
+            .filter(|&i| is_candidate(&view.entries[i]))
+            .collect();
+        let mut chunks = vec![&candidates[..]];
+        while let Some(chunk) = chunks.pop() {
+            if chunk.is_empty() || self.is_spent() {
+                return;
+            }
+            let mut weaker = view.clone();
+            for &index in chunk {
+                weaker.entries[index].deadline = None;
+            }
+            if self.is_refused(&weaker) {
+                *view = weaker;
+            } else if chunk.len() > 1 {
+                let (earlier, later) = chunk.split_at(chunk.len() / 2);
+                chunks.extend([later, earlier]);
+            }
+        }
+    }
+
+    /// Returns the successful operations, and the others that may contribute to them directly or indirectly.
+    fn relevant(&mut self, view: &View<'_>) -> Vec<Entry> {
+        let calls = view.entries.iter();
+        let calls = calls.filter_map(|entry| Some((*entry, view.call(self.spec, entry).ok()??)));
+        let (mut kept, mut others): (Vec<_>, Vec<_>) =
+            calls.partition(|(e, _)| e.deadline.is_some());
+        others.retain(|(_, call)| !self.spec.effect(call).is_read_only());
+        let mut next = 0;
+        while let Some((entry, goal)) = kept.get(next) {
+            next += 1;
+            if self.spec.effect(goal).is_total() {
+                continue;
+            }
+            let is_spent = self.is_spent();
+            let found = others.extract_if(.., |(other, update)| {
+                let is_in_time = entry.deadline.is_none_or(|end| other.start <= end);
+                is_spent || is_in_time && self.spec.contributes(update, goal)
+            });
+            let found: Vec<_> = found.collect();
+            kept.extend(found);
+        }
+        kept.into_iter().map(|(entry, _)| entry).collect()
+    }
+
+    /// Returns an operation with its recorded outcome, unless that may depend on operations that were cut off.
+    fn shown(
+        &self,
+        whole: &View<'_>,
+        entry: &Entry,
+        since: Option<&Entry>,
+        until: &Entry,
+    ) -> Operation {
+        let operation = &whole.operations[entry.operation];
+        let recorded = Entry {
+            deadline: operation.deadline(),
+            ..*entry
+        };
+        let is_inside = since.is_none_or(|since| since.deadline < Some(entry.start))
+            && recorded.completion() <= until.completion();
+        if entry.deadline == recorded.deadline
+            || is_inside
+            || whole.effect(self.spec, &recorded).is_total()
+        {
+            operation.clone()
+        } else {
+            without_outcome(operation)
+        }
+    }
+}
+
+fn message(operations: &[Operation], culprit: usize) -> String {
+    let operation = &operations[culprit];
+    let why = match operations.len() - 1 {
+        0 => "neither the initial state nor any update explains it".to_owned(),
+        1 => format!("it contradicts {}", operations[1 - culprit]),
+        others => {
+            format!("no order of the {others} other operations that respects real time explains it")
+        }
+    };
+    format!(
+        "{operation} of process {} is not linearizable: {why}",
+        operation.process
+    )
+}

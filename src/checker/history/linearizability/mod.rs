@@ -1,0 +1,142 @@
+//! Linearizability: each operation appears to take effect at one instant between its invocation and its completion.
+
+mod memo;
+mod minimize;
+mod moves;
+mod plan;
+mod search;
+mod starvation;
+mod view;
+mod window;
+
+use foldhash::fast::FixedState;
+use indexmap::IndexMap;
+
+use self::minimize::Reducer;
+use self::plan::Plan;
+use self::search::{Answer, Search};
+use self::view::{Entry, View};
+use super::{History, Limits, LogError, Outcome, Report, Sequential, Stop, Violation};
+use crate::search::limits::Clock;
+
+/// The number of moves between two looks at the clock.
+const CHECK_INTERVAL: usize = 256;
+/// The moves of a partition's first turn: a base, and some for each operation. Each later turn is twice as long.
+const FIRST_TURN: (usize, usize) = (256, 2);
+/// The effort for minimizing a violation: a base, and some for each operation of its partition.
+const MINIMIZATION: (usize, usize) = (1 << 20, 64);
+
+impl History {
+    /// Checks linearizability against a sequential specification. Each key is checked on its own, by one thread.
+    ///
+    /// # Errors
+    ///
+    /// If the history is empty or malformed, or if the specification rejects an operation.
+    pub fn check_with<S: Sequential>(&self, spec: &S, limits: &Limits) -> Result<Report, LogError> {
+        self.validate()?;
+        let mut meter = Meter {
+            clock: Clock::start(limits),
+            limits,
+            states: 0,
+        };
+        let views = self.partitions();
+        let plans = views.iter().map(|view| Ok((view, Plan::new(spec, view)?)));
+        let plans = plans.collect::<Result<_, LogError>>()?;
+        let result = find_violation(plans, &mut meter);
+        let mut report = Report::new(self, spec.name(), "linearizable", result);
+        (report.counts.partitions, report.counts.states) = (views.len(), meter.states);
+        Ok(report)
+    }
+
+    /// Returns the operations that may have taken effect, by key.
+    fn partitions(&self) -> Vec<View<'_>> {
+        let mut keys: IndexMap<_, Vec<Entry>, FixedState> = IndexMap::default();
+        for (index, operation) in self.operations.iter().enumerate() {
+            if operation.outcome != Outcome::Fail {
+                keys.entry(&operation.key).or_default().push(Entry {
+                    operation: index,
+                    start: operation.invoked.position,
+                    deadline: operation.deadline(),
+                });
+            }
+        }
+        let views = keys.into_values().map(|mut entries| {
+            entries.sort_by_key(|entry| entry.start);
+            View {
+                operations: &self.operations,
+                entries,
+            }
+        });
+        views.collect()
+    }
+}
+
+/// Searches the partitions in turns, so that a hard one does not hide a violation in another.
+fn find_violation<S: Sequential>(
+    plans: Vec<(&View<'_>, Plan<'_, S>)>,
+    meter: &mut Meter<'_>,
+) -> Result<Option<Violation>, Stop> {
+    let searches = plans.into_iter().filter_map(|(view, plan)| {
+        let turn = FIRST_TURN.0 + FIRST_TURN.1 * view.entries.len();
+        Some((view, Search::new(plan)?, turn))
+    });
+    // A search is created for its first turn, and most end in it, so few are in memory at once.
+    let mut searches = searches.fuse();
+    let mut waiting = std::collections::VecDeque::new();
+    while let Some((view, mut search, turn)) = searches.next().or_else(|| waiting.pop_front()) {
+        let spec = search.plan.spec;
+        let answer = search.run(turn, meter)?;
+        let suspect = search.suspect();
+        let refused = match answer {
+            Answer::Linearizable => continue,
+            Answer::Refused => Some(view.clone()),
+            Answer::Undecided if search.is_stuck() => {
+                Reducer::new(spec, meter, turn).localize(view, suspect)
+            }
+            Answer::Undecided => None,
+        };
+        if let Some(refused) = refused {
+            drop((search, waiting));
+            let budget = MINIMIZATION.0 + MINIMIZATION.1 * view.entries.len();
+            let reducer = Reducer::new(spec, meter, budget);
+            return Ok(Some(reducer.minimize(view, refused, suspect)));
+        }
+        waiting.push_back((view, search, turn.saturating_mul(2)));
+    }
+    Ok(None)
+}
+
+/// Counts search states and enforces the limits.
+struct Meter<'a> {
+    clock: Clock<'a>,
+    limits: &'a Limits,
+    states: usize,
+}
+
+impl Meter<'_> {
+    fn count(&mut self) -> Result<(), Stop> {
+        if self.limits.max_states.is_some_and(|max| self.states >= max) {
+            return Err(Stop::States);
+        }
+        if self.states.is_multiple_of(CHECK_INTERVAL) {
+            self.check()?;
+        }
+        self.states += 1;
+        Ok(())
+    }
+
+    fn check(&self) -> Result<(), Stop> {
+        match self.limits.memory {
+            Some(_) => self.clock.stop_growing().map_or(Ok(()), Err),
+            None => self.clock.check(),
+        }
+    }
+
+    /// Fails if allocating so many bytes would exceed the memory limit.
+    fn reserve(&self, bytes: usize) -> Result<(), Stop> {
+        if bytes < 1 << 20 || self.limits.memory.is_none() {
+            return Ok(());
+        }
+        self.clock.memory().stop_before(bytes).map_or(Ok(()), Err)
+    }
+}

@@ -1,0 +1,76 @@
+//! Detects steps that can no longer get the state they need, long before they are due.
+
+use super::memo::Shortage;
+use super::plan::NONE;
+use super::search::{Node, OPEN, Phase, Search};
+use crate::history::{Effect, Sequential};
+
+/// The maximum number of future steps that are searched for an overwrite.
+const MAX_LOOKAHEAD: u32 = 256;
+
+impl<S: Sequential> Search<'_, S> {
+    /// Returns the cursor of a step that has become impossible in the newest node, which has `left` these states.
+    pub(super) fn starved(
+        &self,
+        node: &Node,
+        left: impl Iterator<Item = u32>,
+    ) -> Option<(u32, Shortage)> {
+        if self.plan.is_explicit {
+            let is_kept = |state| state == node.state || node.phase == Phase::Segment(state);
+            let mut lost = left.filter(|&state| !is_kept(state));
+            lost.find_map(|state| self.starved_of(state))
+        } else if node.phase == Phase::Start {
+            let mut steps = self.unfinished();
+            let step = steps.find(|&step| self.is_unreachable(node.state, step))?;
+            Some((self.plan.step(step).cursor, Shortage::default()))
+        } else {
+            None
+        }
+    }
+
+    /// Returns the first cursor that requires a state, if nothing can produce the state in time.
+    fn starved_of(&self, state: u32) -> Option<(u32, Shortage)> {
+        let (plan, future) = (&self.plan, self.window.futures[state as usize]);
+        let mut need = future.need;
+        for step in self.unfinished() {
+            let details = plan.step(step);
+            if details.effect.produced() == Some(state) {
+                return None;
+            } else if details.effect.required() == Some(state) && self.status(step) == OPEN {
+                need = need.min(details.cursor);
+            }
+        }
+        if need == NONE || future.producer < plan.completions[need as usize].invoked {
+            return None;
+        }
+        let mut shortage = Shortage::default();
+        for &index in &self.window.pools {
+            let pool = &plan.pools[index as usize];
+            if plan.step(pool.steps[0]).effect.produced() == Some(state) {
+                let uses = self.usage[index as usize].total;
+                if uses < pool.available(self.window.invoked) {
+                    return None;
+                }
+                shortage.add(index, uses);
+            }
+        }
+        Some((need, shortage))
+    }
+
+    /// Returns whether a pending step is unreachable from this state and from every overwrite that may precede it.
+    fn is_unreachable(&self, state: u32, goal: u32) -> bool {
+        let (plan, window) = (&self.plan, &self.window);
+        let reaches = |state| plan.spec.is_reachable(plan.state(state), plan.call(goal));
+        if plan.step(goal).effect.is_total() || self.status(goal) != OPEN || reaches(state) {
+            return false;
+        }
+        let horizon = plan.completions[plan.step(goal).cursor as usize].invoked;
+        let pools = window.pools.iter();
+        let pooled = pools.map(|&pool| plan.pools[pool as usize].steps[0]);
+        let mut steps = (self.unfinished().chain(window.invoked..horizon)).chain(pooled);
+        horizon - window.invoked <= MAX_LOOKAHEAD
+            && !steps.any(
+                |step| matches!(plan.step(step).effect, Effect::Overwrite(new) if reaches(new)),
+            )
+    }
+}

@@ -1,0 +1,132 @@
+//! Weakened forms of one object's history. If one is not linearizable, neither is the history.
+
+use serde_json::Value;
+
+use crate::history::{Effect, LogError, Operation, Outcome, Sequential};
+
+#[derive(Clone, Copy)]
+pub(super) struct Entry {
+    /// The index in the history.
+    pub(super) operation: usize,
+    pub(super) start: u64,
+    /// `None` if the outcome is unknown, or is treated as unknown.
+    pub(super) deadline: Option<u64>,
+}
+
+impl Entry {
+    /// Returns the place of a successful operation in the order of completions.
+    pub(super) fn completion(&self) -> Option<(u64, u64, usize)> {
+        Some((self.deadline?, self.start, self.operation))
+    }
+
+    pub(super) fn relaxed(self) -> Self {
+        Entry {
+            deadline: None,
+            ..self
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct View<'a> {
+    pub(super) operations: &'a [Operation],
+    /// In the order of invocation.
+    pub(super) entries: Vec<Entry>,
+}
+
+impl<'a> View<'a> {
+    pub(super) fn with(&self, entries: impl Iterator<Item = Entry>) -> Self {
+        View {
+            operations: self.operations,
+            entries: entries.collect(),
+        }
+    }
+
+    pub(super) fn call<S: Sequential>(
+        &self,
+        spec: &S,
+        entry: &Entry,
+    ) -> Result<Option<S::Call>, LogError> {
+        let operation = &self.operations[entry.operation];
+        let call = match (entry.deadline, operation.outcome) {
+            (None, Outcome::Ok) => spec.call(&without_outcome(operation)),
+            _ => spec.call(operation),
+        };
+        call.map_err(|why| operation.error(why))
+    }
+
+    pub(super) fn effect<S: Sequential>(&self, spec: &S, entry: &Entry) -> Effect<S::State> {
+        match self.call(spec, entry) {
+            Ok(Some(call)) => spec.effect(&call),
+            Ok(None) => Effect::ReadOnly,
+            Err(_) => Effect::Any,
+        }
+    }
+
+    /// Returns whether an operation can be left out without affecting any other.
+    pub(super) fn is_read<S: Sequential>(&self, spec: &S, entry: &Entry) -> bool {
+        match self.effect(spec, entry) {
+            Effect::Any => self.effect(spec, &entry.relaxed()).is_read_only(),
+            effect => effect.is_read_only(),
+        }
+    }
+
+    /// Returns the history as it was known when `last` completed.
+    pub(super) fn until(&self, last: &Entry) -> View<'a> {
+        let invoked = self.entries.iter();
+        let invoked = invoked.take_while(|entry| Some(entry.start) <= last.deadline);
+        self.with(
+            invoked.map(|entry| match entry.completion() > last.completion() {
+                true => entry.relaxed(),
+                false => *entry,
+            }),
+        )
+    }
+
+    /// Returns the history from a successful overwrite on. It hides what completed before it, but a concurrent operation
+    /// may have depended on that.
+    pub(super) fn since<S: Sequential>(&self, spec: &S, overwrite: &Entry) -> View<'a> {
+        self.with(
+            self.entries
+                .iter()
+                .filter_map(|entry| match entry.deadline {
+                    Some(deadline) if deadline < overwrite.start => None,
+                    Some(_)
+                        if Some(entry.start) <= overwrite.deadline
+                            && !self.effect(spec, entry).is_total() =>
+                    {
+                        Some(entry.relaxed())
+                    }
+                    _ => Some(*entry),
+                }),
+        )
+    }
+
+    /// Returns the successful overwrites that precede `last`, the latest invoked first.
+    pub(super) fn overwrites_before<S: Sequential>(
+        &self,
+        spec: &S,
+        last: &Entry,
+    ) -> impl Iterator<Item = Entry> {
+        self.entries.iter().rev().copied().filter(move |entry| {
+            entry.deadline.is_some_and(|deadline| deadline < last.start)
+                && self.effect(spec, entry).is_overwrite()
+        })
+    }
+}
+
+/// Returns an operation as if its outcome were unknown.
+pub(super) fn without_outcome(operation: &Operation) -> Operation {
+    Operation {
+        process: operation.process.clone(),
+        function: operation.function.clone(),
+        key: operation.key.clone(),
+        argument: operation.argument.clone(),
+        result: Value::Null,
+        outcome: Outcome::Info,
+        is_final: operation.is_final,
+        invoked: operation.invoked.clone(),
+        completed: None,
+        file: operation.file.clone(),
+    }
+}

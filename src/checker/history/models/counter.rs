@@ -1,0 +1,90 @@
+//! An integer counter. The results of updates are not checked.
+
+use crate::history::values::{Function, delta, integer, result, unknown_function};
+use crate::history::{Effect, History, Model, Operation, Sequential};
+
+pub(super) struct Counter {
+    can_rise: bool,
+    can_fall: bool,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+pub(super) enum Call {
+    Add(i128),
+    Read(i128),
+}
+
+impl Counter {
+    pub(super) fn new(history: &History) -> Self {
+        let updates = history.operations().iter();
+        let updates = updates.filter(|operation| Function::of(operation) != Some(Function::Read));
+        let mut deltas = updates.filter_map(|operation| delta(operation).ok());
+        Counter {
+            can_rise: deltas.clone().any(|delta| delta > 0),
+            can_fall: deltas.any(|delta| delta < 0),
+        }
+    }
+}
+
+impl Sequential for Counter {
+    type State = i128;
+    type Call = Call;
+
+    fn name(&self) -> &str {
+        Model::Counter.name()
+    }
+
+    fn initial(&self) -> i128 {
+        0
+    }
+
+    fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
+        Ok(match (Function::of(operation), result(operation)) {
+            (Some(Function::Add | Function::Subtract), _) => Some(Call::Add(delta(operation)?)),
+            (Some(Function::Read), None) => None,
+            // A store has no value for a counter that was never updated.
+            (Some(Function::Read), Some(value)) if value.is_null() => Some(Call::Read(0)),
+            (Some(Function::Read), Some(value)) => Some(Call::Read(integer(value)?)),
+            _ => {
+                return Err(unknown_function(
+                    operation,
+                    "add, increment, decrement or read",
+                ));
+            }
+        })
+    }
+
+    fn apply(&self, state: &i128, call: &Call) -> Option<i128> {
+        match call {
+            Call::Add(delta) => Some(state + delta),
+            Call::Read(value) => (state == value).then_some(*state),
+        }
+    }
+
+    fn effect(&self, call: &Call) -> Effect<i128> {
+        match call {
+            Call::Add(_) => Effect::Total,
+            Call::Read(value) => Effect::Read(*value),
+        }
+    }
+
+    fn is_reachable(&self, state: &i128, goal: &Call) -> bool {
+        match goal {
+            Call::Add(_) => true,
+            Call::Read(value) => {
+                (value <= state || self.can_rise) && (value >= state || self.can_fall)
+            }
+        }
+    }
+
+    fn leads_to(&self, state: &i128, update: &Call, goal: &Call) -> bool {
+        match (update, goal) {
+            // Updates commute, so those that move toward the value can go first.
+            (Call::Add(delta), Call::Read(value)) => {
+                delta.signum() == (value - state).signum()
+                    && self.is_reachable(&(state + delta), goal)
+            }
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! A value of a key-value store: a register whose text or list can also be appended to.
+//!
+//! Null, the empty string and the empty list all mean that the key has no value.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use super::register::Access;
+use crate::history::values::{Function, cas_arguments, is_mismatch, result};
+use crate::history::{Effect, History, Model, Operation, Sequential};
+
+/// Bytes that occur in no UTF-8 text. They delimit the JSON of list elements and of other values.
+const ELEMENT: u8 = 0xff;
+const OTHER: u8 = 0xfe;
+const END: u8 = 0xfd;
+
+pub(super) struct Kv<'a> {
+    /// The encodings of all values that an operation compares the state with, sorted.
+    observed: Vec<Cow<'a, [u8]>>,
+    /// Whether `append` adds an element to a list, rather than text to a string.
+    has_lists: bool,
+    has_cas: bool,
+    has_mismatch: bool,
+}
+
+/// A value, as the range of `Kv::observed` that begins with it. All values that no operation can observe, whatever is
+/// appended, are the same empty range. That merges the orders of appends that no read tells apart.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) struct Prefix {
+    start: usize,
+    end: usize,
+    length: usize,
+}
+
+impl Prefix {
+    fn is_observable(self) -> bool {
+        self.start < self.end
+    }
+
+    fn is_prefix_of(self, other: Prefix) -> bool {
+        (self.start..self.end).contains(&other.start) && self.length <= other.length
+    }
+}
+
+#[derive(PartialEq, Eq, Hash)]
+pub(super) enum Call {
+    Access(Access<Prefix>),
+    Append(Vec<u8>),
+}
+
+impl Call {
+    fn required(&self) -> Option<Prefix> {
+        match self {
+            Call::Access(Access::Read(value) | Access::Cas(value, _)) => Some(*value),
+            _ => None,
+        }
+    }
+}
+
+fn delimited(mark: u8, value: &Value) -> Vec<u8> {
+    [&[mark], value.to_string().as_bytes(), &[END]].concat()
+}
+
+fn encode(value: &Value) -> Cow<'_, [u8]> {
+    match value {
+        Value::Null => Cow::Borrowed(&[]),
+        Value::String(text) => text.as_bytes().into(),
+        Value::Array(list) => list.iter().flat_map(|it| delimited(ELEMENT, it)).collect(),
+        other => delimited(OTHER, other).into(),
+    }
+}
+
+impl<'a> Kv<'a> {
+    pub(super) fn new(history: &'a History) -> Self {
+        let mut kv = Kv {
+            observed: Vec::new(),
+            has_lists: false,
+            has_cas: false,
+            has_mismatch: false,
+        };
+        for operation in history.operations() {
+            let compared = match Function::of(operation) {
+                Some(Function::Read) => result(operation),
+                Some(Function::Cas) => {
+                    kv.has_cas = true;
+                    kv.has_mismatch |= is_mismatch(operation);
+                    cas_arguments(operation).ok().map(|(old, _)| old)
+                }
+                _ => None,
+            };
+            kv.has_lists |= compared.is_some_and(Value::is_array);
+            kv.observed.extend(compared.map(encode));
+        }
+        kv.observed.sort_unstable();
+        kv.observed.dedup();
+        kv
+    }
+
+    fn append(&self, prefix: Prefix, suffix: &[u8]) -> Prefix {
+        let length = prefix.length + suffix.len();
+        let range = &self.observed[prefix.start..prefix.end];
+        let compare = |value: &[u8]| value[prefix.length..length.min(value.len())].cmp(suffix);
+        let start = prefix.start + range.partition_point(|value| compare(value).is_lt());
+        let end = prefix.start + range.partition_point(|value| compare(value).is_le());
+        match start < end {
+            true => Prefix { start, end, length },
+            false => Prefix::default(),
+        }
+    }
+}
+
+impl Sequential for Kv<'_> {
+    type State = Prefix;
+    type Call = Call;
+
+    fn name(&self) -> &str {
+        Model::Kv.name()
+    }
+
+    fn initial(&self) -> Prefix {
+        Prefix {
+            end: self.observed.len(),
+            ..Prefix::default()
+        }
+    }
+
+    fn call(&self, operation: &Operation) -> Result<Option<Call>, String> {
+        if Function::of(operation) == Some(Function::Append) {
+            return Ok(Some(Call::Append(match &operation.argument {
+                Value::String(text) if !self.has_lists => text.clone().into_bytes(),
+                element => delimited(ELEMENT, element),
+            })));
+        }
+        let convert = |value: &Value| self.append(self.initial(), &encode(value));
+        let access = Access::parse(operation, "get, put, append, cas or delete", convert)?;
+        Ok(access.map(Call::Access))
+    }
+
+    fn apply(&self, state: &Prefix, call: &Call) -> Option<Prefix> {
+        match call {
+            Call::Access(access) => access.apply(state),
+            Call::Append(suffix) => Some(self.append(*state, suffix)),
+        }
+    }
+
+    fn effect(&self, call: &Call) -> Effect<Prefix> {
+        match call {
+            Call::Access(access) => access.effect(),
+            Call::Append(_) => Effect::Total,
+        }
+    }
+
+    fn is_reachable(&self, state: &Prefix, goal: &Call) -> bool {
+        match goal.required() {
+            Some(_) if self.has_cas => state.is_observable(),
+            Some(value) => state.is_prefix_of(value),
+            None => true,
+        }
+    }
+
+    fn leads_to(&self, state: &Prefix, update: &Call, goal: &Call) -> bool {
+        let is_useful = |next: Prefix| match goal {
+            // A put hides the updates before it, and an operation that needs them is a goal itself.
+            Call::Access(Access::Write(_)) => false,
+            _ => next.is_observable() && self.is_reachable(&next, goal),
+        };
+        self.has_mismatch || self.apply(state, update).is_some_and(is_useful)
+    }
+
+    fn contributes(&self, update: &Call, goal: &Call) -> bool {
+        let Some(value) = goal.required() else {
+            return true;
+        };
+        match update {
+            Call::Append(suffix) => {
+                let mut parts = self.observed[value.start].windows(suffix.len().max(1));
+                parts.any(|part| part == suffix)
+            }
+            Call::Access(Access::Write(new) | Access::Cas(_, new)) => new.is_prefix_of(value),
+            Call::Access(_) => false,
+        }
+    }
+}

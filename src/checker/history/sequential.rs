@@ -1,0 +1,117 @@
+//! The sequential specification that a history is checked against.
+
+use std::hash::Hash;
+
+use super::Operation;
+
+/// How an object behaves when its operations run one at a time.
+///
+/// Operations with different keys act on independent objects. The provided methods are hints that make the search
+/// faster and violations shorter. Their defaults are always correct; a hint that breaks its contract can change the
+/// verdict.
+pub trait Sequential {
+    /// The state of one object.
+    type State: Clone + Eq + Hash;
+    /// An operation together with its result, if that is known. Equal calls are interchangeable.
+    type Call: Eq + Hash;
+
+    /// Returns the name for reports.
+    fn name(&self) -> &str {
+        "custom"
+    }
+
+    /// Returns the state before the first operation.
+    fn initial(&self) -> Self::State;
+
+    /// Converts an operation that succeeded or whose outcome is unknown. In the second case the call must allow every
+    /// result. Returns `None` if the operation neither changes nor reveals the state, such as a read without a result.
+    ///
+    /// # Errors
+    ///
+    /// If the function is unknown or a value has the wrong type.
+    fn call(&self, operation: &Operation) -> Result<Option<Self::Call>, String>;
+
+    /// Returns the state after a call, or `None` if the call cannot have its result in this state.
+    fn apply(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
+
+    /// Describes what [`Sequential::apply`] does with a call in all states.
+    fn effect(&self, _call: &Self::Call) -> Effect<Self::State> {
+        Effect::Any
+    }
+
+    /// Returns false only if `goal` is impossible in `state` and after any calls other than [`Effect::Overwrite`]s.
+    fn is_reachable(&self, _state: &Self::State, _goal: &Self::Call) -> bool {
+        true
+    }
+
+    /// Returns false only if applying `update` next is never necessary on the way from `state` to applying `goal`:
+    /// because `update` can be postponed until after `goal`, or because another update can always go first.
+    fn leads_to(&self, _state: &Self::State, _update: &Self::Call, _goal: &Self::Call) -> bool {
+        true
+    }
+
+    /// Returns false only if `update` cannot contribute to a state in which `goal` is possible. A violation leaves out
+    /// updates that neither cause it nor contribute to one of its calls.
+    fn contributes(&self, _update: &Self::Call, _goal: &Self::Call) -> bool {
+        true
+    }
+}
+
+/// What a call does in all states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Effect<State> {
+    /// Nothing is promised.
+    Any,
+    /// It never changes the state.
+    ReadOnly,
+    /// It is possible in every state.
+    Total,
+    /// It is possible in exactly this state, and does not change it.
+    Read(State),
+    /// It is possible in every state, and always leaves this one.
+    Overwrite(State),
+    /// It is possible in exactly the first state, and leaves the second.
+    Swap(State, State),
+}
+
+impl<State> Effect<State> {
+    pub(super) fn map<T>(self, mut convert: impl FnMut(State) -> T) -> Effect<T> {
+        match self {
+            Effect::Any => Effect::Any,
+            Effect::ReadOnly => Effect::ReadOnly,
+            Effect::Total => Effect::Total,
+            Effect::Read(state) => Effect::Read(convert(state)),
+            Effect::Overwrite(state) => Effect::Overwrite(convert(state)),
+            Effect::Swap(old, new) => Effect::Swap(convert(old), convert(new)),
+        }
+    }
+
+    pub(super) fn is_read_only(&self) -> bool {
+        matches!(self, Effect::ReadOnly | Effect::Read(_))
+    }
+
+    pub(super) fn is_total(&self) -> bool {
+        matches!(self, Effect::Total | Effect::Overwrite(_))
+    }
+
+    pub(super) fn is_overwrite(&self) -> bool {
+        matches!(self, Effect::Overwrite(_))
+    }
+
+    /// Returns the only state in which the call is possible.
+    pub(super) fn required(self) -> Option<State> {
+        match self {
+            Effect::Read(state) | Effect::Swap(state, _) => Some(state),
+            _ => None,
+        }
+    }
+
+    /// Returns the state that an update always leaves.
+    pub(super) fn produced(self) -> Option<State> {
+        match self {
+            Effect::Overwrite(state) | Effect::Swap(_, state) => Some(state),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,269 @@
+mod oracle;
+mod reading;
+mod workload;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use serde_json::json;
+
+use self::workload::Workload;
+use super::*;
+use crate::engine::tests::soak;
+
+fn workload(model: Model) -> Workload {
+    Workload {
+        model,
+        functions: match model {
+            Model::Register => &["read", "write", "cas"],
+            Model::Kv => &["read", "read", "write", "append", "append"],
+            Model::Set => &["contains", "add", "remove", "read"],
+            Model::Counter => &["read", "add"],
+        },
+        clients: 5,
+        operations: 1_000,
+        keys: 1,
+        values: Some(5),
+        unknown: 0,
+        is_stale: false,
+        seed: 1,
+    }
+}
+
+fn check(history: &History, model: Model) -> Report {
+    let limits = Limits {
+        max_states: Some(2_000_000),
+        ..Limits::default()
+    };
+    history.check(model, &limits).unwrap()
+}
+
+/// Returns operations of one client, one after the other.
+fn sequence(operations: impl IntoIterator<Item = (&'static str, Value, Value)>) -> History {
+    let mut history = History::new();
+    for (function, argument, result) in operations {
+        let index = history.invoke(Operation::new(0, function, argument));
+        history.complete(index, Outcome::Ok, result);
+    }
+    history
+}
+
+fn shown(report: &Report) -> Vec<String> {
+    let operations = &report.violation.as_ref().unwrap().operations;
+    operations.iter().map(Operation::to_string).collect()
+}
+
+/// No subset of the even amounts has an odd sum, which only trying them all shows.
+fn subset_sum() -> History {
+    let adds = (0..40).map(|bit| Operation::new(bit, "add", 2_u64 << bit).key("hard"));
+    let read = Operation::new("reader", "read", ())
+        .key("hard")
+        .during(1, 2)
+        .ok((1_u64 << 40) + 1);
+    adds.chain([read]).collect()
+}
+
+#[test]
+fn long_histories_take_few_states_per_operation() {
+    for &model in Model::ALL {
+        for (values, unknown) in [(Some(5), 0), (Some(5), 5), (None, 5)] {
+            if values.is_none() && !matches!(model, Model::Register | Model::Kv) {
+                continue;
+            }
+            let operations = soak(10_000, 200_000);
+            let workload = Workload {
+                operations,
+                values,
+                unknown,
+                ..workload(model)
+            };
+            let report = check(&workload.run().into_iter().collect(), model);
+            assert_eq!(report.verdict, Conformance::Conforms, "{workload:?}");
+            assert!(
+                report.counts.states < 8 * operations,
+                "{workload:?}: {:?}",
+                report.counts
+            );
+        }
+    }
+}
+
+#[test]
+fn fifty_clients_with_unknown_outcomes_are_decided() {
+    for seed in 0..soak(2, 200) {
+        for (values, unknown) in [(Some(5), 0), (Some(5), 20), (None, 0), (None, 20)] {
+            for is_stale in [false, true] {
+                let workload = Workload {
+                    clients: 50,
+                    values,
+                    unknown,
+                    is_stale,
+                    seed,
+                    ..workload(Model::Register)
+                };
+                let report = check(&workload.run().into_iter().collect(), Model::Register);
+                let expected = if is_stale {
+                    Conformance::Refused
+                } else {
+                    Conformance::Conforms
+                };
+                assert_eq!(report.verdict, expected, "{workload:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_stale_read_is_shown_with_its_write_and_the_overwrite() {
+    let write = |value: u32| ("write", json!(value), json!(null));
+    let read = |value: u32| ("read", json!(null), json!(value));
+    let rounds = |range: std::ops::Range<u32>| range.flat_map(|value| [write(value), read(value)]);
+    let history = sequence(rounds(0..100).chain([read(7)]).chain(rounds(0..100)));
+    let report = check(&history, Model::Register);
+    assert_eq!(shown(&report), ["write(7)", "write(99)", "read() -> 7"]);
+    assert_eq!(
+        report.to_string(),
+        "refused (register, linearizable), 401 operations: 401 ok
+  read() -> 7 of process 0 is not linearizable: no order of the 2 other operations that respects real time explains it
+    28..29       process 0: write(7)
+    396..397     process 0: write(99)
+  > 400..401     process 0: read() -> 7
+"
+    );
+}
+
+#[test]
+fn an_unknown_write_takes_effect_at_most_once() {
+    let history = History::from_iter([
+        Operation::new(0, "write", 1),
+        Operation::new(1, "write", 3),
+        Operation::new(2, "read", ()).during(1, 2).ok(1),
+        Operation::new(2, "write", 2).during(3, 4).ok(()),
+        Operation::new(2, "read", ()).during(5, 6).ok(1),
+    ]);
+    assert_eq!(
+        shown(&check(&history, Model::Register)),
+        [
+            "write(1) with unknown outcome",
+            "read() -> 1",
+            "write(2)",
+            "read() -> 1"
+        ]
+    );
+}
+
+#[test]
+fn a_lost_element_is_shown_alone() {
+    let adds = (0..500).map(|element| ("add", json!(element), json!(null)));
+    let read = (
+        "read",
+        json!(null),
+        (0..500).filter(|&element| element != 321).collect(),
+    );
+    let report = check(&sequence(adds.chain([read])), Model::Set);
+    assert_eq!(shown(&report), ["add(321)", "read() -> []"]);
+}
+
+#[test]
+fn maps_append_to_lists() {
+    for (list, verdict) in [
+        (json!(["a", 2]), Conformance::Conforms),
+        (json!([2, "a"]), Conformance::Refused),
+    ] {
+        let history = sequence([
+            ("get", json!(null), json!(null)),
+            ("append", json!("a"), json!(null)),
+            ("append", json!(2), json!(null)),
+            ("get", json!(null), list),
+        ]);
+        assert_eq!(check(&history, Model::Kv).verdict, verdict);
+    }
+}
+
+#[test]
+fn each_limit_is_inconclusive_and_named() {
+    let none = Limits::default;
+    let interrupt = Some(Arc::new(AtomicBool::new(true)));
+    for (limits, name, text) in [
+        (
+            Limits {
+                max_states: Some(5_000),
+                ..none()
+            },
+            "max_states",
+            "number of states",
+        ),
+        (
+            Limits {
+                timeout: Some(Duration::from_millis(20)),
+                ..none()
+            },
+            "timeout",
+            "timeout",
+        ),
+        (
+            Limits {
+                memory: Some(1),
+                ..none()
+            },
+            "memory",
+            "memory limit",
+        ),
+        (
+            Limits {
+                interrupt,
+                ..none()
+            },
+            "interrupt",
+            "interrupted",
+        ),
+    ] {
+        let report = subset_sum().check(Model::Counter, &limits).unwrap();
+        assert_eq!(report.verdict, Conformance::Inconclusive);
+        assert_eq!(json!(report)["limit"], name);
+        assert!(report.to_string().contains(text), "{report}");
+    }
+}
+
+#[test]
+fn a_hard_key_does_not_hide_a_violation() {
+    let mut history = subset_sum();
+    history.push(Operation::new(0, "read", ()).key("easy").during(5, 6).ok(1));
+    let report = check(&history, Model::Counter);
+    assert_eq!(report.violation.unwrap().key, Some(json!("easy")));
+    assert!(report.counts.states < 10_000, "{:?}", report.counts);
+}
+
+#[test]
+fn malformed_operations_are_errors() {
+    let read = || Operation::new(0, "read", ());
+    for (model, operation, why) in [
+        (Model::Register, read().during(2, 1), "completes before"),
+        (Model::Register, read().ok(1), "no completion"),
+        (
+            Model::Register,
+            Operation::new(0, "add", 1),
+            "unknown function \"add\"",
+        ),
+        (
+            Model::Kv,
+            Operation::new(0, "cas", 1),
+            "expected [old, new], got 1",
+        ),
+        (Model::Set, read().during(1, 2).ok(1), "expected a set"),
+        (
+            Model::Counter,
+            Operation::new(0, "add", 0.5),
+            "expected an integer",
+        ),
+    ] {
+        let error = History::from_iter([operation]).check(model, &Limits::default());
+        assert!(error.unwrap_err().why.contains(why), "{why}");
+    }
+    assert!(
+        History::new()
+            .check(Model::Set, &Limits::default())
+            .is_err()
+    );
+}

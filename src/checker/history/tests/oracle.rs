@@ -1,0 +1,233 @@
+//! Compares the search with brute force on small random histories.
+
+use std::collections::HashSet;
+
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+
+use super::workload::{Workload, execute, initial};
+use super::*;
+
+/// Tries every order of the operations of one key that respects real time.
+fn is_linearizable(model: Model, operations: &[Operation]) -> bool {
+    let indices = || 0..operations.len();
+    let mut stack = vec![(0_u32, initial(model))];
+    let mut visited = HashSet::new();
+    while let Some((done, state)) = stack.pop() {
+        let remaining = || indices().filter(move |index| done >> index & 1 == 0);
+        if remaining().all(|index| operations[index].outcome != Outcome::Ok) {
+            return true;
+        }
+        for index in remaining() {
+            let operation = &operations[index];
+            if operation.outcome == Outcome::Fail
+                || remaining().any(|other| operations[other].precedes(operation))
+            {
+                continue;
+            }
+            let mut next = state.clone();
+            let result = execute(model, &mut next, &operation.function, &operation.argument);
+            let node = (done | 1 << index, next);
+            if (operation.outcome == Outcome::Info || result == operation.result)
+                && visited.insert(node.clone())
+            {
+                stack.push(node);
+            }
+        }
+    }
+    false
+}
+
+/// Returns a simulated history, usually with some results, outcomes or times changed.
+fn random_history(model: Model, functions: &'static [&'static str], seed: u64) -> Vec<Operation> {
+    let mut random = ChaCha8Rng::seed_from_u64(!seed);
+    let mut operations = Workload {
+        functions,
+        clients: random.random_range(1..=6),
+        operations: random.random_range(1..=if model == Model::Kv { 10 } else { 14 }),
+        values: [Some(2), Some(3), Some(5), None][random.random_range(0..4)],
+        unknown: [0, 15, 40][random.random_range(0..3)],
+        seed,
+        ..workload(model)
+    }
+    .run();
+    let (coarseness, reports_mismatches) = (random.random_range(1..=4), random.random_ratio(1, 4));
+    for operation in &mut operations {
+        operation.invoked.position /= coarseness;
+        operation
+            .completed
+            .iter_mut()
+            .for_each(|event| event.position /= coarseness);
+        if operation.outcome == Outcome::Fail && reports_mismatches {
+            *operation = operation.clone().ok(false);
+        }
+    }
+    for _ in 0..random.random_range(0..=4) {
+        let other = operations.choose(&mut random).unwrap().clone();
+        let index = random.random_range(0..operations.len());
+        let operation = &mut operations[index];
+        let (start, end) = (
+            other.invoked.position,
+            operation.completed.as_ref().unwrap().position,
+        );
+        match random.random_range(0..4) {
+            0 if operation.function == other.function && other.outcome == Outcome::Ok => {
+                *operation = operation.clone().ok(other.result);
+            }
+            1 => operation.outcome = Outcome::Fail,
+            2 => *operation = operation.clone().during(start.min(end), start.max(end)),
+            _ => *operation = operation.clone().during(start, start + 1),
+        }
+    }
+    for (index, operation) in operations.iter_mut().enumerate() {
+        operation.process = index.to_string();
+    }
+    operations
+}
+
+fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&History) -> Report) {
+    let (cases, mut refused) = (soak(1_500, 200_000), 0);
+    for seed in 0..cases {
+        let operations = random_history(model, functions, seed);
+        let report = check(&operations.iter().cloned().collect());
+        let context = || format!("{functions:?}, seed {seed}: {report}{operations:#?}");
+        let is_valid = is_linearizable(model, &operations);
+        let expected = if is_valid {
+            Conformance::Conforms
+        } else {
+            Conformance::Refused
+        };
+        assert_eq!(report.verdict, expected, "{}", context());
+        if let Some(violation) = &report.violation {
+            refused += 1;
+            assert!(violation.minimal, "{}", context());
+            assert!(
+                is_sound(model, &operations, violation),
+                "unsound: {}",
+                context()
+            );
+            assert!(is_minimal(model, violation), "not minimal: {}", context());
+        }
+    }
+    assert!(
+        (cases / 10..cases * 9 / 10).contains(&refused),
+        "{refused} of {cases} refused"
+    );
+}
+
+/// Returns whether the violation remains if the omitted updates may take effect, unless a write has hidden them.
+fn is_sound(model: Model, operations: &[Operation], violation: &Violation) -> bool {
+    let mut weakened = violation.operations.clone();
+    let is_narrowed = violation.message.contains("only the element");
+    for operation in operations {
+        let is_hidden = |write: &Operation| {
+            write.function == "write" && write.outcome == Outcome::Ok && operation.precedes(write)
+        };
+        let mut kept = violation.operations.iter();
+        if operation.outcome != Outcome::Fail
+            && !kept.any(|kept| kept.process == operation.process || is_hidden(kept))
+        {
+            weakened.push(operation.clone());
+            weakened.last_mut().unwrap().outcome = Outcome::Info;
+        }
+    }
+    if is_narrowed {
+        let element = violation
+            .message
+            .trim_end_matches(')')
+            .rsplit(' ')
+            .next()
+            .unwrap();
+        weakened
+            .retain(|it| it.function == "read" || it.argument == element.parse::<Value>().unwrap());
+    }
+    !is_linearizable(model, &weakened)
+}
+
+/// Returns whether the violation needs its culprit and each of its reads.
+fn is_minimal(model: Model, violation: &Violation) -> bool {
+    let mut operations = violation.operations.iter().enumerate();
+    operations.all(|(index, operation)| {
+        let mut fewer = violation.operations.clone();
+        fewer[index].outcome = Outcome::Info;
+        index != violation.culprit && operation.function != "read" || is_linearizable(model, &fewer)
+    })
+}
+
+fn built_in_agrees(model: Model, functions: &'static [&'static str]) {
+    agrees(model, functions, |history| check(history, model));
+}
+
+#[test]
+fn registers_agree_with_brute_force() {
+    built_in_agrees(Model::Register, &["read", "write"]);
+    built_in_agrees(Model::Register, &["read", "write", "cas"]);
+    built_in_agrees(Model::Register, &["read", "write", "cas", "cas", "cas"]);
+}
+
+#[test]
+fn maps_agree_with_brute_force() {
+    built_in_agrees(Model::Kv, &["read", "read", "write", "append", "append"]);
+    built_in_agrees(Model::Kv, &["read", "write", "append", "cas"]);
+    built_in_agrees(Model::Kv, &["read", "write", "cas"]);
+}
+
+#[test]
+fn sets_agree_with_brute_force() {
+    built_in_agrees(Model::Set, &["read", "add", "remove", "contains"]);
+    built_in_agrees(Model::Set, &["read", "add", "remove", "insert", "delete"]);
+}
+
+#[test]
+fn counters_agree_with_brute_force() {
+    built_in_agrees(Model::Counter, &["read", "add"]);
+    built_in_agrees(Model::Counter, &["read", "add", "decrement"]);
+}
+
+/// A specification without hints, for any functions of [`execute`].
+struct Plain(Model);
+
+impl Sequential for Plain {
+    type State = Value;
+    type Call = (String, Value, Option<Value>);
+
+    fn initial(&self) -> Value {
+        initial(self.0)
+    }
+
+    fn call(&self, operation: &Operation) -> Result<Option<Self::Call>, String> {
+        let result = (operation.outcome == Outcome::Ok).then(|| operation.result.clone());
+        let matters = result.is_some() || operation.function != "read";
+        Ok(matters.then(|| {
+            (
+                operation.function.clone(),
+                operation.argument.clone(),
+                result,
+            )
+        }))
+    }
+
+    fn apply(&self, state: &Value, (function, argument, result): &Self::Call) -> Option<Value> {
+        let mut next = state.clone();
+        let actual = execute(self.0, &mut next, function, argument);
+        result
+            .as_ref()
+            .is_none_or(|result| *result == actual)
+            .then_some(next)
+    }
+}
+
+#[test]
+fn custom_specifications_agree_with_brute_force() {
+    let queue = (Model::Set, &["push", "pop"][..]);
+    for (model, functions) in [queue, (Model::Register, &["read", "write", "cas"])] {
+        let check = |history: &History| {
+            history
+                .check_with(&Plain(model), &Limits::default())
+                .unwrap()
+        };
+        agrees(model, functions, check);
+    }
+}

@@ -1,0 +1,180 @@
+//! `concord history`: whether recorded client operations are consistent with a built-in data type.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
+use concord_checker::history::{Eventual, History, Limits, Model};
+use serde_json::json;
+
+use crate::check::junit;
+use crate::inputs::{InputArgs, Inputs};
+use crate::options::{Format, parse_seconds, parse_size};
+use crate::page::{self, HistoryView};
+use crate::validate::{exit_code, overall_code};
+use crate::{Console, exit};
+
+const EXAMPLES: &str = "\
+Examples:
+  concord history --model register history.edn --html timeline.html
+  concord history --model set --consistency eventual --read-your-writes runs/
+
+0: every history conforms; 1: one is refused; 2: a file cannot be used; 3: a file is cut short, or a limit is reached.";
+
+#[derive(Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+enum Consistency {
+    /// Each operation takes effect at one instant between its invocation and its completion.
+    #[default]
+    Linearizable,
+    /// Reads may be stale, but no update is lost or invented, and final reads agree. For counters and sets.
+    Eventual,
+}
+
+/// Checks histories of client operations, such as Jepsen's, against a built-in data type.
+#[derive(Args)]
+#[command(after_help = EXAMPLES)]
+pub struct HistoryCommand {
+    /// A file for each history. A folder stands for its files, and `-` for standard input.
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+
+    /// The data type.
+    #[arg(long, value_parser = model_parser())]
+    model: Model,
+
+    /// The property to check.
+    #[arg(long, value_enum, default_value_t)]
+    consistency: Consistency,
+
+    /// With `eventual`: a process must see its own updates.
+    #[arg(long)]
+    read_your_writes: bool,
+
+    /// With `eventual`: a process must keep seeing the updates that it has seen.
+    #[arg(long)]
+    monotonic_reads: bool,
+
+    /// With `eventual`: no read is final unless it is marked, as for a run that ends before replicas converge.
+    #[arg(long)]
+    only_marked_final: bool,
+
+    /// Maximum time to check one history, in seconds.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
+    timeout: Option<Duration>,
+
+    /// Maximum memory of the process (by default 4GiB, or 3/4 of the cgroup limit if that is less).
+    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    memory: Option<usize>,
+
+    /// `json` prints one document `concord.history/1`.
+    #[arg(long, value_enum, default_value_t)]
+    format: Format,
+
+    /// Also writes a page with a timeline of each history.
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+
+    /// Also writes a JUnit report with a case for each history.
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+
+    #[command(flatten)]
+    inputs: InputArgs,
+}
+
+fn model_parser() -> impl TypedValueParser<Value = Model> {
+    PossibleValuesParser::new(Model::ALL.iter().map(|model| model.name())).map(|name| {
+        let model = Model::ALL.iter().find(|model| model.name() == name);
+        *model.expect("clap accepts only these names")
+    })
+}
+
+impl HistoryCommand {
+    pub(crate) fn run(&self, program: &str, console: &mut Console<'_>) -> Result<u8> {
+        let eventual = self.eventual()?;
+        let mut inputs = Inputs::new(&self.inputs, &[&self.html, &self.junit]);
+        let files = inputs.resolve(&self.files, console)?;
+        self.junit.as_deref().map(junit::create).transpose()?;
+        console.catch_signals()?;
+        let limits = Limits {
+            timeout: self.timeout,
+            memory: Some(
+                self.memory
+                    .unwrap_or_else(|| Limits::default_memory(4 << 30)),
+            ),
+            interrupt: Some(console.interrupt.clone()),
+            ..Limits::default()
+        };
+        let (mut runs, mut cases, mut views) = (Vec::new(), Vec::new(), Vec::new());
+        for input in files {
+            let start = Instant::now();
+            let file = File::open(&input.path);
+            let file = file.with_context(|| format!("cannot read {}", input.name))?;
+            let source: Box<dyn BufRead> = Box::new(BufReader::new(file));
+            let history = History::from_sources([(input.name.clone(), source)], &limits);
+            if console.interrupt.load(Ordering::Relaxed) {
+                break;
+            }
+            let history = history?;
+            let report = match eventual {
+                Some(options) => history.check_eventual(self.model, options, &limits)?,
+                None => history.check(self.model, &limits)?,
+            };
+            cases.push(junit::FileCase {
+                name: input.name,
+                code: exit_code(report.verdict),
+                text: report.to_string(),
+                time: start.elapsed(),
+            });
+            if self.html.is_some() {
+                views.push(HistoryView::new(&history.keyed(self.model), &report));
+            }
+            match self.format {
+                Format::Human => console.print(&report)?,
+                Format::Json => runs.push(report),
+            }
+        }
+        let model = self.model.name();
+        if self.format == Format::Json {
+            let document = json!({"schema": "concord.history/1", "model": model, "runs": runs});
+            console.print_document(&document)?;
+        }
+        if let Some(file) = &self.html {
+            let page = page::histories(program, model, &views);
+            fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
+        }
+        if let Some(file) = &self.junit {
+            junit::write_files(file, &format!("{program} history"), model, &cases)?;
+        }
+        Ok(match console.interrupt.load(Ordering::Relaxed) {
+            true => exit::INTERRUPTED,
+            false => overall_code(&cases),
+        })
+    }
+
+    /// Returns the options of eventual consistency, or `None` for linearizability.
+    fn eventual(&self) -> Result<Option<Eventual>> {
+        let options = Eventual::new()
+            .read_your_writes(self.read_your_writes)
+            .monotonic_reads(self.monotonic_reads)
+            .only_marked_final(self.only_marked_final);
+        if self.consistency == Consistency::Linearizable {
+            ensure!(
+                options == Eventual::new(),
+                "--read-your-writes, --monotonic-reads and --only-marked-final need --consistency eventual"
+            );
+            return Ok(None);
+        }
+        ensure!(
+            matches!(self.model, Model::Counter | Model::Set),
+            "--consistency eventual needs --model counter or --model set, got {}",
+            self.model
+        );
+        Ok(Some(options))
+    }
+}

@@ -1,0 +1,70 @@
+//! The page of `concord history`: a verdict and a timeline for each history.
+
+use concord_checker::history::{Conformance, History, Report};
+use concord_checker::readable::visible;
+use maud::{Markup, PreEscaped, html};
+
+use super::page;
+use super::timeline::timeline;
+
+const STYLE: &str = include_str!("timeline.css");
+
+/// The rendered part of one history. Its size is bounded, so the history itself need not be kept.
+pub(crate) struct HistoryView {
+    name: String,
+    verdict: Conformance,
+    content: Markup,
+}
+
+impl HistoryView {
+    pub(crate) fn new(history: &History, report: &Report) -> Self {
+        let name = visible(&report.files.join(", "));
+        let content = html! {
+            h2 { (name) }
+            p { (verdict(report.verdict)) " " (report.model) ", " (report.consistency) span .quiet { " · " (report.counts) } }
+            @if let Some(violation) = &report.violation { p .message { (visible(&violation.message)) } }
+            @if let Some(convergence) = &report.convergence { p .quiet { (convergence) } }
+            (timeline(history.operations(), report.violation.as_ref()))
+            h3 { "Report" }
+            pre { (report) }
+        };
+        Self {
+            name,
+            verdict: report.verdict,
+            content,
+        }
+    }
+}
+
+fn verdict(verdict: Conformance) -> Markup {
+    html! {
+        @match verdict {
+            Conformance::Conforms => span .good { "✓ conforms" },
+            Conformance::Refused => span .bad { "✗ refused" },
+            Conformance::Incomplete => span .open { "? incomplete" },
+            _ => span .open { "? inconclusive" },
+        }
+    }
+}
+
+/// Returns the page. Refused histories come first.
+pub(crate) fn histories(program: &str, model: &str, views: &[HistoryView]) -> String {
+    let mut views = Vec::from_iter(views.iter().enumerate());
+    views.sort_by_key(|(_, view)| view.verdict != Conformance::Refused);
+    let content = html! {
+        style { (PreEscaped(STYLE)) }
+        nav aria-label="Histories" {
+            h1 { (program) }
+            label { "Filter " input #filter type="search" autocomplete="off"; }
+            ul {
+                @for (at, view) in &views {
+                    li { a href={ "#history-" (at) } { (view.name) } " " (verdict(view.verdict)) }
+                }
+            }
+        }
+        main {
+            @for (at, view) in &views { section .view id={ "history-" (at) } { (view.content) } }
+        }
+    };
+    page(program, model, &content, None).into_string()
+}

@@ -1,0 +1,266 @@
+//! A timeline of operations: a lane for each process and a bar for each operation.
+//!
+//! The horizontal axis keeps the order of events but not their distances, so that every label fits its bar. Lengths are in
+//! characters of a monospaced font.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use concord_checker::history::{Operation, Outcome, Violation};
+use concord_checker::readable::{cut, visible};
+use maud::{Markup, html};
+
+use crate::text::{counted, grouped};
+
+/// The maximum number of operations that are drawn of a sub-history.
+const MAX_HIGHLIGHTED: usize = 60;
+/// The maximum number of other operations that are drawn.
+const MAX_CONTEXT: usize = 24;
+/// The maximum lengths of a bar's label, a lane's name and a tooltip.
+const MAX_LABEL: usize = 30;
+const MAX_NAME: usize = 16;
+const MAX_TOOLTIP: usize = 400;
+/// The room for a bar's border and padding, and for a marker of omitted operations.
+const PADDING: usize = 2;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Context,
+    Cause,
+    Culprit,
+}
+
+struct Bar<'a> {
+    operation: &'a Operation,
+    role: Role,
+    label: String,
+    /// Whether the operation that was invoked just before it is not drawn.
+    follows_gap: bool,
+}
+
+impl Bar<'_> {
+    fn start(&self) -> u64 {
+        self.operation.invoked.position
+    }
+
+    /// Returns `None` if the operation may take effect at any later time.
+    fn end(&self) -> Option<u64> {
+        let completed = self.operation.completed.as_ref()?;
+        (self.operation.outcome != Outcome::Info).then_some(completed.position)
+    }
+
+    fn classes(&self) -> String {
+        let role = match self.role {
+            Role::Context => "",
+            Role::Cause => " cause",
+            Role::Culprit => " culprit",
+        };
+        let outcome = match self.operation.outcome {
+            Outcome::Ok => "",
+            Outcome::Fail => " failed",
+            _ => " unknown",
+        };
+        format!("bar{role}{outcome}")
+    }
+
+    fn tooltip(&self) -> String {
+        let operation = self.operation;
+        let mut text = operation.to_string();
+        let events = [
+            ("invoked", Some(&operation.invoked)),
+            ("completed", operation.completed.as_ref()),
+        ];
+        for (name, event) in events {
+            let Some(event) = event else { continue };
+            text += &match &event.time {
+                Some(time) => format!("\n{name} at time {time}"),
+                None => format!("\n{name} at position {}", event.position),
+            };
+            text.extend(event.line.map(|line| format!(", line {line}")));
+        }
+        cut(text, MAX_TOOLTIP)
+    }
+}
+
+/// Returns the operations to draw, in the order of invocation: the sub-history, and the operations on its key that are
+/// nearest to it. Without a violation, these are the last operations.
+fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> Vec<Bar<'a>> {
+    let identity =
+        |it: &'a Operation| (it.invoked.position, &it.process, &it.function, &it.argument);
+    let causes = violation.iter().flat_map(|it| &it.operations);
+    let mut causes: HashSet<_> = causes.map(identity).collect();
+    let culprit = violation.and_then(|it| it.operations.get(it.culprit));
+    let key = violation.and_then(|it| it.key.as_ref());
+    let on_key = |it: &&Operation| key.is_none() || it.key.as_ref() == key;
+    let mut all = Vec::from_iter(operations.iter().filter(on_key));
+    all.sort_by_key(|it| it.invoked.position);
+    let culprit = all
+        .iter()
+        .position(|it| Some(identity(it)) == culprit.map(identity));
+    let focus = culprit.unwrap_or(all.len());
+
+    let mut highlighted =
+        Vec::from_iter((0..all.len()).filter(|at| causes.remove(&identity(all[*at]))));
+    highlighted.sort_by_key(|at| at.abs_diff(focus));
+    let omitted = highlighted.split_off(highlighted.len().min(MAX_HIGHLIGHTED));
+    let (highlighted, omitted) = (
+        BTreeSet::from_iter(highlighted),
+        BTreeSet::from_iter(omitted),
+    );
+    let is_context = |at: &usize| !highlighted.contains(at) && !omitted.contains(at);
+    let mut context = Vec::from_iter((0..all.len()).filter(is_context));
+    context.sort_by_cached_key(|at| {
+        let before = highlighted.range(..at).next_back();
+        let neighbors = before.into_iter().chain(highlighted.range(at..).next());
+        let distance = neighbors.map(|other| other.abs_diff(*at)).min();
+        (distance, at.abs_diff(focus))
+    });
+    context.truncate(MAX_CONTEXT);
+
+    let drawn = BTreeSet::from_iter(context.iter().chain(&highlighted).copied());
+    let bars = drawn.iter().map(|at| Bar {
+        operation: all[*at],
+        role: match highlighted.contains(at) {
+            true if culprit == Some(*at) => Role::Culprit,
+            true => Role::Cause,
+            false => Role::Context,
+        },
+        label: label(all[*at], key.is_none()),
+        follows_gap: *at > 0 && !drawn.contains(&(at - 1)),
+    });
+    bars.collect()
+}
+
+fn label(operation: &Operation, with_key: bool) -> String {
+    let mut operation = operation.clone();
+    operation.key.take_if(|_| !with_key);
+    let text = operation.to_string();
+    let text = match text.strip_suffix(" with unknown outcome") {
+        Some(call) => format!("{call} ?"),
+        None => text,
+    };
+    cut(text.replacen("() -> ", " → ", 1), MAX_LABEL)
+}
+
+/// The horizontal coordinate of each event. At equal positions, invocations come first, so that the bars overlap.
+struct Axis {
+    coordinates: BTreeMap<(u64, bool), usize>,
+    width: usize,
+}
+
+impl Axis {
+    fn new(bars: &[Bar<'_>]) -> Self {
+        let mut events = BTreeMap::<_, Vec<&Bar<'_>>>::new();
+        for bar in bars {
+            events.entry((bar.start(), false)).or_default().push(bar);
+            if let Some(end) = bar.end() {
+                events.entry((end, true)).or_default().push(bar);
+            }
+        }
+        let (mut coordinates, mut x, mut width) = (BTreeMap::new(), 0, 0);
+        for ((position, is_end), bars) in events {
+            x += 1;
+            if !is_end && bars.iter().any(|bar| bar.follows_gap) {
+                x += PADDING;
+            }
+            for bar in bars {
+                let start = coordinates.get(&(bar.start(), false)).unwrap_or(&x);
+                let label_end = start + bar.label.chars().count() + PADDING;
+                if is_end {
+                    x = x.max(label_end);
+                }
+                width = width.max(x).max(label_end);
+            }
+            coordinates.insert((position, is_end), x);
+        }
+        Self {
+            coordinates,
+            width: width + 2 * PADDING,
+        }
+    }
+
+    fn span(&self, bar: &Bar<'_>) -> (usize, usize) {
+        let end = bar.end().map(|end| self.coordinates[&(end, true)]);
+        let start = self.coordinates[&(bar.start(), false)];
+        (start, end.unwrap_or(self.width))
+    }
+}
+
+/// Returns the rows of each process. Operations of one process that overlap are in different rows.
+fn lanes<'a>(bars: &'a [Bar<'a>], axis: &Axis) -> Vec<(&'a str, Vec<Vec<&'a Bar<'a>>>)> {
+    let mut lanes = BTreeMap::<_, Vec<Vec<&Bar<'_>>>>::new();
+    for bar in bars {
+        let process = &*bar.operation.process;
+        // Shorter names come first, which sorts numbers by value.
+        let rows = lanes.entry((process.len(), process)).or_default();
+        let is_before = |last: &&Bar<'_>| axis.span(last).1 < axis.span(bar).0;
+        match rows
+            .iter_mut()
+            .find(|row| row.last().is_some_and(is_before))
+        {
+            Some(row) => row.push(bar),
+            None => rows.push(vec![bar]),
+        }
+    }
+    let lanes = lanes.into_iter();
+    lanes.map(|((_, process), rows)| (process, rows)).collect()
+}
+
+fn caption(bars: &[Bar<'_>], total: usize, violation: Option<&Violation>) -> String {
+    let total = counted(total, "operation");
+    let mut text = format!("{} of {total}", bars.len());
+    if let Some(violation) = violation {
+        if let Some(key) = &violation.key {
+            text += &format!(", on key {}", visible(&cut(key.to_string(), MAX_LABEL)));
+        }
+        let drawn = bars.iter().filter(|bar| bar.role != Role::Context).count();
+        if drawn < violation.operations.len() {
+            let all = grouped(violation.operations.len() as u64);
+            text += &format!(", with {drawn} of the {all} in the sub-history");
+        }
+    }
+    text + ". Time runs to the right, in order but not to scale. Point at a bar for its times and lines."
+}
+
+pub(super) fn timeline(operations: &[Operation], violation: Option<&Violation>) -> Markup {
+    let bars = select(operations, violation);
+    let axis = Axis::new(&bars);
+    let gaps = bars.iter().filter(|bar| bar.follows_gap);
+    let gaps = BTreeSet::from_iter(gaps.map(|bar| axis.span(bar).0 - PADDING));
+    html! {
+        figure .timeline {
+            ul .legend {
+                @if violation.is_some() {
+                    li { span .bar.culprit {} "cannot be explained" }
+                    li { span .bar.cause {} "rest of the sub-history" }
+                }
+                li { span .bar {} @if violation.is_some() { "context" } @else { "succeeded" } }
+                li { span .bar.failed {} "failed" }
+                li { span .bar.unknown {} "unknown outcome" }
+                li { span .gap {} "operations omitted" }
+            }
+            div .lanes tabindex="0" role="group" aria-label="Timeline" {
+                div .canvas {
+                    @for (process, rows) in lanes(&bars, &axis) {
+                        div .lane {
+                            div .process { "process " (visible(&cut(process.to_owned(), MAX_NAME))) }
+                            div .tracks {
+                                @for x in &gaps { span .gap style={ "left:" (x) "ch" } {} }
+                                @for row in rows {
+                                    div .track style={ "min-width:" (axis.width) "ch" } {
+                                        @for bar in row {
+                                            @let (start, end) = axis.span(bar);
+                                            span class=(bar.classes()) title=(bar.tooltip()) style={
+                                                "left:" (start) "ch" @if bar.end().is_some() { ";width:" (end - start) "ch" }
+                                            } { (bar.label) }
+                                        }
+                                    }
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+            figcaption { (caption(&bars, operations.len(), violation)) }
+        }
+    }
+}
