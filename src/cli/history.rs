@@ -63,7 +63,7 @@ pub struct HistoryCommand {
     #[arg(long)]
     only_marked_final: bool,
 
-    /// Maximum time to check one history, in seconds.
+    /// Maximum time to check one history after it is read, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -101,8 +101,7 @@ impl HistoryCommand {
         let files = inputs.resolve(&self.files, console)?;
         self.junit.as_deref().map(junit::create).transpose()?;
         console.catch_signals()?;
-        let limits = Limits {
-            timeout: self.timeout,
+        let reading = Limits {
             memory: Some(
                 self.memory
                     .unwrap_or_else(|| Limits::default_memory(4 << 30)),
@@ -110,13 +109,17 @@ impl HistoryCommand {
             interrupt: Some(console.interrupt.clone()),
             ..Limits::default()
         };
+        let limits = Limits {
+            timeout: self.timeout,
+            ..reading.clone()
+        };
         let (mut runs, mut cases, mut views) = (Vec::new(), Vec::new(), Vec::new());
         for input in files {
             let start = Instant::now();
             let file = File::open(&input.path);
             let file = file.with_context(|| format!("cannot read {}", input.name))?;
             let source: Box<dyn BufRead> = Box::new(BufReader::new(file));
-            let history = History::from_sources([(input.name.clone(), source)], &limits);
+            let history = History::from_sources([(input.name.clone(), source)], &reading);
             if console.interrupt.load(Ordering::Relaxed) {
                 break;
             }

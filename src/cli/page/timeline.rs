@@ -84,8 +84,10 @@ impl Bar<'_> {
 /// Returns the operations to draw, in the order of invocation: the sub-history, and the operations on its key that are
 /// nearest to it. Without a violation, these are the last operations.
 fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> Vec<Bar<'a>> {
-    let identity =
-        |it: &'a Operation| (it.invoked.position, &it.process, &it.function, &it.argument);
+    let identity = |it: &'a Operation| {
+        let start = (it.invoked.position, it.invoked.line);
+        (start, &it.process, &it.function, &it.argument)
+    };
     let causes = violation.iter().flat_map(|it| &it.operations);
     let mut causes: HashSet<_> = causes.map(identity).collect();
     let culprit = violation.and_then(|it| it.operations.get(it.culprit));
