@@ -15,8 +15,11 @@ use crate::text::{counted, grouped};
 const MAX_HIGHLIGHTED: usize = 60;
 /// The maximum number of other operations that are drawn.
 const MAX_CONTEXT: usize = 24;
-/// The maximum lengths of a bar's label, a lane's name and a tooltip.
-const MAX_LABEL: usize = 30;
+/// Context is added only while the timeline stays this narrow, so that the sub-history is seen without scrolling.
+const MAX_WIDTH: usize = 136;
+/// The maximum lengths of labels, a lane's name and a tooltip.
+const MAX_LABEL: usize = 36;
+const MAX_CONTEXT_LABEL: usize = 18;
 const MAX_NAME: usize = 16;
 const MAX_TOOLTIP: usize = 400;
 /// The room for a bar's border and padding, and for a marker of omitted operations.
@@ -118,18 +121,25 @@ fn select<'a>(operations: &'a [Operation], violation: Option<&'a Violation>) -> 
     });
     context.truncate(MAX_CONTEXT);
 
-    let drawn = BTreeSet::from_iter(context.iter().chain(&highlighted).copied());
-    let bars = drawn.iter().map(|at| Bar {
-        operation: all[*at],
-        role: match highlighted.contains(at) {
-            true if culprit == Some(*at) => Role::Culprit,
-            true => Role::Cause,
-            false => Role::Context,
-        },
-        label: label(all[*at], key.is_none()),
-        follows_gap: *at > 0 && !drawn.contains(&(at - 1)),
-    });
-    bars.collect()
+    let bars = |context: &[usize]| {
+        let drawn = BTreeSet::from_iter(context.iter().chain(&highlighted).copied());
+        Vec::from_iter(drawn.iter().map(|at| {
+            let (role, max_label) = match highlighted.contains(at) {
+                true if culprit == Some(*at) => (Role::Culprit, MAX_LABEL),
+                true => (Role::Cause, MAX_LABEL),
+                false => (Role::Context, MAX_CONTEXT_LABEL),
+            };
+            Bar {
+                operation: all[*at],
+                role,
+                label: cut(label(all[*at], key.is_none()), max_label),
+                follows_gap: *at > 0 && !drawn.contains(&(at - 1)),
+            }
+        }))
+    };
+    let counts = Vec::from_iter(1..=context.len());
+    let fits = |count: &usize| Axis::new(&bars(&context[..*count])).width <= MAX_WIDTH;
+    bars(&context[..counts.partition_point(fits)])
 }
 
 fn label(operation: &Operation, with_key: bool) -> String {
@@ -140,7 +150,7 @@ fn label(operation: &Operation, with_key: bool) -> String {
         Some(call) => format!("{call} ?"),
         None => text,
     };
-    cut(text.replacen("() -> ", " → ", 1), MAX_LABEL)
+    text.replacen("() -> ", " → ", 1)
 }
 
 /// The horizontal coordinate of each event. At equal positions, invocations come first, so that the bars overlap.
