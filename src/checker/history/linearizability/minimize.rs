@@ -85,8 +85,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         refused: View<'_>,
         suspect: usize,
     ) -> Violation {
-        let spec = self.spec;
-        let mut view = self.localize(&refused, suspect).unwrap_or(refused);
+        let view = self.localize(&refused, suspect).unwrap_or(refused);
         self.is_exact = true;
 
         let mut ends = view.entries.clone();
@@ -94,35 +93,13 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         ends.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.completion()));
         let cuts = self.count_refused(&ends[1..], |last| view.until(last));
         let culprit = ends[cuts];
-        view = view.until(&culprit);
-
-        let mut starts: Vec<_> = view.overwrites_before(spec, &culprit).collect();
-        starts.reverse();
-        let cuts = self.count_refused(&starts, |overwrite| view.since(spec, overwrite));
-        if let Some(overwrite) = starts[..cuts].last() {
-            view = view.since(spec, overwrite);
-        }
-
-        let goal = view.call(spec, &culprit).ok().flatten();
-        let contributes = |entry: &Entry| match (whole.call(spec, entry), &goal) {
-            (Ok(Some(update)), Some(goal)) => spec.contributes(&update, goal),
-            _ => true,
-        };
-        self.relax(&mut view, &culprit, |entry| whole.is_read(spec, entry));
-        self.relax(&mut view, &culprit, |entry| !contributes(entry));
-        let mut entries = self.relevant(&view);
-
-        // The overwrite proves the violation alone, but readers look for the origin of a stale value.
-        let overwrite = starts[..cuts].last();
-        let origin = overwrite.and_then(|overwrite| {
-            let mut earlier = whole.overwrites_before(spec, overwrite);
-            earlier.find(contributes)
-        });
-        entries.extend(origin);
+        let mut entries = self.causes(whole, view.until(&culprit), &culprit);
         entries.sort_unstable_by_key(|entry| (entry.start, entry.operation));
-        let operations: Vec<_> = (entries.iter())
-            .map(|entry| self.shown(whole, entry, overwrite, &culprit))
-            .collect();
+        let shown = |entry: &Entry| match &whole.operations[entry.operation] {
+            operation if operation.deadline() == entry.deadline => operation.clone(),
+            operation => without_outcome(operation),
+        };
+        let operations: Vec<_> = entries.iter().map(shown).collect();
         let is_culprit = |entry: &Entry| entry.operation == culprit.operation;
         let culprit = entries.iter().position(is_culprit).unwrap_or_default();
         Violation {
@@ -132,6 +109,44 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
             culprit,
             minimal: self.is_exact,
         }
+    }
+
+    /// Returns the operations that show why the last one of a refused view is impossible.
+    fn causes(&mut self, whole: &View<'_>, mut view: View<'_>, culprit: &Entry) -> Vec<Entry> {
+        let spec = self.spec;
+        let goal = view.call(spec, culprit).ok().flatten();
+        let contributes = |entry: &Entry| match (whole.call(spec, entry), &goal) {
+            (Ok(Some(update)), Some(goal)) => spec.contributes(&update, goal),
+            (update, _) => !matches!(update, Ok(None)),
+        };
+        let mut others = whole.entries.iter().rev().filter(|entry| {
+            entry.operation != culprit.operation && Some(entry.start) <= culprit.deadline
+        });
+        let has_source = others.any(|entry| contributes(entry) && !whole.is_read(spec, entry));
+        if !has_source && self.is_refused(&view.with([*culprit].into_iter())) {
+            return vec![*culprit];
+        }
+
+        let mut starts: Vec<_> = view.overwrites_before(spec, culprit).collect();
+        starts.reverse();
+        let cuts = self.count_refused(&starts, |overwrite| view.since(spec, overwrite));
+        if let Some(overwrite) = starts[..cuts].last() {
+            view = view.since(spec, overwrite);
+        }
+        self.relax(&mut view, culprit, |entry| whole.is_read(spec, entry));
+        self.relax(&mut view, culprit, |entry| !contributes(entry));
+        let mut entries = self.relevant(&view, culprit);
+        // The base proves the violation alone, but readers look for the origin of a stale value.
+        if let Some(base) = &view.base {
+            let origin = whole.overwrites_before(spec, base).find(contributes);
+            let period = origin.map_or(0, |origin| origin.start)..base.start;
+            entries.extend(whole.entries.iter().filter(|entry| {
+                entry.deadline.is_some_and(|end| period.contains(&end))
+                    && whole.effect(spec, entry).is_total()
+                    && contributes(entry)
+            }));
+        }
+        entries
     }
 
     /// Returns how many of these ever deeper cuts leave a violation.
@@ -152,7 +167,10 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
     /// Forgets the outcomes of as many selected operations as the violation allows, by bisection.
     fn relax(&mut self, view: &mut View<'_>, culprit: &Entry, select: impl Fn(&Entry) -> bool) {
         let is_candidate = |entry: &Entry| {
-            entry.deadline.is_some() && entry.operation != culprit.operation && select(entry)
+            let mut fixed = view.base.iter().chain([culprit]);
+            entry.deadline.is_some()
+                && fixed.all(|it| it.operation != entry.operation)
+                && select(entry)
         };
         let indices = 0..view.entries.len();
         let candidates: Vec<_> = indices
@@ -177,12 +195,18 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
     }
 
     /// Returns the successful operations, and the others that may contribute to them directly or indirectly.
-    fn relevant(&mut self, view: &View<'_>) -> Vec<Entry> {
-        let calls = view.entries.iter();
-        let calls = calls.filter_map(|entry| Some((*entry, view.call(self.spec, entry).ok()??)));
-        let (mut kept, mut others): (Vec<_>, Vec<_>) =
-            calls.partition(|(e, _)| e.deadline.is_some());
-        others.retain(|(_, call)| !self.spec.effect(call).is_read_only());
+    fn relevant(&mut self, view: &View<'_>, culprit: &Entry) -> Vec<Entry> {
+        let (mut kept, mut others) = (Vec::new(), Vec::new());
+        for entry in &view.entries {
+            let restored = view.restored(self.spec, entry, culprit);
+            match view.call(self.spec, &restored) {
+                Ok(Some(call)) if entry.deadline.is_some() => kept.push((restored, call)),
+                Ok(Some(call)) if !view.is_read(self.spec, &restored) => {
+                    others.push((restored, call))
+                }
+                _ => {}
+            }
+        }
         let mut next = 0;
         while let Some((entry, goal)) = kept.get(next) {
             next += 1;
@@ -198,31 +222,6 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
             kept.extend(found);
         }
         kept.into_iter().map(|(entry, _)| entry).collect()
-    }
-
-    /// Returns an operation with its recorded outcome, unless that may depend on operations that were cut off.
-    fn shown(
-        &self,
-        whole: &View<'_>,
-        entry: &Entry,
-        since: Option<&Entry>,
-        until: &Entry,
-    ) -> Operation {
-        let operation = &whole.operations[entry.operation];
-        let recorded = Entry {
-            deadline: operation.deadline(),
-            ..*entry
-        };
-        let is_inside = since.is_none_or(|since| since.deadline < Some(entry.start))
-            && recorded.completion() <= until.completion();
-        if entry.deadline == recorded.deadline
-            || is_inside
-            || whole.effect(self.spec, &recorded).is_total()
-        {
-            operation.clone()
-        } else {
-            without_outcome(operation)
-        }
     }
 }
 

@@ -4,8 +4,10 @@ mod memo;
 mod minimize;
 mod moves;
 mod plan;
+mod ranking;
 mod search;
 mod starvation;
+mod successor;
 mod view;
 mod window;
 
@@ -65,6 +67,7 @@ impl History {
             View {
                 operations: &self.operations,
                 entries,
+                base: None,
             }
         });
         views.collect()

@@ -113,7 +113,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         plan.completions.first()?;
         let mut search = Search {
             window: Window::new(&plan),
-            frames: Vec::new(),
+            frames: Vec::with_capacity(plan.completions.len()),
             statuses: vec![OPEN; plan.slots],
             moves: Vec::new(),
             usage: vec![Usage::default(); plan.pools.len()],

@@ -32,6 +32,8 @@ pub(super) struct View<'a> {
     pub(super) operations: &'a [Operation],
     /// In the order of invocation.
     pub(super) entries: Vec<Entry>,
+    /// The overwrite that hides the operations that were cut off at the start. Its deadline is that of any such cut.
+    pub(super) base: Option<Entry>,
 }
 
 impl<'a> View<'a> {
@@ -39,6 +41,7 @@ impl<'a> View<'a> {
         View {
             operations: self.operations,
             entries: entries.collect(),
+            base: self.base,
         }
     }
 
@@ -86,20 +89,38 @@ impl<'a> View<'a> {
     /// Returns the history from a successful overwrite on. It hides what completed before it, but a concurrent operation
     /// may have depended on that.
     pub(super) fn since<S: Sequential>(&self, spec: &S, overwrite: &Entry) -> View<'a> {
-        self.with(
-            self.entries
-                .iter()
-                .filter_map(|entry| match entry.deadline {
-                    Some(deadline) if deadline < overwrite.start => None,
-                    Some(_)
-                        if Some(entry.start) <= overwrite.deadline
-                            && !self.effect(spec, entry).is_total() =>
-                    {
-                        Some(entry.relaxed())
-                    }
-                    _ => Some(*entry),
-                }),
-        )
+        let weaken = |entry: &Entry| match entry.deadline {
+            Some(deadline) if deadline < overwrite.start => None,
+            Some(_) if Some(entry.start) > overwrite.deadline => Some(*entry),
+            Some(_) if !self.effect(spec, entry).is_total() => Some(entry.relaxed()),
+            _ => Some(*entry),
+        };
+        let earlier = self.base.unwrap_or(*overwrite);
+        let base = Entry {
+            deadline: earlier.deadline.max(overwrite.deadline),
+            ..std::cmp::max_by_key(earlier, *overwrite, |entry| entry.start)
+        };
+        View {
+            base: Some(base),
+            ..self.with(self.entries.iter().filter_map(weaken))
+        }
+    }
+
+    /// Returns an entry with its recorded outcome, unless that may depend on operations that were cut off.
+    pub(super) fn restored<S: Sequential>(&self, spec: &S, entry: &Entry, last: &Entry) -> Entry {
+        let recorded = Entry {
+            deadline: self.operations[entry.operation].deadline(),
+            ..*entry
+        };
+        let is_inside = self
+            .base
+            .is_none_or(|base| base.deadline < Some(entry.start))
+            && recorded.completion() <= last.completion();
+        if is_inside || self.effect(spec, &recorded).is_total() {
+            recorded
+        } else {
+            *entry
+        }
     }
 
     /// Returns the successful overwrites that precede `last`, the latest invoked first.

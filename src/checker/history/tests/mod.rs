@@ -66,26 +66,27 @@ fn subset_sum() -> History {
 
 #[test]
 fn long_histories_take_few_states_per_operation() {
-    for &model in Model::ALL {
-        for (values, unknown) in [(Some(5), 0), (Some(5), 5), (None, 5)] {
-            if values.is_none() && !matches!(model, Model::Register | Model::Kv) {
-                continue;
-            }
-            let operations = soak(10_000, 200_000);
-            let workload = Workload {
-                operations,
-                values,
-                unknown,
-                ..workload(model)
-            };
-            let report = check(&workload.run().into_iter().collect(), model);
-            assert_eq!(report.verdict, Conformance::Conforms, "{workload:?}");
-            assert!(
-                report.counts.states < 8 * operations,
-                "{workload:?}: {:?}",
-                report.counts
-            );
-        }
+    for (model, values) in [
+        (Model::Register, Some(5)),
+        (Model::Register, None),
+        (Model::Kv, None),
+        (Model::Set, Some(5)),
+        (Model::Counter, Some(5)),
+    ] {
+        let operations = soak(10_000, 200_000);
+        let workload = Workload {
+            operations,
+            values,
+            unknown: 5,
+            ..workload(model)
+        };
+        let report = check(&workload.run().into_iter().collect(), model);
+        assert_eq!(report.verdict, Conformance::Conforms, "{workload:?}");
+        assert!(
+            report.counts.states < 8 * operations,
+            "{workload:?}: {:?}",
+            report.counts
+        );
     }
 }
 

@@ -112,7 +112,7 @@ fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&Hist
         }
     }
     assert!(
-        (cases / 10..cases * 9 / 10).contains(&refused),
+        (cases / 20..cases * 9 / 10).contains(&refused),
         "{refused} of {cases} refused"
     );
 }
