@@ -122,8 +122,30 @@ fn updates_hold(_: &TwoPhase, line: &LogLine<'_>, before: &State, after: &State)
         })
 }
 
+/// Sorts the managers, which are interchangeable.
+fn representative(state: &State) -> State {
+    let managers = state.managers.iter().enumerate();
+    let mut managers = Vec::from_iter(
+        managers.map(|(index, own)| (*own, state.sent >> index & 1, state.prepared >> index & 1)),
+    );
+    managers.sort_unstable();
+    let bits = |bit: fn(&(_, u32, u32)) -> u32| {
+        managers
+            .iter()
+            .rev()
+            .fold(0, |bits, manager| bits << 1 | bit(manager))
+    };
+    State {
+        sent: bits(|manager| manager.1),
+        prepared: bits(|manager| manager.2),
+        managers: managers.iter().map(|manager| manager.0).collect(),
+        decision: state.decision,
+    }
+}
+
 pub(crate) fn check() -> Check<TwoPhase> {
     Check::new(TwoPhase { managers: 4 })
         .parameter("managers", |model| &mut model.managers)
+        .representative(representative)
         .line_constraint(updates_hold)
 }

@@ -61,7 +61,7 @@ enum CoverTarget {
 impl Cases {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         self.model
-            .with(registry, console, |specification, console| {
+            .with(registry, false, console, |specification, console| {
                 self.write(specification, console)
             })
     }

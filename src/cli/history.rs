@@ -135,7 +135,7 @@ impl HistoryCommand {
                 time: start.elapsed(),
             });
             if self.html.is_some() {
-                views.push(HistoryView::new(&history.keyed(self.model), &report));
+                views.push(HistoryView::new(&history, &report));
             }
             match self.format {
                 Format::Human => console.print(&report)?,

@@ -10,6 +10,7 @@ use clap::{Args, value_parser};
 use concord_checker::checker::Limits;
 use concord_checker::conformance::{Coverage, Share, Specification};
 use concord_checker::readable::{cut, visible};
+use concord_checker::registry::Reduction;
 
 use crate::options::{BoundChange, BudgetName, parse_seconds, parse_size};
 use crate::registry::Registry;
@@ -48,11 +49,21 @@ impl ModelArgs {
     pub(crate) fn with(
         &self,
         registry: &Registry,
+        symmetry: bool,
         console: &mut Console<'_>,
         work: impl FnOnce(&Specification, &mut Console<'_>) -> Result<u8>,
     ) -> Result<u8> {
         let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
+        if symmetry {
+            // Validation checks no properties, so liveness is no obstacle.
+            for reduction in [Reduction::SafetyOnly, Reduction::Symmetry] {
+                let reduced = subject.reduce(reduction, self.budget.budget());
+                reduced.map_err(|why| {
+                    anyhow!("--symmetry cannot be used for {}: {why}", subject.name())
+                })?;
+            }
+        }
         let specification = subject.specification(variant, self.budget.budget());
         let specification = specification
             .with_context(|| format!("{} cannot be stepped through", subject.name()))?

@@ -30,7 +30,7 @@ pub struct Validate {
     #[command(flatten)]
     model: ModelArgs,
 
-    /// JSON Lines, a file for each node. A folder stands for its files, and `-` for standard input.
+    /// A file for each node. A folder stands for its files, and `-` for standard input.
     #[arg(value_name = "LOG", required = true)]
     logs: Vec<PathBuf>,
 
@@ -49,6 +49,14 @@ pub struct Validate {
     /// Takes each LOG for a run of its own.
     #[arg(long)]
     apart: bool,
+
+    /// Count all explanations, instead of stopping at the first if there are many.
+    #[arg(long)]
+    exhaustive: bool,
+
+    /// Enable symmetry reduction, for logs whose lines give only kinds.
+    #[arg(long)]
+    symmetry: bool,
 
     /// Also tells what the runs visited of the model, and what they never did.
     #[arg(long)]
@@ -76,10 +84,12 @@ pub struct Validate {
 
 impl Validate {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        self.model
-            .with(registry, console, |specification, console| {
-                self.validate(&registry.program, specification, console)
-            })
+        self.model.with(
+            registry,
+            self.symmetry,
+            console,
+            |specification, console| self.validate(&registry.program, specification, console),
+        )
     }
 
     fn validate(
@@ -136,6 +146,12 @@ impl Validate {
     fn runs(&self, console: &mut Console<'_>, inputs: &mut Inputs) -> Result<Vec<Log>> {
         let mapping = self.mapping.as_ref().map(Mapping::open).transpose()?;
         let mut empty = Log::default().mapped(mapping.unwrap_or_default());
+        if self.exhaustive {
+            empty = empty.exhaustive();
+        }
+        if self.symmetry {
+            empty = empty.symmetric();
+        }
         if !self.hidden.is_empty() {
             empty = empty.hidden(&self.hidden, self.max_hidden);
         }

@@ -23,11 +23,13 @@ use crate::search::fingerprint::{Fingerprint, Hashing};
 /// The number of dead ends before the first restart.
 const FIRST_RESTART: usize = 256;
 
+/// The fingerprint of a cut, and a state or its representative.
+type Key = (Fingerprint, State);
+
 /// A state on the current path.
 struct Frame {
     step: Successor,
-    /// The fingerprint of its cut.
-    cut: Fingerprint,
+    key: Key,
     /// The number of lines that were tried without hidden steps.
     tried: usize,
     /// The number of hidden steps that were tried, and of states that they led to.
@@ -48,7 +50,7 @@ struct Successor {
 
 /// The configurations that were visited.
 struct Visited {
-    all: HashSet<(Fingerprint, State)>,
+    all: HashSet<Key>,
     /// Their number at each depth.
     widths: Vec<usize>,
     /// Those at the greatest depth.
@@ -119,7 +121,7 @@ impl Search<'_> {
             // A restart repeats the current path, which must not cost more than the dead ends did.
             if dead_ends >> round.min(usize::BITS - 1) > FIRST_RESTART && dead_ends > stack.len() {
                 for (depth, frame) in stack.into_iter().enumerate() {
-                    visited.all.remove(&(frame.cut, frame.step.state));
+                    visited.all.remove(&frame.key);
                     visited.widths[depth] -= 1;
                 }
                 return Ok(Ok(false));
@@ -130,7 +132,15 @@ impl Search<'_> {
                 is_wide: true,
             }
             .fingerprint(&cut);
-            if !visited.all.insert((fingerprint, step.state.clone())) {
+            let model = self.stepper.space.model;
+            let representative = self.is_symmetric.then(|| model.representative(&step.state));
+            let key = (
+                fingerprint,
+                representative
+                    .flatten()
+                    .unwrap_or_else(|| step.state.clone()),
+            );
+            if !visited.all.insert(key.clone()) {
                 step.chain.into_iter().for_each(|chain| cut[chain] -= 1);
                 continue;
             }
@@ -154,7 +164,7 @@ impl Search<'_> {
             }
             stack.push(Frame {
                 step,
-                cut: fingerprint,
+                key,
                 tried: 0,
                 hidden: (0, 1),
                 is_expanded: false,

@@ -21,6 +21,7 @@ pub struct Log {
     pub(super) translate: Option<Translate>,
     /// Replaces the default amount of work after which the search turns depth-first.
     pub(super) max_visits: Option<usize>,
+    pub(super) is_symmetric: bool,
 }
 
 type Translate = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
@@ -133,6 +134,14 @@ impl Log {
     #[must_use]
     pub fn exhaustive(mut self) -> Self {
         self.max_visits = Some(usize::MAX);
+        self
+    }
+
+    /// Enables symmetry reduction with the model's [representative](crate::Check::representative). Lines may then give only
+    /// kinds, and neither kinds nor line constraints may distinguish interchangeable nodes.
+    #[must_use]
+    pub fn symmetric(mut self) -> Self {
+        self.is_symmetric = true;
         self
     }
 

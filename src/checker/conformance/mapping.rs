@@ -132,14 +132,20 @@ fn field<'a>(line: &'a Value, path: &str) -> Option<&'a Value> {
 }
 
 /// Whether a line is as `when` says. TOML makes objects of dotted names, which a line may have as they are.
-fn applies(when: &Value, path: &str, line: &Value) -> bool {
+/// A field may also match by its `raw` text.
+fn applies(when: &Value, path: &str, line: &Value, raw: Option<&Value>) -> bool {
     let inner = |(name, when): (&String, &Value)| match path {
-        "" => applies(when, name, line),
-        _ => applies(when, &format!("{path}.{name}"), line),
+        "" => applies(when, name, line, raw),
+        _ => applies(when, &format!("{path}.{name}"), line, raw),
     };
     match (when, field(line, path)) {
         (Value::Object(fields), None) => fields.iter().all(inner),
-        (_, value) => matches(when, value.unwrap_or(&Value::Null)),
+        (_, value) => {
+            matches(when, value.unwrap_or(&Value::Null))
+                || raw
+                    .and_then(|raw| raw.get(path))
+                    .is_some_and(|raw| matches(when, raw))
+        }
     }
 }
 
@@ -176,8 +182,12 @@ impl Rules {
 
     /// Returns the index of the first rule that applies to a record.
     pub(super) fn rule_for(&self, line: &Value) -> Option<usize> {
+        let raw = matches!(self.reader, Format::Tracing).then(|| &line["fields"]);
         let mut rules = self.line.iter().map(Spanned::get_ref);
-        rules.position(|rule| rule.get("when").is_none_or(|when| applies(when, "", line)))
+        rules.position(|rule| {
+            rule.get("when")
+                .is_none_or(|when| applies(when, "", line, raw))
+        })
     }
 
     /// Returns whether there is a rule and it has a condition.

@@ -61,7 +61,14 @@ impl Specification {
 
     pub(crate) fn of(model: Arc<dyn DynModel>, name: &str, variant: Option<&str>) -> Self {
         Specification {
-            model: Description::new(model, Options::default()),
+            model: Description::new(
+                model,
+                Options {
+                    // Only the search of a symmetric log asks for representatives.
+                    symmetry: true,
+                    ..Options::default()
+                },
+            ),
             name: name.to_owned(),
             variant: variant.unwrap_or(CORRECT).to_owned(),
             limits: Limits::default(),

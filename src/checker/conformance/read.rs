@@ -263,6 +263,13 @@ impl<'a> Reading<'a> {
         };
         if let Some(constraint) = &mut event.constraint {
             constraint.fields = original;
+            let mut patterns = [&constraint.args, &constraint.before, &constraint.after]
+                .into_iter()
+                .flatten();
+            if self.log.is_symmetric && patterns.any(|pattern| *pattern != json!({})) {
+                let why = "with symmetry reduction a line may give only kinds, since arguments and states can distinguish nodes";
+                return Err(LogError::new(place, why));
+            }
         }
         Ok(Read::Line(Entry {
             node: required(node, !is_silent)?,

@@ -12,6 +12,7 @@ use super::partition::{Halt, Partition, Partitions};
 use super::read::Reading;
 use super::stepper::{Interruption, States, Stepper, Ways};
 use super::{Log, LogError, Specification};
+use crate::model::NO_SYMMETRY;
 use crate::search::limits::{Clock, Stop};
 
 /// The number of states that the breadth-first search may step from: once, and for each line.
@@ -35,6 +36,7 @@ pub(super) struct Search<'a> {
     pub(super) stepper: Stepper<'a>,
     pub(super) order: Order<'a>,
     pub(super) goal: Goal,
+    pub(super) is_symmetric: bool,
     /// The deepest layer. It has a cut.
     pub(super) layer: Layer,
     /// The number of lines in each cut of that layer.
@@ -114,12 +116,21 @@ impl<'a> Search<'a> {
         let (model, hidden) = (&specification.model, &partition.reading.log.rules.hidden);
         let mut stepper = Stepper::new(model, hidden, clock, specification.limits.max_states, goal);
         let order = Order::of(partition, model)?;
-        let furthest = vec![0; order.nodes()];
+        let (furthest, is_symmetric) = (vec![0; order.nodes()], partition.reading.log.is_symmetric);
+        if is_symmetric
+            && model
+                .initial()
+                .iter()
+                .any(|state| model.representative(state).is_none())
+        {
+            return Err(LogError::new(specification.name(), NO_SYMMETRY));
+        }
         let initial = stepper.states(model.initial().into_iter().zip((0..).map(Ways::initial)));
         Ok(Search {
             stepper,
             order,
             goal,
+            is_symmetric,
             layer: Layer::from_iter([(furthest.clone(), initial)]),
             depth: 0,
             furthest,

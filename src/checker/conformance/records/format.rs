@@ -90,8 +90,7 @@ impl Format {
                 Box::new(ByLine::new(text, logfmt::read_line))
             }
             (Format::Regex(pattern), _) => Box::new(Matches::new(text, pattern.clone())),
-            (Format::Auto | Format::Json, _) => json(Dialect::Plain, text),
-            (Format::Slog, _) => json(Dialect::Slog, text),
+            (Format::Auto | Format::Json | Format::Slog, _) => json(Dialect::Plain, text),
             (Format::Tracing, _) => json(Dialect::Tracing, text),
         }
     }

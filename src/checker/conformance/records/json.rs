@@ -102,7 +102,6 @@ impl<'de> Visitor<'de> for Builder<'_> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Plain,
-    Slog,
     Tracing,
 }
 
@@ -114,20 +113,14 @@ impl Dialect {
         duplicates: &[String],
         position: Position,
         output: &mut Output,
-    ) -> Result<(), Stop> {
+    ) {
         for key in duplicates {
-            if self == Dialect::Plain {
-                let why = value::duplicate(key)
-                    + "; only the formats `slog`, `tracing` and `logfmt` may repeat keys";
-                return Err(Stop::at(position, why));
-            }
             output.dropped(position, value::repeated(key));
         }
         if self == Dialect::Tracing {
             fields = tracing::flatten(fields);
         }
         output.record(position, fields);
-        Ok(())
     }
 }
 
@@ -144,7 +137,8 @@ pub(super) fn read_line(
     });
     let fields = line.object(parsed);
     let fields = fields.map_err(|flaw| lines::stop(position, &flaw))?;
-    dialect.emit(fields, &duplicates, position, output)
+    dialect.emit(fields, &duplicates, position, output);
+    Ok(())
 }
 
 /// Parses the value at the start of `bytes`.

@@ -83,7 +83,7 @@ impl Reader for JsonArray<'_> {
         let is_alone = is_first && ends_line(&mut self.cursor.input)?;
         let position = self.numbering.count(line, is_alone);
         let fields = object(value, position, "a JSON object")?;
-        self.dialect.emit(fields, &duplicates, position, output)?;
+        self.dialect.emit(fields, &duplicates, position, output);
         Ok(true)
     }
 

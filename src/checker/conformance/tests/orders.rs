@@ -276,6 +276,50 @@ fn a_wrong_first_choice_is_abandoned() {
 }
 
 #[test]
+fn symmetry_reduces_logs_that_give_only_kinds() {
+    let check = || {
+        let bits = Check::new(Bits).line_constraint(|_, line, _, bits| {
+            line.fields["ones"]
+                .as_u64()
+                .is_none_or(|ones| ones == u64::from(bits.count_ones()))
+        });
+        bits.representative(|bits| u32::MAX.unbounded_shr(bits.count_zeros()))
+    };
+    let log = |last| {
+        by_node(
+            (0..16)
+                .map(|_| json!({ "node": 0, "kind": "*" }))
+                .chain([last]),
+        )
+        .symmetric()
+    };
+    let verdict = |ones| {
+        check()
+            .observed_by(depth_first(log(
+                json!({ "node": 0, "kind": "*", "ones": ones }),
+            )))
+            .unwrap()
+            .verdict
+    };
+    assert_eq!(
+        [verdict(17), verdict(18)],
+        [Conformance::Conforms, Conformance::Refused]
+    );
+    assert!(
+        check()
+            .observed_by(log(json!({ "node": 0, "state": 1 })))
+            .unwrap_err()
+            .why
+            .contains("only kinds")
+    );
+    let undeclared = Check::new(Bits).observed_by(log(json!({ "ignore": true })));
+    assert_eq!(
+        undeclared.unwrap_err().why,
+        "it declares no interchangeable nodes"
+    );
+}
+
+#[test]
 fn a_refusal_names_its_key() {
     let lines = [("x", 1), ("y", 1), ("y", 3), ("x", 2)]
         .map(|(key, after)| json!({ "k": key, "kind": "Tick", "after": after }));

@@ -249,6 +249,27 @@ fn what_was_not_used_is_reported() {
 }
 
 #[test]
+fn a_duplicate_key_has_its_last_value_and_is_reported() {
+    let found = judged(Log::default().text("a", r#"{"kind":"Tick","after":2,"after":1}"#));
+    found.assert_conforms();
+    assert!(
+        found.warnings[0].starts_with("a, line 1: duplicate key `after`"),
+        "{found}"
+    );
+}
+
+#[test]
+fn a_debug_field_of_tracing_matches_by_value_and_by_text() {
+    for when in ["1", "'Some(1)'"] {
+        let mapping = format!(
+            "format = 'tracing'\n[[line]]\nwhen = {{ level = 'INFO', to = {when} }}\nkind = 'Tick'\nafter = '$to'"
+        );
+        let line = json!({ "level": "INFO", "fields": { "to": "Some(1)" } });
+        judged(log(json!([[line]])).mapped(mapping.parse().unwrap())).assert_conforms();
+    }
+}
+
+#[test]
 fn keys_that_coincide_both_hold() {
     let validate = |after: &str, other| {
         let mapping = format!("[[line]]\nkind = 'Add'\n{after}");

@@ -86,14 +86,19 @@ fn edn_values_become_json() {
 #[test]
 fn duplicate_keys_are_errors() {
     for (name, log) in [
-        ("auto", r#"{"a":[{"k":1,"k":2}]}"#),
-        ("auto", r#"[{"k":1,"k":1}]"#),
         ("auto", "{:k 1 \"k\" 2}"),
         ("itf", r#"{"states":[{"k":1,"k":2}]}"#),
         ("itf", r##"{"states":[{"a":{"#map":[["k",1],["k",2]]}}]}"##),
         ("(?<a>.+)", r#"{"k":1,"k":2}"#),
     ] {
         outcome(name, log).assert_error("1: duplicate key `k`");
+    }
+}
+
+#[test]
+fn duplicate_keys_of_json_records_are_reported() {
+    for log in [r#"{"a":[{"k":1,"k":2}]}"#, r#"[{"k":1,"k":1}]"#] {
+        assert!(outcome("auto", log).dropped[0].contains("1: duplicate key `k`"));
     }
 }
 
