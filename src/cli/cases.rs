@@ -60,10 +60,9 @@ enum CoverTarget {
 
 impl Cases {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let specification = self.model.specification(registry, false, None, console)?;
         self.model
-            .with(registry, false, console, |specification, console| {
-                self.write(specification, console)
-            })
+            .guarded(console, |console| self.write(&specification, console))
     }
 
     fn write(&self, specification: &Specification, console: &mut Console<'_>) -> Result<u8> {

@@ -45,16 +45,19 @@ pub(crate) struct ModelArgs {
 }
 
 impl ModelArgs {
-    /// Does the work of a subcommand on the model.
-    pub(crate) fn with(
+    /// Returns the model, with one further bound changed if `raised` names one. Drop it before asking for another.
+    pub(crate) fn specification(
         &self,
         registry: &Registry,
         symmetry: bool,
-        console: &mut Console<'_>,
-        work: impl FnOnce(&Specification, &mut Console<'_>) -> Result<u8>,
-    ) -> Result<u8> {
+        raised: Option<(&str, u64)>,
+        console: &Console<'_>,
+    ) -> Result<Specification> {
         let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
+        if let Some((name, value)) = raised {
+            subject.set_bound(name, value).map_err(anyhow::Error::msg)?;
+        }
         if symmetry {
             // Validation checks no properties, so liveness is no obstacle.
             for reduction in [Reduction::SafetyOnly, Reduction::Symmetry] {
@@ -79,7 +82,16 @@ impl ModelArgs {
         if let Some(why) = specification.error() {
             bail!("{}: {why}", subject.name());
         }
-        let done = catch_unwind(AssertUnwindSafe(|| work(&specification, console)));
+        Ok(specification)
+    }
+
+    /// Runs a subcommand, and turns a panic or an interrupt into its exit code.
+    pub(crate) fn guarded(
+        &self,
+        console: &mut Console<'_>,
+        work: impl FnOnce(&mut Console<'_>) -> Result<u8>,
+    ) -> Result<u8> {
+        let done = catch_unwind(AssertUnwindSafe(|| work(console)));
         let code = done.map_err(|_| {
             anyhow!(
                 "the panic is above; if it is in the model, `check {}` shows the steps to it",

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use concord_checker::conformance::{Conformance, Log, Mapping, Specification, Validated};
+use concord_checker::conformance::{Conformance, Log, Mapping, Validated};
 use serde_json::json;
 
 use crate::check::{junit, saved};
@@ -84,20 +84,16 @@ pub struct Validate {
 
 impl Validate {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        self.model.with(
-            registry,
-            self.symmetry,
-            console,
-            |specification, console| self.validate(&registry.program, specification, console),
-        )
+        self.model
+            .guarded(console, |console| self.validate(registry, console))
     }
 
-    fn validate(
-        &self,
-        program: &str,
-        specification: &Specification,
-        console: &mut Console<'_>,
-    ) -> Result<u8> {
+    fn validate(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+        let model = |raised: Option<(&str, u64)>, console: &Console<'_>| {
+            self.model
+                .specification(registry, self.symmetry, raised, console)
+        };
+        let (program, name) = (&registry.program, model(None, console)?.name());
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let logs = self.runs(console, &mut inputs)?;
         self.junit.as_deref().map(junit::create).transpose()?;
@@ -108,7 +104,10 @@ impl Validate {
         let (mut runs, mut cases) = (Vec::new(), Vec::new());
         for (number, log) in (1..).zip(&logs) {
             let start = Instant::now();
-            let run = specification.validate(log)?;
+            let mut run = model(None, console)?.validate(log)?;
+            run.reconsider(log, |bound, value| {
+                model(Some((bound, value)), console).ok()
+            });
             cases.push(junit::FileCase {
                 name: run.files.join(", "),
                 code: exit_code(run.verdict),
@@ -121,23 +120,23 @@ impl Validate {
             self.save(number, &run, console)?;
             runs.push(run);
         }
-        let coverage = self
-            .coverage
-            .then(|| specification.covered_by(&logs))
-            .transpose()?;
+        let coverage = match self.coverage {
+            true => Some(model(None, console)?.covered_by(&logs)?),
+            false => None,
+        };
         match self.format {
             Format::Human => console.print(coverage.as_ref().map(table).unwrap_or_default())?,
             Format::Json => console.print_document(&json!({
-                "schema": "concord.validate/1", "model": specification.name(), "runs": runs, "coverage": coverage,
+                "schema": "concord.validate/1", "model": name, "runs": runs, "coverage": coverage,
             }))?,
         }
         if let Some(file) = &self.html {
-            let page = page::logs(program, &specification.name(), &runs, coverage.as_ref());
+            let page = page::logs(program, &name, &runs, coverage.as_ref());
             fs::write(file, page).with_context(|| format!("cannot write {}", file.display()))?;
         }
         if let Some(file) = &self.junit {
             let command = format!("{program} validate");
-            junit::write_files(file, &command, &specification.name(), &cases)?;
+            junit::write_files(file, &command, &name, &cases)?;
         }
         Ok(overall_code(&cases))
     }

@@ -169,6 +169,14 @@ fn an_exhausted_bound_is_inconclusive_and_named() {
         (kinds("start partition"), "", 3, Some("partitions")),
         (kinds("start crash die"), "", 3, Some("deaths")),
         (
+            vec![json!({ "kind": "start", "args": { "node": 2 } })],
+            "",
+            3,
+            Some("replicas"),
+        ),
+        // The model's timers wait for an empty network, but those of a log need not.
+        (kinds("start increment reannounce reannounce"), "", 0, None),
+        (
             read(3),
             "--hidden start,increment --max-hidden 4",
             3,

@@ -1,18 +1,19 @@
-//! The steps that log lines allow: calls outside the clients' programs, and faults beyond their budgets.
+//! The steps that log lines allow: calls outside the clients' programs, timeouts and deliveries at any time, and
+//! faults beyond their budgets.
 
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Cluster;
 use super::actions::{Action, ActionOf};
-use super::bounds::{Faults, node_of};
+use super::bounds::{Faults, Links, Timers, node_of};
 use super::protocol::Protocol;
 use super::state::{Client, State};
-use super::transition::{Workload, cost};
+use super::transition::{Workload, cost, pair};
 use crate::model::logged::{ANY_KIND, Candidates, Request};
 
-/// The kinds of action that no budget limits, beside calls and ticks.
-const FREE: &[&str] = &["start", "deliver", "answer", "give_up", "publish", "heal"];
+/// The kinds of action that no bound restricts.
+const FREE: &[&str] = &["start", "answer", "give_up", "publish", "heal"];
 
 impl<P: Protocol> Cluster<P> {
     /// Returns the actions for a log line, or `None` if the listed ones suffice.
@@ -27,7 +28,11 @@ impl<P: Protocol> Cluster<P> {
                 .any(|it| self.protocol.call_name(it) == kind)
         };
         let ticks = self.protocol.tick_names();
-        let is_free = |kind| FREE.contains(&kind) || ticks.contains(&kind);
+        let is_free = |kind| {
+            FREE.contains(&kind)
+                || kind == "deliver" && self.bounds.links == Links::Concurrent
+                || ticks.contains(&kind) && self.bounds.timers == Timers::Anytime
+        };
         // Hidden steps stay within the workload, or they could explain almost any state.
         if kinds().all(is_free) || request.is_hidden && !request.lifts_bounds {
             return None;
@@ -42,6 +47,7 @@ impl<P: Protocol> Cluster<P> {
             self.atomic_actions(&open, &mut actions);
             actions.retain(|action| !matches!(action, ActionOf::Call { .. }));
             actions.extend(calls);
+            self.untimely_actions(&open, &mut actions);
             if self.may_interrupt(&open) {
                 self.crashes_during(&open, 0, &mut actions, Workload::Any);
             }
@@ -60,9 +66,9 @@ impl<P: Protocol> Cluster<P> {
         {
             return None;
         }
-        let mut open = match call_within(action) {
-            Some(_) => self.with_idle_clients(state),
-            None => state.clone(),
+        let mut open = match step_within(action) {
+            ActionOf::Call { .. } => self.with_idle_clients(state),
+            _ => state.clone(),
         };
         open.left = state.left.at_least_one();
         let mut next = self.execute_in(&open, action, Workload::Any)?;
@@ -72,6 +78,29 @@ impl<P: Protocol> Cluster<P> {
 
     pub(super) fn node_of(&self, client: u8) -> usize {
         node_of(&self.bounds.clients, usize::from(client))
+    }
+
+    /// Appends the timeouts and deliveries that [`Timers`] and [`Links`] postpone.
+    fn untimely_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
+        let turn = self.next_pair(state);
+        for (node, machine) in state.machines() {
+            let node = node as u8;
+            let ticks = self.protocol.ticks(machine).into_iter();
+            let ticks = ticks.filter(|tick| !self.fires(state, node, tick));
+            actions.extend(ticks.map(|tick| ActionOf::Tick { node, tick }));
+            if self.bounds.links == Links::InTurn {
+                let pairs = (0..state.hosts.len() as u8).map(|from| Some(pair(node, from)));
+                let mut arrivals = Vec::new();
+                for pair in pairs.filter(|pair| *pair != turn) {
+                    self.arrivals(state, pair, node, &mut arrivals);
+                }
+                actions.extend(
+                    arrivals
+                        .into_iter()
+                        .filter(|it| !matches!(it, ActionOf::Lose { .. })),
+                );
+            }
+        }
     }
 
     fn program_calls(&self) -> impl Iterator<Item = &P::Call> {
@@ -134,30 +163,33 @@ impl<P: Protocol> Cluster<P> {
         action: &Action<P>,
         is_hidden: bool,
     ) -> Option<&'static str> {
-        let is_unplanned = |call| !self.is_possible(state, call, Workload::Programs);
-        if is_hidden && call_within(action).is_some_and(is_unplanned) {
-            return Some("calls");
+        let step = step_within(action);
+        let restriction = match step {
+            ActionOf::Call { .. } => Some("calls"),
+            ActionOf::Tick { .. } => Some("timers"),
+            ActionOf::Deliver { .. } | ActionOf::Duplicate { .. } | ActionOf::Damage { .. } => {
+                Some("links")
+            }
+            _ => None,
+        };
+        if is_hidden && restriction.is_some() && !self.is_possible(state, step, Workload::Programs)
+        {
+            return restriction;
         }
         let exhausted = |cost: Faults| {
             let mut budgets = cost.named().into_iter().zip(state.left.named());
             budgets.find_map(|((name, cost), (_, left))| (cost > left).then_some(name))
         };
-        match action {
-            _ if self.outage(action).is_some() => None,
-            ActionOf::CrashDuring { action: step, .. } => {
-                exhausted(cost(action)).or_else(|| exhausted(cost(step)))
-            }
-            _ => exhausted(cost(action)),
-        }
+        let own = exhausted(cost(action)).or_else(|| exhausted(cost(step)));
+        own.filter(|_| self.outage(action).is_none())
     }
 }
 
-/// Returns the call that an action makes, even if a crash interrupts it.
-fn call_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Option<&ActionOf<C, M, Q, T>> {
+/// Returns the step that a crash interrupts, or else the action itself.
+fn step_within<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> &ActionOf<C, M, Q, T> {
     match action {
-        ActionOf::Call { .. } => Some(action),
-        ActionOf::CrashDuring { action, .. } => call_within(action),
-        _ => None,
+        ActionOf::CrashDuring { action, .. } => action,
+        _ => action,
     }
 }
 

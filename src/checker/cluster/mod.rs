@@ -244,8 +244,9 @@ impl<P: Protocol> Checkable for Cluster<P> {
         self.line_step(state, &action)
     }
 
-    fn exhausted_bound(&self, state: &State<P>, kind: &str) -> Option<&'static str> {
-        self.exhausted_outage(state, kind)
+    fn lifts(&self, bound: &str) -> bool {
+        let mut faults = self.bounds.faults.named().into_iter();
+        bound == "calls" || faults.any(|(name, _)| name == bound)
     }
 
     fn lanes(&self, initial: &State<P>) -> Vec<Lane> {

@@ -170,23 +170,6 @@ impl<P: Protocol> Cluster<P> {
                 || Self::has_budget(state, self.outages.restarts, |it| it.restarts))
     }
 
-    /// Returns the outage budget that rules out actions of this kind.
-    pub(super) fn exhausted_outage(&self, state: &State<P>, kind: &str) -> Option<&'static str> {
-        let budgets = self.outages;
-        let has_failed = || state.hosts.iter().any(|host| host.outages().has_failed);
-        let (name, budget, spent): (_, _, fn(HostOutages) -> u8) = match kind {
-            BACK_UP if state.left.data_losses == 0 => return Some("data_losses"),
-            BACK_UP => ("backups", budgets.backups, |it| it.backups),
-            DIE => ("deaths", budgets.deaths, |it| it.is_dead.into()),
-            CUT_LINK => ("one_way_links", budgets.one_way_links, |it| {
-                it.cut_from.count_ones() as u8
-            }),
-            "start" if has_failed() => ("restarts", budgets.restarts, |it| it.restarts),
-            _ => return None,
-        };
-        (!Self::has_budget(state, budget, spent)).then_some(name)
-    }
-
     /// Appends the outages of a node that do not interrupt a step.
     pub(super) fn outage_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];

@@ -22,12 +22,12 @@ pub(super) struct Step<P: Protocol> {
     pub(super) effects: Vec<Effect<P>>,
 }
 
-/// The calls that clients may make.
+/// The calls, timeouts and deliveries that may happen.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Workload {
-    /// The next call of each client's program.
+    /// The next call of each client's program, and what [`Timers`](super::Timers) and [`Links`] allow.
     Programs,
-    /// Any call, because a log says that it was made.
+    /// Any of them, because a log says that it happened.
     Any,
 }
 
@@ -598,7 +598,7 @@ impl<P: Protocol> Cluster<P> {
                         .is_some_and(|machine| self.protocol.may_call(machine, call))
             }
             ActionOf::Deliver { to, from, message } | ActionOf::Duplicate { to, from, message } => {
-                self.arrives(state, *to, *from, message)
+                self.arrives(state, (*to, *from), message, workload)
             }
             ActionOf::Damage {
                 to,
@@ -606,7 +606,7 @@ impl<P: Protocol> Cluster<P> {
                 message,
                 damaged,
             } => {
-                self.arrives(state, *to, *from, message)
+                self.arrives(state, (*to, *from), message, workload)
                     && self.protocol.damages(message).contains(damaged)
             }
             ActionOf::Answer { node, query, from }
@@ -627,7 +627,7 @@ impl<P: Protocol> Cluster<P> {
             }
             ActionOf::Tick { node, tick } => {
                 running(*node).is_some_and(|machine| self.protocol.ticks(machine).contains(tick))
-                    && self.fires(state, *node, tick)
+                    && (workload == Workload::Any || self.fires(state, *node, tick))
             }
             ActionOf::Close { node } => running(*node).is_some(),
             ActionOf::Lose { .. }
@@ -639,12 +639,22 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    fn arrives(&self, state: &State<P>, to: u8, from: u8, message: &P::Message) -> bool {
+    fn arrives(
+        &self,
+        state: &State<P>,
+        (to, from): (u8, u8),
+        message: &P::Message,
+        workload: Workload,
+    ) -> bool {
         let order = self.bounds.order;
+        let turn = || match workload {
+            Workload::Programs => self.next_pair(state),
+            Workload::Any => Some(pair(to, from)),
+        };
         let found = state.network.find(order, self.stream(), to, from, message);
         usize::from(to) < state.hosts.len()
             && found.is_some()
-            && self.deliverable(state, self.next_pair(state), (to, from), message)
+            && self.deliverable(state, turn(), (to, from), message)
     }
 
     /// Which node reacts to an action that is possible, and to what; none if no node does.
@@ -800,6 +810,6 @@ pub(super) fn first_pair(
 }
 
 /// Two nodes, whichever of them sends.
-fn pair(one: u8, other: u8) -> (u8, u8) {
+pub(super) fn pair(one: u8, other: u8) -> (u8, u8) {
     (one.min(other), one.max(other))
 }

@@ -37,7 +37,7 @@ pub use validated::{Conformance, Validated};
 use std::sync::Arc;
 
 use crate::counterexample::format::CORRECT;
-use crate::model::{Checkable, Definition, Description, DynModel, Options, Typed};
+use crate::model::{Checkable, Definition, Description, DynModel, Options, Settings, Typed};
 use crate::search::limits::Limits;
 
 /// A model as that which a system should do.
@@ -86,6 +86,21 @@ impl Specification {
     #[must_use]
     pub fn error(&self) -> Option<&str> {
         self.model.mistake()
+    }
+
+    /// As [`Specification::validate`], and also tries the model with each bound raised. The model must not be shared.
+    pub(crate) fn validate_raising(self, log: &Log) -> Result<Validated, LogError> {
+        let mut validated = self.validate(log)?;
+        let mut model = self.model.model;
+        validated.reconsider(log, |name, value| {
+            let settings = Settings {
+                bounds: vec![(name.to_owned(), value)],
+                ..Settings::default()
+            };
+            Arc::get_mut(&mut model)?.configure(&settings).ok()?;
+            Some(Self::of(Arc::clone(&model), &self.name, None).limits(self.limits.clone()))
+        });
+        Ok(validated)
     }
 
     /// `model@variant`.

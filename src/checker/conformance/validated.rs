@@ -1,8 +1,10 @@
 //! The verdict on a log.
 
 use std::fmt::{self, Display};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde::Serialize;
+use serde_json::Value;
 
 use super::partition::Partition;
 use super::search::{Goal, Search};
@@ -56,10 +58,18 @@ pub struct Validated {
     /// The limit that ended the search, if one did.
     #[serde(skip)]
     pub stop: Option<Stop>,
+    /// The number of lines before the refusal, ignored ones included.
+    #[serde(skip)]
+    depth: usize,
+    #[serde(skip)]
+    raised_bounds: Vec<(String, u64)>,
 }
 
 impl Specification {
     /// Whether some behaviour of the model explains every line of a log.
+    ///
+    /// A refusal holds for the model's parameters as they are. [`Check::observed_by`](crate::Check::observed_by) also tries
+    /// each of them raised by one.
     ///
     /// # Errors
     ///
@@ -80,6 +90,8 @@ impl Specification {
             key: None,
             warnings: Vec::new(),
             stop: None,
+            depth: 0,
+            raised_bounds: Vec::new(),
         };
         let (summary, stop) = self.for_each_partition(log, |partition, clock| {
             self.validate_partition(partition, clock, &mut validated)?;
@@ -89,6 +101,9 @@ impl Specification {
         })?;
         if stop.is_some() {
             (validated.verdict, validated.stop) = (Conformance::Inconclusive, stop);
+        }
+        if validated.verdict == Conformance::Refused {
+            validated.raised_bounds = self.raised_bounds();
         }
         validated.ignored = summary.ignored.unwrap_or(validated.ignored);
         let is_whole = summary.ignored.is_some() || validated.verdict == Conformance::Conforms;
@@ -133,8 +148,13 @@ impl Specification {
         if stop.is_none() {
             stop = std::mem::take(&mut search.stepper.paths).verify(self)?;
         }
-        if stop.is_none() && refused.is_some() {
-            (stop, bound) = self.exhausted_bound(&search, partition)?;
+        let may_exceed = search.stepper.is_cut || self.model.model.declared().is_some();
+        if stop.is_none() && refused.is_some() && may_exceed {
+            let clock = Clock::start(&self.limits);
+            let lifted = Search::run(self, partition, &clock, Goal::Beyond(search.depth))?;
+            let mut ways = lifted.layer.values().flat_map(|states| states.values());
+            bound = ways.find_map(|ways| ways.exceeded.filter(|_| lifted.is_beyond()));
+            stop = lifted.stop.filter(|_| bound.is_none());
         }
         let verdict = match (stop.is_some() || bound.is_some(), &all.torn[..], refused) {
             (true, ..) => Conformance::Inconclusive,
@@ -147,6 +167,7 @@ impl Specification {
             || stop.is_some_and(|stop| stop != Stop::States)
         {
             (all.verdict, all.stop, all.bound) = (verdict, stop, bound.map(str::to_owned));
+            all.depth = search.depth;
             all.refusal = match search.stop {
                 None => Refusal::of(search, self, partition)?,
                 Some(_) => None,
@@ -157,43 +178,60 @@ impl Specification {
         Ok(())
     }
 
-    /// Searches again with the model's bounds lifted. If that passes more lines, the refusal proves nothing.
-    fn exhausted_bound(
-        &self,
-        refused: &Search<'_>,
-        partition: &Partition<'_>,
-    ) -> Result<(Option<Stop>, Option<&'static str>), LogError> {
-        let declared = self.model.model.declared();
-        if declared.is_none() && !refused.stepper.is_cut {
-            return Ok((None, None));
-        }
-        let clock = Clock::start(&self.limits);
-        let lifted = Search::run(self, partition, &clock, Goal::Beyond(refused.depth))?;
-        if lifted.is_beyond() {
-            let mut ways = lifted.layer.values().flat_map(|states| states.values());
-            return Ok((None, ways.find_map(|ways| ways.exceeded)));
-        }
-        let fixed = refused.layer.iter().find_map(|(cut, states)| {
-            let mut lines = refused
-                .order
-                .enabled(cut)
-                .filter_map(|(_, line)| line.constraint());
-            lines.find_map(|line| {
-                let mut states = states
-                    .keys()
-                    .filter_map(|state| refused.stepper.space.state(*state).value());
-                states.find_map(|state| {
-                    line.kinds
-                        .iter()
-                        .find_map(|kind| declared?.exhausted_bound(state, kind))
-                })
-            })
+    /// Returns the numeric bounds that the search cannot lift by itself, each raised by one.
+    fn raised_bounds(&self) -> Vec<(String, u64)> {
+        let is_lifted = |name| {
+            self.model
+                .model
+                .declared()
+                .is_some_and(|model| model.lifts(name))
+        };
+        let bounds = self
+            .model
+            .schema()
+            .bounds
+            .iter()
+            .filter(|(name, _)| !is_lifted(name));
+        let raise = |(name, value): (&String, &Value)| {
+            Some((name.clone(), value.as_u64()?.checked_add(1)?))
+        };
+        bounds.filter_map(raise).collect()
+    }
+
+    /// Returns whether this model passes more lines than another did before its refusal.
+    fn passes(&self, log: &Log, refused: &Validated) -> bool {
+        let mut passes = false;
+        let searched = self.for_each_partition(log, |partition, clock| {
+            let is_refused = partition.key == refused.key.as_deref();
+            passes = is_refused
+                && Search::run(self, partition, clock, Goal::Beyond(refused.depth))?.is_beyond();
+            Ok(!is_refused)
         });
-        Ok((lifted.stop, fixed))
+        searched.is_ok() && passes
     }
 }
 
 impl Validated {
+    /// Makes a refusal inconclusive if the model gets further with one of its bounds raised. `raise` returns the model with
+    /// a bound changed, if it can be.
+    #[doc(hidden)]
+    pub fn reconsider(
+        &mut self,
+        log: &Log,
+        mut raise: impl FnMut(&str, u64) -> Option<Specification>,
+    ) {
+        for (name, value) in std::mem::take(&mut self.raised_bounds) {
+            // A model need not work with a bound that nobody asked for.
+            let passes = AssertUnwindSafe(|| {
+                raise(&name, value).is_some_and(|model| model.passes(log, self))
+            });
+            if catch_unwind(passes).unwrap_or(false) {
+                (self.verdict, self.bound) = (Conformance::Inconclusive, Some(name));
+                return;
+            }
+        }
+    }
+
     /// Panics unless the log conforms, and says why not.
     ///
     /// # Panics
@@ -246,7 +284,7 @@ impl Display for Validated {
         if let Some(bound) = &self.bound {
             writeln!(
                 f,
-                "  the model's bound `{bound}` is exhausted; raise it to decide this:"
+                "  the model's bound `{bound}` is exhausted, and beyond it the model explains more:"
             )?;
         }
         for place in &self.torn {

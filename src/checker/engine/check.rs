@@ -639,7 +639,7 @@ impl<M: Searchable> Check<M> {
     /// As [`Specification::validate`].
     #[cfg(feature = "logs")]
     pub fn observed_by(self, log: Log) -> Result<Validated, LogError> {
-        self.specification().validate(&log)
+        self.specification().validate_raising(&log)
     }
 
     /// Returns the model with these limits as a specification, for several logs, their coverage, and test cases.

@@ -110,10 +110,10 @@ pub trait Checkable:
         self.next_state(state, action)
     }
 
-    /// Returns a bound that rules out actions of this kind here, and that [`Checkable::logged_actions`] cannot lift.
+    /// Returns whether [`Checkable::logged_actions`] can go beyond this bound.
     #[doc(hidden)]
-    fn exhausted_bound(&self, _state: &Self::State, _kind: &str) -> Option<&'static str> {
-        None
+    fn lifts(&self, _bound: &str) -> bool {
+        false
     }
 
     /// Whether [`Checkable::logged_action`] may give this kind.

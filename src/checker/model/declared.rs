@@ -99,7 +99,7 @@ pub(crate) trait Declared {
         state: &dyn AnyValue,
         request: &Request<'_>,
     ) -> Option<Candidates<Action>>;
-    fn exhausted_bound(&self, state: &dyn AnyValue, kind: &str) -> Option<&'static str>;
+    fn lifts(&self, bound: &str) -> bool;
     fn logged_counters(&self) -> &'static [&'static str];
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
     fn conclusion(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<String>;
@@ -179,8 +179,8 @@ impl<M: Checkable> Declared for M {
         ))
     }
 
-    fn exhausted_bound(&self, state: &dyn AnyValue, kind: &str) -> Option<&'static str> {
-        Checkable::exhausted_bound(self, state.get(), kind)
+    fn lifts(&self, bound: &str) -> bool {
+        Checkable::lifts(self, bound)
     }
 
     fn logged_counters(&self) -> &'static [&'static str] {

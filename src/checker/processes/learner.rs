@@ -173,10 +173,12 @@ impl<M: Processes> Learner for ProcessLearner<'_, M> {
         let steps = actions
             .into_iter()
             .filter_map(|it| Some((it.clone(), model.next_state(&state, it)?)));
-        difference.or(sample.step_difference(steps, |action, next, row| {
-            self.rows.load(row);
-            (next == *self.rows.state()).then(|| wanted.kind_and_label(action, machine))
-        }))
+        difference.or_else(|| {
+            sample.step_difference(steps, |action, next, row| {
+                self.rows.load(row);
+                (next == *self.rows.state()).then(|| wanted.kind_and_label(action, machine))
+            })
+        })
     }
 
     fn decoder(&self) -> &dyn Decoder {

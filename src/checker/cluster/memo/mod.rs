@@ -595,10 +595,12 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         let steps = actions
             .iter()
             .filter_map(|it| Some((it, cluster.execute(&state, it)?)));
-        difference.or(sample.step_difference(steps, |action, next, row| {
-            (self.parts.row(&cluster.protocol, &next, machine) == row)
-                .then(|| wanted.kind_and_label(action, machine))
-        }))
+        difference.or_else(|| {
+            sample.step_difference(steps, |action, next, row| {
+                (self.parts.row(&cluster.protocol, &next, machine) == row)
+                    .then(|| wanted.kind_and_label(action, machine))
+            })
+        })
     }
 
     fn decoder(&self) -> &dyn Decoder {

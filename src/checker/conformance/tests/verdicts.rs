@@ -175,6 +175,24 @@ fn an_exhausted_boundary_is_inconclusive_only_if_it_matters() {
 }
 
 #[test]
+fn an_exhausted_parameter_is_inconclusive_only_if_it_matters() {
+    let verdict = |last| {
+        let check = Check::new(Dial(1)).parameter("top", |dial| &mut dial.0);
+        let found = check
+            .observed_by(log(
+                json!([[{ "kind": "Tick" }, { "kind": "Tick", "after": last }]]),
+            ))
+            .unwrap();
+        (found.verdict, found.bound)
+    };
+    assert_eq!(
+        verdict(2),
+        (Conformance::Inconclusive, Some("top".to_owned()))
+    );
+    assert_eq!(verdict(3), (Conformance::Refused, None));
+}
+
+#[test]
 fn a_refusal_says_how_many_hidden_steps_would_do() {
     let needed = |state| {
         judged(log(json!([[{ "state": state }]])).hidden(["Tick"], 1))
