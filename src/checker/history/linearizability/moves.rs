@@ -31,6 +31,15 @@ impl Node {
         matches!(self.phase, Phase::Segment(_))
     }
 
+    /// Returns the first step that was invoked too late for the next move.
+    pub(super) fn limit(&self) -> u32 {
+        if self.in_segment() {
+            self.barrier
+        } else {
+            NONE
+        }
+    }
+
     /// Returns whether an overwrite may follow. An unproductive move before one would be wasted.
     fn may_overwrite(&self) -> bool {
         self.phase == Phase::Start || self.phase == Phase::Updated && self.is_productive
@@ -46,20 +55,28 @@ pub(super) enum Member {
 }
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the move that applies the due step next, or else a pending overwrite that makes it possible.
+    /// Returns the obvious move: a pending swap while its state lasts, or else the due step or an overwrite that it needs.
     pub(super) fn direct_move(&mut self, node: &Node) -> Option<Move> {
         let due = self.due();
+        if self.status(due) == DONE {
+            return None;
+        }
         let effect = self.plan.step(due).effect;
-        let step = match effect.required() {
-            _ if self.status(due) == DONE => return None,
-            Some(state) if state != node.state => {
-                let steps = self.unfinished();
-                let writes =
-                    steps.filter(|&step| self.plan.step(step).effect == Effect::Overwrite(state));
-                writes.min_by_key(|&step| self.plan.step(step).cursor)?
+        let needed = effect.required().filter(|&state| state != node.state);
+        let candidates = self.unfinished().filter_map(|step| {
+            let details = self.plan.step(step);
+            match details.effect {
+                Effect::Swap(old, _) if old == node.state && step < node.limit() => {
+                    Some((0, details.cursor, step))
+                }
+                Effect::Overwrite(new) if Some(new) == needed => Some((1, details.cursor, step)),
+                _ => None,
             }
-            _ if effect.is_read_only() => return None,
-            _ => due,
+        });
+        let step = match candidates.min() {
+            Some((.., step)) => step,
+            None if effect.is_read_only() => return None,
+            None => due,
         };
         if self.plan.step(step).effect.is_overwrite() && !node.may_overwrite() {
             return None;
@@ -82,11 +99,6 @@ impl<S: Sequential> Search<'_, S> {
         let first = self.moves.len();
         let due = self.due();
         let may_start_segment = node.phase == Phase::Start && due < node.barrier;
-        let limit = if node.in_segment() {
-            node.barrier
-        } else {
-            NONE
-        };
         let updates = self.unfinished();
         let mut steps: Vec<_> = updates
             .filter(|&step| !self.plan.step(step).effect.is_read_only())
@@ -95,7 +107,7 @@ impl<S: Sequential> Search<'_, S> {
         steps.extend(pools.map(|&pool| self.plan.pools[pool as usize].steps[0]));
         for &step in &steps {
             if !self.plan.step(step).effect.is_overwrite() {
-                if step < limit && self.is_useful_update(&node, step, limit) {
+                if step < node.limit() && self.is_useful_update(&node, step) {
                     self.offer(&node, step, node.in_segment());
                 }
             } else if node.may_overwrite() && self.is_useful_overwrite(&node, step) {
@@ -124,13 +136,13 @@ impl<S: Sequential> Search<'_, S> {
         self.moves.extend(may_advance.then_some(Move::Advance));
     }
 
-    fn is_useful_update(&self, node: &Node, step: u32, limit: u32) -> bool {
+    fn is_useful_update(&self, node: &Node, step: u32) -> bool {
         let (plan, due) = (&self.plan, self.due());
         if let Some(required) = plan.step(step).effect.required() {
             return required == node.state;
         }
         let is_goal =
-            |&goal: &u32| goal == due || goal < limit && !plan.step(goal).effect.is_total();
+            |&goal: &u32| goal == due || goal < node.limit() && !plan.step(goal).effect.is_total();
         let (state, update) = (plan.state(node.state), plan.call(step));
         let mut goals = self.unfinished().filter(is_goal);
         goals.any(|goal| plan.spec.leads_to(state, update, plan.call(goal)))
@@ -185,7 +197,7 @@ impl<S: Sequential> Search<'_, S> {
     }
 
     /// Returns a value that is equal for moves that differ only in the deadline of their step.
-    fn class(&self, node: &Node, next: Move) -> Option<(u32, bool, Option<(u8, bool)>)> {
+    fn class(&self, node: &Node, next: Move) -> impl Ord + use<S> {
         let Move::Apply {
             step, in_segment, ..
         } = next

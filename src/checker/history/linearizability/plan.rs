@@ -87,7 +87,11 @@ impl<'a, S: Sequential> Plan<'a, S> {
             let (call, is_new) = plan.calls.insert_full(call);
             if is_new {
                 let effect = spec.effect(&plan.calls[call]);
-                effects.push(effect.map(|state| plan.states.insert_full(state).0 as u32));
+                let effect = effect.map(|state| plan.states.insert_full(state).0 as u32);
+                effects.push(match effect {
+                    Effect::Swap(old, new) if old == new => Effect::Read(old),
+                    effect => effect,
+                });
             }
             let effect = effects[call];
             match entry.deadline {
@@ -229,7 +233,7 @@ impl<'a, S: Sequential> Plan<'a, S> {
     pub(super) fn preserves(&self, state: u32, step: u32) -> bool {
         match self.step(step).effect {
             Effect::Read(only) | Effect::Overwrite(only) => state == only,
-            Effect::Swap(old, new) => state == old && state == new,
+            Effect::Swap(..) => false,
             _ => {
                 let state = self.state(state);
                 self.spec.apply(state, self.call(step)).as_ref() == Some(state)

@@ -36,7 +36,10 @@ impl<S: Sequential> Search<'_, S> {
                 None => self.cost(step),
             };
             let cost = distance.saturating_add(self.cost(step));
-            Reverse(Some((cost, in_segment, plan.step(step).cursor)))
+            // A successful swap needs a place anyway, and its state may not come again.
+            let step = plan.step(step);
+            let is_owed = step.pool == NONE && matches!(step.effect, Effect::Swap(..));
+            Reverse(Some((!is_owed, cost, in_segment, step.cursor)))
         });
     }
 

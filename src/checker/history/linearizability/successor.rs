@@ -67,11 +67,10 @@ impl<S: Sequential> Search<'_, S> {
         if hides {
             (node.barrier, node.recent) = (self.window.invoked, 0);
         }
-        let limit = if in_segment { node.barrier } else { NONE };
         let mut is_chain = details.pool != NONE && !overwrites;
         for slot in 0..self.plan.slots {
             let other = self.window.pending[slot];
-            if other >= limit || self.status(other) != OPEN {
+            if other >= node.limit() || self.status(other) != OPEN {
                 continue;
             }
             let is_total = self.plan.step(other).effect.is_total();

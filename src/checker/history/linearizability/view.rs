@@ -52,7 +52,11 @@ impl<'a> View<'a> {
     ) -> Result<Option<S::Call>, LogError> {
         let operation = &self.operations[entry.operation];
         let call = match (entry.deadline, operation.outcome) {
-            (None, Outcome::Ok) => spec.call(&without_outcome(operation)),
+            (None, Outcome::Ok) => spec.call(&without_outcome(operation)).map(|call| {
+                // An update whose result says that it changed nothing must not regain an effect.
+                let is_read = |recorded| spec.effect(&recorded).is_read_only();
+                call.filter(|_| !spec.call(operation).ok().flatten().is_some_and(is_read))
+            }),
             _ => spec.call(operation),
         };
         call.map_err(|why| operation.error(why))

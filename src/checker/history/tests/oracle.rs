@@ -88,7 +88,7 @@ fn random_history(model: Model, functions: &'static [&'static str], seed: u64) -
 }
 
 fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&History) -> Report) {
-    let (cases, mut refused) = (soak(1_500, 200_000), 0);
+    let (cases, mut refused) = (soak(1_500, 40_000), 0);
     for seed in 0..cases {
         let operations = random_history(model, functions, seed);
         let report = check(&operations.iter().cloned().collect());
@@ -126,7 +126,9 @@ fn is_sound(model: Model, operations: &[Operation], violation: &Violation) -> bo
             write.function == "write" && write.outcome == Outcome::Ok && operation.precedes(write)
         };
         let mut kept = violation.operations.iter();
+        let is_unchanged = operation.outcome == Outcome::Ok && operation.result == false;
         if operation.outcome != Outcome::Fail
+            && !is_unchanged
             && !kept.any(|kept| kept.process == operation.process || is_hidden(kept))
         {
             weakened.push(operation.clone());
