@@ -145,7 +145,7 @@ impl<S: Sequential> Search<'_, S> {
             |&goal: &u32| goal == due || goal < node.limit() && !plan.step(goal).effect.is_total();
         let (state, update) = (plan.state(node.state), plan.call(step));
         let mut goals = self.unfinished().filter(is_goal);
-        goals.any(|goal| plan.spec.leads_to(state, update, plan.call(goal)))
+        step == due || goals.any(|goal| plan.spec.leads_to(state, update, plan.call(goal)))
     }
 
     fn is_useful_overwrite(&self, node: &Node, step: u32) -> bool {
