@@ -92,7 +92,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         ends.retain(|entry| entry.deadline.is_some());
         ends.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.completion()));
         let cuts = self.count_refused(&ends[1..], |last| view.until(last));
-        let culprit = ends[cuts];
+        let (culprit, is_earliest) = (ends[cuts], self.is_exact);
         let mut entries = self.causes(whole, view.until(&culprit), &culprit);
         entries.sort_unstable_by_key(|entry| (entry.start, entry.operation));
         let shown = |entry: &Entry| match &whole.operations[entry.operation] {
@@ -103,7 +103,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         let is_culprit = |entry: &Entry| entry.operation == culprit.operation;
         let culprit = entries.iter().position(is_culprit).unwrap_or_default();
         Violation {
-            message: message(&operations, culprit),
+            message: message(&operations, culprit, is_earliest),
             key: operations[culprit].key.clone(),
             operations,
             culprit,
@@ -225,9 +225,10 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
     }
 }
 
-fn message(operations: &[Operation], culprit: usize) -> String {
+fn message(operations: &[Operation], culprit: usize, is_earliest: bool) -> String {
     let operation = &operations[culprit];
     let why = match operations.len() - 1 {
+        _ if !is_earliest => "the error lies in it or in an earlier operation".to_owned(),
         0 => "neither the initial state nor any update explains it".to_owned(),
         1 => format!("it contradicts {}", operations[1 - culprit]),
         others => {

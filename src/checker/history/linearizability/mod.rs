@@ -101,6 +101,8 @@ fn find_violation<S: Sequential>(
         if let Some(refused) = refused {
             drop((search, waiting));
             let budget = MINIMIZATION.0 + MINIMIZATION.1 * view.entries.len();
+            // Checking a part can take as long as checking the whole did.
+            let budget = budget.saturating_add(meter.states.saturating_mul(8));
             let reducer = Reducer::new(spec, meter, budget);
             return Ok(Some(reducer.minimize(view, refused, suspect)));
         }

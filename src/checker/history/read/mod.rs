@@ -17,6 +17,8 @@ use super::{Event, History, Limits, LogError, Operation, Outcome, error};
 use crate::conformance::records::{self, Format, Item};
 use crate::search::limits::Clock;
 
+const FORMATS: &str = "JSON Lines, a JSON array, EDN or Jepsen's text log";
+
 impl History {
     /// Reads the files of one run: JSON Lines, a JSON array, EDN or Jepsen's text log. Several files are merged by time.
     ///
@@ -97,7 +99,12 @@ impl Reader {
                 Ok(Item::Dropped { .. }) => self.history.ignored += 1,
                 Err(failure) => {
                     let at = failure.at.map(|(number, unit)| place(number, unit));
-                    return Err(error(at.as_deref().unwrap_or(name), failure.why));
+                    // The advice for other formats is to write a mapping, which histories do not have.
+                    let why = match failure.why.rsplit_once(": read it with") {
+                        Some((found, _)) => format!("{found}, expected {FORMATS}"),
+                        None => failure.why,
+                    };
+                    return Err(error(at.as_deref().unwrap_or(name), why));
                 }
             }
         }

@@ -133,3 +133,14 @@ fn errors_name_file_line_and_cause() {
         );
     }
 }
+
+#[test]
+fn other_formats_are_named_without_advice_on_mappings() {
+    let why = parse("Once upon a time\nthere was a log.\n")
+        .unwrap_err()
+        .why;
+    assert!(
+        why.ends_with("EDN or Jepsen's text log") && !why.contains("mapping"),
+        "{why}"
+    );
+}
