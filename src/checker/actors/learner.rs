@@ -432,11 +432,12 @@ impl<A: SearchableActor, C, H: SearchableHistory> Learner for ActorLearner<'_, A
         let state = self.scratch.load(&self.parts, sample.row);
         let difference =
             sample.predicate_difference(wanted.conditions, open, |it| it.holds(model, state));
-        difference.or_else(|| {
-            sample.step_difference(model.next_steps(state), |action, next, row| {
-                (*self.scratch.load(&self.parts, row) == next)
-                    .then(|| wanted.kind_and_label(action, machine))
-            })
+        if difference.is_some() {
+            return difference;
+        }
+        sample.step_difference(model.next_steps(state), |action, next, row| {
+            (*self.scratch.load(&self.parts, row) == next)
+                .then(|| wanted.kind_and_label(action, machine))
         })
     }
 

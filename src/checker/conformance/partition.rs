@@ -39,12 +39,14 @@ impl From<Stop> for Halt {
     }
 }
 
+type Chains = Vec<Vec<Rc<Line>>>;
+
 /// The lines of one key, or all lines.
 pub(super) struct Partition<'a> {
     pub(super) reading: &'a Reading<'a>,
     pub(super) key: Option<&'a str>,
     /// The chains and the torn lines, unless the log is streamed.
-    loaded: Option<(Vec<Vec<Rc<Line>>>, &'a [Place])>,
+    loaded: Option<(Chains, &'a [Place])>,
 }
 
 /// A log that is ready to be partitioned.
@@ -307,7 +309,7 @@ impl Loaded {
     }
 
     /// Covers these events, and those that link them, with chains.
-    fn chains(&self, own: &[usize], clock: &Clock<'_>) -> Result<Vec<Vec<Rc<Line>>>, Halt> {
+    fn chains(&self, own: &[usize], clock: &Clock<'_>) -> Result<Chains, Halt> {
         let mut indices = [own, &self.links].concat();
         indices.sort_unstable();
         indices.dedup();

@@ -131,7 +131,7 @@ impl Format {
                 let head = String::from_utf8_lossy(head);
                 let start = head.trim_start().lines().next().unwrap_or_default();
                 return Some(format!(
-                    "{expected}this is {} that begins with {:?}: read it with a mapping whose `pattern` has a \
+                    "{expected}this is {} that begins with {:?}{ADVICE} a mapping whose `pattern` has a \
                      named group for each field, such as `pattern = '(?<host>\\S+) (?<event>.*)'`",
                     syntax.name(),
                     cut(start.to_owned(), 20),
@@ -139,10 +139,13 @@ impl Format {
             }
         };
         Some(format!(
-            "{expected}this is {found}: read it with `format = \"{name}\"` in a mapping"
+            "{expected}this is {found}{ADVICE} `format = \"{name}\"` in a mapping"
         ))
     }
 }
+
+/// Begins the part of an error message that says which mapping would read the log.
+pub(crate) const ADVICE: &str = ": read it with";
 
 /// The format that the first bytes of a log indicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

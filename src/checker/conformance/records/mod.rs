@@ -26,7 +26,7 @@ use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
 use format::Detected;
-pub(crate) use format::Format;
+pub(crate) use format::{ADVICE, Format};
 
 /// Number of bytes from which the format is detected.
 const HEAD: u64 = 16 << 10;

@@ -14,7 +14,7 @@ use serde_json::Value;
 use self::record::{Entry, Record};
 use super::values::Function;
 use super::{Event, History, Limits, LogError, Operation, Outcome, error};
-use crate::conformance::records::{self, Format, Item};
+use crate::conformance::records::{self, ADVICE, Format, Item};
 use crate::search::limits::Clock;
 
 const FORMATS: &str = "JSON Lines, a JSON array, EDN or Jepsen's text log";
@@ -100,7 +100,7 @@ impl Reader {
                 Err(failure) => {
                     let at = failure.at.map(|(number, unit)| place(number, unit));
                     // The advice for other formats is to write a mapping, which histories do not have.
-                    let why = match failure.why.rsplit_once(": read it with") {
+                    let why = match failure.why.rsplit_once(ADVICE) {
                         Some((found, _)) => format!("{found}, expected {FORMATS}"),
                         None => failure.why,
                     };
