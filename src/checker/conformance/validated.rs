@@ -101,6 +101,7 @@ impl Specification {
         })?;
         if stop.is_some() {
             (validated.verdict, validated.stop) = (Conformance::Inconclusive, stop);
+            validated.exhaustive = false;
         }
         if validated.verdict == Conformance::Refused {
             validated.raised_bounds = self.raised_bounds();

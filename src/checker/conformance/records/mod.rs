@@ -70,7 +70,7 @@ pub(crate) struct Span {
     pub(crate) causes: Vec<String>,
     /// 0 if unknown.
     pub(crate) start: u64,
-    /// `u64::MAX` if unknown. Never less than `start`.
+    /// `u64::MAX` if both times are unknown. Never less than `start`.
     pub(crate) end: u64,
 }
 

@@ -101,8 +101,9 @@ impl Context {
         let links = links.iter().filter_map(|link| span_id(link, "spanId"));
         let causes = links.chain(span_id(&span, "parentSpanId"));
         let causes = causes.filter(|cause| Some(cause) != id.as_ref()).collect();
-        let start = time(&span, "startTimeUnixNano")?.unwrap_or(0);
-        let end = time(&span, "endTimeUnixNano")?.unwrap_or(u64::MAX);
+        let start = time(&span, "startTimeUnixNano")?;
+        let end = time(&span, "endTimeUnixNano")?.or(start);
+        let (start, end) = (start.unwrap_or(0), end.unwrap_or(u64::MAX));
         // The wall clock may have been set back while the span was open.
         let interval = (start.min(end), start.max(end));
         let own = decoded(span)?;

@@ -84,7 +84,7 @@ fn empty_and_zero_ids_are_no_ids() {
 }
 
 #[test]
-fn unknown_times_are_unbounded() {
+fn unknown_times_are_unbounded_unless_only_the_end_is_missing() {
     let span =
         |start: Value, end: Value| json!({ "startTimeUnixNano": start, "endTimeUnixNano": end });
     let log = spans(json!([
@@ -94,7 +94,7 @@ fn unknown_times_are_unbounded() {
         span(9.into(), 5.into())
     ]));
     let intervals = timings(&log).into_iter().map(|span| (span.start, span.end));
-    assert!(intervals.eq([(5, 5), (0, u64::MAX), (5, u64::MAX), (5, 9)]));
+    assert!(intervals.eq([(5, 5), (0, u64::MAX), (5, 5), (5, 9)]));
     spans(json!([{}, span("noon".into(), 1.into())])).assert_error("span 2: `startTimeUnixNano`");
 }
 
