@@ -23,7 +23,8 @@ pub(super) struct Space<'a> {
     nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
-    /// The number of actions that lines have constructed.
+    /// Whether lines can construct actions, and how many they have.
+    constructs: bool,
     constructed: usize,
 }
 
@@ -50,6 +51,7 @@ impl<'a> Space<'a> {
             nodes: IndexMap::default(),
             labels: Labels::default(),
             steps: 0,
+            constructs: model.model.declared().is_some() || model.model.reads_lines(),
             constructed: 0,
         }
     }
@@ -99,6 +101,9 @@ impl<'a> Space<'a> {
 
     /// Returns the actions that a line constructs in a state, or `None` if the listed ones apply.
     pub(super) fn constructed(&mut self, id: u32, request: &Request<'_>) -> Option<Rc<[Step]>> {
+        if !self.constructs {
+            return None;
+        }
         let actions = self.model.line_actions(self.state(id), request)?;
         self.constructed += actions.len();
         Some(
