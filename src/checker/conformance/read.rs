@@ -74,6 +74,7 @@ pub(super) struct Reading<'a> {
     pub(super) log: &'a Log,
     /// Whether the model's code needs the fields of each record.
     keeps_fields: bool,
+    max_memory: Option<usize>,
     /// For each rule of the mapping, whether it has applied.
     used: Vec<Cell<bool>>,
     empty: RefCell<BTreeSet<Arc<str>>>,
@@ -137,10 +138,11 @@ impl<T> Read<T> {
 }
 
 impl<'a> Reading<'a> {
-    pub(super) fn new(log: &'a Log, keeps_fields: bool) -> Self {
+    pub(super) fn new(log: &'a Log, keeps_fields: bool, max_memory: Option<usize>) -> Self {
         Reading {
             log,
             keeps_fields,
+            max_memory,
             used: vec![Cell::new(false); log.rules.places.len()],
             empty: RefCell::default(),
             warnings: RefCell::default(),
@@ -208,7 +210,7 @@ impl<'a> Reading<'a> {
 
     fn file<'s>(&'s self, name: &'s Arc<str>, source: &'s Source) -> Reader<'s, Entry> {
         let mut items = match source.open() {
-            Ok(input) => records::read(input, &self.log.rules.reader).peekable(),
+            Ok(input) => records::read(input, &self.log.rules.reader, self.max_memory).peekable(),
             Err(error) => return Box::new(iter::once(Err(LogError::new(name, error)))),
         };
         if items.peek().is_none() {

@@ -62,7 +62,10 @@ impl Specification {
         log: &'a Log,
         mut visit: impl FnMut(&Partition<'_>, &Clock<'_>) -> Result<bool, LogError>,
     ) -> Result<(Summary<'a>, Option<Stop>), LogError> {
-        let (reading, mut ignored) = (Reading::new(log, self.model.model.reads_lines()), None);
+        let (reading, mut ignored) = (
+            Reading::new(log, self.model.model.reads_lines(), self.limits.memory),
+            None,
+        );
         let clock = Clock::start(&self.limits);
         let halt = Partitions::of(&reading, &clock).and_then(|partitions| {
             ignored = partitions.loaded.as_ref().map(|loaded| loaded.ignored);

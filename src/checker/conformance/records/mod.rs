@@ -10,6 +10,7 @@ mod jepsen;
 mod json;
 mod lines;
 mod logfmt;
+mod meter;
 mod otlp;
 mod regex;
 mod sequence;
@@ -18,15 +19,18 @@ mod tests;
 mod tracing;
 mod value;
 
+use std::cell::Cell;
 use std::collections::VecDeque;
-use std::io::{self, BufRead, Cursor, Read};
+use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::iter;
+use std::rc::Rc;
 
 use concord_trace::internal::decode;
 use serde_json::{Map, Value};
 
 use format::Detected;
 pub(crate) use format::{ADVICE, Format};
+use meter::Meter;
 
 /// Number of bytes from which the format is detected.
 const HEAD: u64 = 16 << 10;
@@ -154,12 +158,14 @@ trait Reader {
     fn position(&self) -> Position;
 }
 
-/// Returns the records of a log, which may be compressed or in UTF-16.
+/// Returns the records of a log, which may be compressed or in UTF-16. A record that would take more than `max_memory` bytes
+/// is an error.
 pub(crate) fn read<'a>(
     input: Box<dyn BufRead + 'a>,
     format: &Format,
+    max_memory: Option<usize>,
 ) -> Box<dyn Iterator<Item = Result<Item, ReadError>> + 'a> {
-    match Items::open(input, format) {
+    match Items::open(input, format, max_memory) {
         Ok(items) => Box::new(items),
         Err(error) => Box::new(iter::once(Err(error.into()))),
     }
@@ -172,22 +178,31 @@ struct Items<'a> {
     /// The error for a log that appears to have another format, until a record is read.
     mismatch: Option<String>,
     has_dropped: bool,
+    /// The [`Meter`]'s estimate.
+    estimate: Rc<Cell<usize>>,
 }
 
 impl<'a> Items<'a> {
-    fn open(input: Box<dyn BufRead + 'a>, format: &Format) -> io::Result<Self> {
+    fn open(
+        input: Box<dyn BufRead + 'a>,
+        format: &Format,
+        max_memory: Option<usize>,
+    ) -> io::Result<Self> {
         let mut text = decode(input)?;
         let mut head = Vec::new();
         text.by_ref().take(HEAD).read_to_end(&mut head)?;
         let detected = Detected::of(&head);
         let mismatch = format.mismatch(detected, &head);
-        let text = Box::new(Cursor::new(head).chain(text));
+        let estimate = Rc::default();
+        let text = Meter::new(text, Rc::clone(&estimate), max_memory);
+        let text = Box::new(Cursor::new(head).chain(BufReader::new(text)));
         Ok(Items {
             reader: Some(format.reader(detected, text)),
             output: Output::default(),
             error: None,
             mismatch,
             has_dropped: false,
+            estimate,
         })
     }
 }
@@ -198,6 +213,7 @@ impl Iterator for Items<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         loop {
             if let Some(item) = self.output.0.pop_front() {
+                self.estimate.set(0);
                 match item {
                     Item::Record(_) => self.mismatch = None,
                     Item::Dropped { .. } => self.has_dropped = true,

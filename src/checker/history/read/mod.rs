@@ -56,6 +56,7 @@ impl History {
         limits: &Limits,
     ) -> Result<Self, LogError> {
         let (clock, mut reader) = (Clock::start(limits), Reader::default());
+        reader.max_memory = limits.memory;
         for (name, source) in sources {
             reader.read(&name, source, &clock)?;
         }
@@ -67,6 +68,7 @@ impl History {
 struct Reader {
     history: History,
     has_intervals: bool,
+    max_memory: Option<usize>,
 }
 
 impl Reader {
@@ -81,7 +83,7 @@ impl Reader {
         let place = |number: u64, unit: &str| format!("{name}, {unit} {number}");
         // Process names are local to a file.
         let mut open = HashMap::new();
-        for item in records::read(source, &Format::Auto) {
+        for item in records::read(source, &Format::Auto, self.max_memory) {
             match item {
                 Ok(Item::Record(record)) => {
                     let at = || place(record.number, record.unit);

@@ -43,7 +43,7 @@ fn records_are_returned_before_the_document_ends() {
         ("(?<n>.+)", "", "12345\n"),
     ] {
         let log = endless(start, repeated, 1 << 20);
-        let items = read(Box::new(log), &format(name)).skip(1).take(2_000);
+        let items = read(Box::new(log), &format(name), None).skip(1).take(2_000);
         let is_whole =
             |item: &_| matches!(item, Ok(Item::Record(record)) if record.fields["n"] == 12345);
         assert_eq!(items.filter(is_whole).count(), 2_000, "{start}");
@@ -87,4 +87,23 @@ fn deep_nesting_is_refused() {
     assert_eq!(outcome("auto", deepest).records.len(), 1);
     let keys = format!("{}:a 1{}}}", "{".repeat(100), "} 1".repeat(99));
     outcome("edn", format!("{{:a 1}}\n{keys}")).assert_error("a key exceeds the maximum size");
+}
+
+#[test]
+fn a_record_that_would_exceed_the_memory_limit_is_refused() {
+    let errors = |log: String| {
+        let items = read(Box::new(log.as_bytes()), &format("auto"), Some(8 << 20));
+        Vec::from_iter(items.filter_map(Result::err).map(|error| error.why))
+    };
+    for log in [
+        format!("{{\"a\":[{}0]}}\n", "0,".repeat(200_000)),
+        format!("[{{\"a\":[{}0]}}]", "{\"b\":0},".repeat(30_000)),
+        format!("{{:a [{}]}}\n", "0 ".repeat(200_000)),
+    ] {
+        assert_eq!(errors(log), ["a record is too large for the memory limit"]);
+    }
+    // Neither the size of the log nor that of a string is the reason.
+    assert!(errors("{\"a\":0}\n".repeat(30_000)).is_empty());
+    assert!(errors(format!("[{}{{}}]", "{\"a\":0},".repeat(30_000))).is_empty());
+    assert!(errors(format!("{{\"a\":\"{}\"}}", "x".repeat(1 << 20))).is_empty());
 }

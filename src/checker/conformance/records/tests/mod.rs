@@ -26,7 +26,7 @@ struct Outcome {
 impl Outcome {
     fn of(format: &Format, log: impl std::io::BufRead) -> Self {
         let mut outcome = Outcome::default();
-        for item in read(Box::new(log), format) {
+        for item in read(Box::new(log), format, None) {
             assert_eq!((&outcome.torn, &outcome.error), (&None, &None), "{item:?}");
             match item {
                 Ok(Item::Record(record)) => outcome.records.push(record),

@@ -1,0 +1,50 @@
+//! Refuses a record before it is parsed if its value would not fit into memory, where it can take 100 times the size of its text.
+
+use std::cell::Cell;
+use std::io::{self, Read};
+use std::rc::Rc;
+
+/// The approximate bytes in memory for a map, a list, a further element, and any other byte.
+const MAP: usize = 700;
+const LIST: usize = 150;
+const ELEMENT: usize = 80;
+const BYTE: usize = 3;
+
+/// Estimates the memory that the text since the last record takes once it is parsed.
+pub(super) struct Meter<R> {
+    text: R,
+    /// The owner resets it after each record.
+    estimate: Rc<Cell<usize>>,
+    max_memory: usize,
+}
+
+impl<R> Meter<R> {
+    pub(super) fn new(text: R, estimate: Rc<Cell<usize>>, max_memory: Option<usize>) -> Self {
+        Meter {
+            text,
+            estimate,
+            max_memory: max_memory.unwrap_or(usize::MAX),
+        }
+    }
+}
+
+impl<R: Read> Read for Meter<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.text.read(buffer)?;
+        let is_separator = |byte: u8| byte == b',' || byte.is_ascii_whitespace();
+        let cost = buffer[..length].windows(2).map(|pair| match pair[1] {
+            b'{' => MAP,
+            b'[' | b'(' => LIST,
+            byte if is_separator(byte) && !is_separator(pair[0]) => ELEMENT,
+            _ => BYTE,
+        });
+        self.estimate
+            .set(self.estimate.get().saturating_add(cost.sum()));
+        if self.estimate.get() > self.max_memory {
+            return Err(io::Error::other(
+                "a record is too large for the memory limit",
+            ));
+        }
+        Ok(length)
+    }
+}
