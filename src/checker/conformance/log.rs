@@ -13,7 +13,7 @@ use super::event::Hidden;
 use super::mapping::{Mapping, Rules};
 use crate::readable::visible;
 
-/// What a system wrote in one run: a file for each node unless a [`Mapping`] tells nodes apart.
+/// The log files of one run. Each file is a node, unless a [`Mapping`] names the node of each line.
 #[derive(Clone, Default)]
 pub struct Log {
     pub(super) sources: Vec<(Arc<str>, Source)>,

@@ -10,13 +10,11 @@ use std::iter::successors;
 
 use serde_json::Value;
 
+use super::records::SET;
 use crate::readable::{self, short};
 
 /// Above it, a number with a fraction or an exponent is not exact.
 const EXACT: f64 = (1_u64 << 53) as f64;
-
-/// The only key of an object that stands for a set, as in ITF.
-pub(super) const SET: &str = "#set";
 
 /// A state or an action's arguments, as patterns are matched against it.
 pub(super) struct View {

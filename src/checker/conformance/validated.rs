@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::partition::Partition;
 use super::search::{Goal, Search};
 use super::{Log, LogError, Place, Refusal, Specification};
-use crate::readable::visible;
+use crate::readable::{counted, visible};
 use crate::search::limits::{Clock, Stop};
 
 /// More ways are not counted, so that every reader of JSON has the same number.
@@ -246,8 +246,6 @@ impl Validated {
 
 impl Display for Validated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let counted =
-            |number: u64, noun| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
         let verdict = match self.verdict {
             Conformance::Conforms => "conforms,",
             Conformance::Refused => "refused after",
@@ -256,20 +254,23 @@ impl Display for Validated {
         };
         let (ways, at_least) = match (self.ways, self.exhaustive) {
             (MAX_WAYS, true) => (" in a billion ways or more".to_owned(), "at least "),
-            (ways, true) => (format!(" in {}", counted(ways, "way")), "at least "),
+            (ways, true) => (
+                format!(" in {}", counted(ways as usize, "way")),
+                "at least ",
+            ),
             (_, false) => (String::new(), ""),
         };
         write!(
             f,
             "{}: {verdict} {} explained{ways}",
             visible(&self.files.join(", ")),
-            counted(self.lines as u64, "line")
+            counted(self.lines, "line")
         )?;
         if self.hidden > 0 {
             write!(
                 f,
                 ", with {at_least}{}",
-                counted(self.hidden as u64, "hidden step")
+                counted(self.hidden, "hidden step")
             )?;
         }
         if self.ignored > 0 {

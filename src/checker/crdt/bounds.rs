@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display};
 
+use crate::readable::counted;
+
 pub(super) const MAX_REPLICAS: usize = 8;
 /// The maximum of `replicas * operations`: each possible operation has a bit and a fresh character.
 const OPERATION_SLOTS: usize = 64;
@@ -155,8 +157,4 @@ impl Display for Bounds {
         }
         Ok(())
     }
-}
-
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

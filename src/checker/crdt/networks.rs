@@ -2,11 +2,12 @@
 
 use std::fmt::{self, Debug, Display};
 
-use super::bounds::{Delivery, counted};
+use super::bounds::Delivery;
 use super::model::ConvergenceModel;
 use super::report::Report;
 use super::run::{DEFAULT_TIME, Plan, run};
 use crate::model::Verdict;
+use crate::readable::counted;
 
 /// An assumption about the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

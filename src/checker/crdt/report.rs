@@ -2,9 +2,10 @@
 
 use std::fmt::{self, Debug, Display};
 
-use super::bounds::{Bounds, counted};
+use super::bounds::Bounds;
 use super::violation::Violation;
 use crate::model::Verdict;
+use crate::readable::counted;
 
 /// The verdict on a replicated type, with the executions that it covers.
 #[derive(Clone)]

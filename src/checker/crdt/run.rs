@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::action::Kind;
-use super::bounds::{Bounds, counted};
+use super::bounds::Bounds;
 use super::model::ConvergenceModel;
 use super::properties::COMPARED;
 use super::report::{Exhaustive, Outcome, Report, Sampled};
@@ -14,6 +14,7 @@ use crate::engine::findings::{self, Job};
 use crate::engine::run::Search;
 use crate::engine::simulation::{Walks, simulate};
 use crate::model::{Description, Verdict};
+use crate::readable::counted;
 use crate::search::invalid::catch_mistake;
 use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 

@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::{Conformance, Convergence, History, Operation, Outcome, Stop};
-use crate::readable::visible;
+use crate::readable::{counted, visible};
 
 /// The maximum number of operations of a violation that are printed.
 const MAX_PRINTED: usize = 40;
@@ -162,8 +162,12 @@ impl Display for Report {
 
 impl Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = if self.operations == 1 { "" } else { "s" };
-        write!(f, "{} operation{plural}: {} ok", self.operations, self.ok)?;
+        write!(
+            f,
+            "{}: {} ok",
+            counted(self.operations, "operation"),
+            self.ok
+        )?;
         for (count, name) in [(self.failed, "failed"), (self.unknown, "unknown")] {
             if count > 0 {
                 write!(f, ", {count} {name}")?;

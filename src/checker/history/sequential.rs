@@ -57,7 +57,7 @@ pub trait Sequential {
     }
 }
 
-/// What a call does in all states.
+/// The precondition and the resulting state of a call, as a hint for the search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Effect<State> {

@@ -124,6 +124,11 @@ fn is_nothing(part: &Value) -> bool {
     }
 }
 
+/// Returns a count with its noun, which is plural unless the count is 1.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// The first characters of a text, and a sign that there are more.
 #[must_use]
 pub fn cut(mut text: String, most: usize) -> String {

@@ -31,6 +31,7 @@ use serde_json::{Map, Value};
 use format::Detected;
 pub(crate) use format::{ADVICE, Format};
 use meter::Meter;
+pub(crate) use value::SET;
 
 /// Number of bytes from which the format is detected.
 const HEAD: u64 = 16 << 10;

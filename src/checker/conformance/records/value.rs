@@ -6,7 +6,7 @@ use serde_json::{Map, Number, Value};
 use crate::readable::cut;
 
 /// The only key of an object that represents a set.
-const SET: &str = "#set";
+pub(crate) const SET: &str = "#set";
 
 /// Maximum size of a composite map key as text. Each level of nested keys doubles the escapes.
 const MAX_KEY: usize = 64 << 10;

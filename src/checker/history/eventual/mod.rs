@@ -18,6 +18,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{History, Limits, LogError, Model, Operation, Outcome, Report, Stop, Violation, error};
+use crate::readable::counted;
 use crate::search::limits::Clock;
 
 /// The number of operations between two checks of the limits.
@@ -81,20 +82,19 @@ pub struct Convergence {
 
 impl Display for Convergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = |count| if count == 1 { "" } else { "s" };
         let (reads, keys) = (self.final_reads, self.unchecked_keys);
         if reads == 0 {
             return f.write_str("convergence was not checked: the history has no final reads");
         }
-        write!(f, "{reads} final read{}", plural(reads))?;
+        f.write_str(&counted(reads, "final read"))?;
         if self.inferred {
             f.write_str(" (none is marked, so each process's last read after all updates counts)")?;
         }
         if keys > 0 {
             write!(
                 f,
-                "; convergence was not checked for {keys} key{}",
-                plural(keys)
+                "; convergence was not checked for {}",
+                counted(keys, "key")
             )?;
         }
         Ok(())

@@ -25,7 +25,7 @@ pub(super) const OPEN: u8 = 0;
 pub(super) const SATISFIED: u8 = 1;
 pub(super) const DONE: u8 = 2;
 
-/// What the moves at the current completion have done so far.
+/// The kind of update that was applied at the current completion, if any.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Start,

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::plan::{NONE, Plan};
 use crate::history::Sequential;
 
-/// What the steps that are not yet invoked do with one state.
+/// The next producer and the next consumer of one state, among the steps that are not yet invoked.
 #[derive(Clone, Copy)]
 pub(super) struct Future {
     /// The first step that produces the state.
