@@ -152,6 +152,10 @@ impl Display for Report {
         }
         if let Some(convergence) = &self.convergence {
             writeln!(f, "  {convergence}")?;
+            if convergence.inferred && convergence.final_reads > 1 && self.counts.unknown > 0 {
+                let advice = "mark the final reads to require agreement on unknown updates too";
+                writeln!(f, "  {advice}")?;
+            }
         }
         if let Some(limit) = self.limit {
             writeln!(f, "  {}", reached(limit))?;

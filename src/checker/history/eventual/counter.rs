@@ -96,7 +96,9 @@ impl<'a> Pass<'a> for Counter {
                 self.check_possible(step, value)?;
                 if step.is_final {
                     self.check_complete(steps, value)?;
-                    self.check_agreement(steps, value)?;
+                    if step.is_settled || self.unknown.bounds() == (0, 0) {
+                        self.check_agreement(steps, value)?;
+                    }
                 }
             }
         }

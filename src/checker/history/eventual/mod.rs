@@ -107,6 +107,8 @@ struct Step<'a, A> {
     action: A,
     is_read: bool,
     is_final: bool,
+    /// Whether the history asserts that updates with unknown outcomes were decided before this read. Only a mark does.
+    is_settled: bool,
     /// The index of the process, if the operation succeeded and follows the previous operation of that session. Session
     /// guarantees define no order for other operations.
     session: Option<usize>,
@@ -156,7 +158,8 @@ impl History {
     /// Checks that a counter or a set is eventually consistent, in time O(n log n) for a history of size n.
     ///
     /// Reads that are [marked](Operation::mark_final) are final, unless they overlap an update of their key. If none is
-    /// marked, the last read of each process and key is final if it began after all updates had ended.
+    /// marked, the last read of each process and key is final if it began after all updates had ended. Such reads may
+    /// disagree about an update with an unknown outcome, which can take effect between them.
     /// [`Report::convergence`] tells whether there were any.
     ///
     /// # Errors
@@ -201,6 +204,7 @@ fn check<'a, P: Pass<'a>>(
             action,
             is_read,
             is_final: is_read && operation.is_final,
+            is_settled: is_read && operation.is_final,
             session: None,
         });
     }

@@ -31,6 +31,7 @@ struct Element {
     adds: Vec<usize>,
     removes: usize,
     removal: Option<Removal>,
+    has_unknown_update: bool,
 }
 
 /// A successful remove that had seen every add of its element. A later add voids it.
@@ -139,6 +140,7 @@ impl<'a> Pass<'a> for Set<'a> {
             Action::Add(value) | Action::Remove(value) => {
                 self.final_reads = FinalReads::default();
                 let id = self.id(value);
+                self.elements[id].has_unknown_update |= step.operation.outcome != Outcome::Ok;
                 match step.action {
                     Action::Add(_) => self.add(id, index, step, options),
                     _ => self.remove(id, index, step, options),
@@ -339,7 +341,15 @@ impl<'a> Set<'a> {
         Ok(())
     }
 
-    fn check_agreement(&mut self, read: Observation, steps: &[Step<'_>]) -> Result<(), Anomaly> {
+    fn check_agreement(
+        &mut self,
+        mut read: Observation,
+        steps: &[Step<'_>],
+    ) -> Result<(), Anomaly> {
+        if !steps[read.step].is_settled {
+            read.present
+                .retain(|id| !self.elements[*id].has_unknown_update);
+        }
         let earlier = &mut self.final_reads;
         let lacked = read.missing(&earlier.present).next();
         let lacked = lacked.map(|(id, step)| (id, step, read.step));

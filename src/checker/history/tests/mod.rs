@@ -116,6 +116,39 @@ fn fifty_clients_with_unknown_outcomes_are_decided() {
 }
 
 #[test]
+fn linearizable_histories_are_eventually_consistent() {
+    let options = Eventual::new().read_your_writes(true).monotonic_reads(true);
+    let models: [(_, &[_]); 2] = [
+        (Model::Counter, &["add", "decrement", "read", "read"]),
+        (Model::Set, &["add", "remove", "read", "contains"]),
+    ];
+    for (seed, (model, functions)) in (0..4_000).zip(models.into_iter().cycle()) {
+        let workload = Workload {
+            functions,
+            clients: 3,
+            operations: 8,
+            keys: 1,
+            values: Some(2),
+            unknown: 30,
+            seed,
+            ..workload(model)
+        };
+        let mut operations = workload.run();
+        // An update with an unknown outcome may take effect long after its client gave up.
+        for operation in operations
+            .iter_mut()
+            .filter(|it| it.outcome == Outcome::Info)
+        {
+            *operation = operation.clone().during(0, 0);
+        }
+        let report =
+            History::from_iter(operations).check_eventual(model, options, &Limits::default());
+        let report = report.expect("the operations belong to the model");
+        assert!(report.violation.is_none(), "seed {seed}: {report}");
+    }
+}
+
+#[test]
 fn a_stale_read_is_shown_with_its_write_and_the_overwrite() {
     let write = |value: u32| ("write", json!(value), json!(null));
     let read = |value: u32| ("read", json!(null), json!(value));

@@ -123,7 +123,9 @@ fn simulate(kind: Type, bug: Option<Bug>, seed: u64) -> History {
     }
     let sent = &BTreeSet::from_iter(replicas.iter().flatten().copied()) - &unsent;
     for (at, replica) in replicas.iter().enumerate() {
-        let call = history.invoke(Operation::new(at, "read", ()));
+        let mut read = Operation::new(at, "read", ());
+        read.is_final = seed.is_multiple_of(2);
+        let call = history.invoke(read);
         history.complete(
             call,
             Outcome::Ok,
