@@ -257,7 +257,11 @@ fn is_scalar(value: &Value) -> bool {
 pub(super) fn elements(value: &Value) -> Option<&[Value]> {
     match value {
         Value::Array(elements) => Some(elements),
-        Value::Object(fields) if fields.len() == 1 => Some(fields.get(SET)?.as_array()?),
+        // Comparing the only key is cheaper than a lookup.
+        Value::Object(fields) if fields.len() == 1 => {
+            let (_, elements) = fields.iter().next().filter(|(key, _)| *key == SET)?;
+            Some(elements.as_array()?)
+        }
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! A sliding window over the input, for formats whose records are not lines.
 
-use std::io::{BufRead, Read};
+use std::io::{BufRead, ErrorKind, Read};
 
 use super::{Position, Stop};
 
@@ -53,6 +53,8 @@ pub(super) struct Input<'a> {
     location: Location,
     /// Whether the text ends in zeros, as a killed writer leaves them. They are not in `buffer`.
     ends_in_zeros: bool,
+    /// Whether the memory limit kept the window from growing the last time.
+    pub(super) is_at_limit: bool,
 }
 
 impl<'a> Input<'a> {
@@ -67,6 +69,7 @@ impl<'a> Input<'a> {
                 after_return: false,
             },
             ends_in_zeros: false,
+            is_at_limit: false,
         }
     }
 
@@ -87,7 +90,9 @@ impl<'a> Input<'a> {
         let wanted = old.min(MAX_RECORD.saturating_sub(old)).max(BLOCK);
         self.buffer.reserve_exact(wanted);
         let mut source = self.source.by_ref().take(wanted as u64);
-        source.read_to_end(&mut self.buffer)?;
+        let read = source.read_to_end(&mut self.buffer);
+        self.is_at_limit = matches!(&read, Err(error) if error.kind() == ErrorKind::OutOfMemory);
+        read?;
         if self.buffer[old..].contains(&0) {
             let text = self.buffer.iter().take_while(|byte| **byte != 0).count();
             if !self.has_only_zeros_from(text)? {

@@ -278,7 +278,8 @@ impl<'a> Cursor<'a> {
         self.input.parse(parse)
     }
 
-    /// Returns the value of a later member of the current object, if it is within the maximum size of a record.
+    /// Returns the value of a later member of the current object, if it is within the maximum size of a record and the
+    /// memory limit.
     pub(super) fn look_ahead(&mut self, name: &str) -> Result<Option<Checked>, Stop> {
         let found = self.input.peek(|bytes| {
             let mut members = Members { bytes, offset: 0 };
@@ -292,8 +293,11 @@ impl<'a> Cursor<'a> {
                     None => return Ok((None, members.offset)),
                 }
             }
-        })?;
-        Ok(found.and_then(|(value, _)| value))
+        });
+        match found {
+            Err(_) if self.input.is_at_limit => Ok(None),
+            found => Ok(found?.and_then(|(value, _)| value)),
+        }
     }
 
     /// Checks that only whitespace follows the document.

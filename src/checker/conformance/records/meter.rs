@@ -30,6 +30,11 @@ impl<R> Meter<R> {
 
 impl<R: Read> Read for Meter<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // Checked before reading, so that a caller that can do without more text loses none.
+        if self.estimate.get() > self.max_memory {
+            let why = "a record is too large for the memory limit";
+            return Err(io::Error::new(io::ErrorKind::OutOfMemory, why));
+        }
         let length = self.text.read(buffer)?;
         let is_separator = |byte: u8| byte == b',' || byte.is_ascii_whitespace();
         let cost = buffer[..length].windows(2).map(|pair| match pair[1] {
@@ -40,11 +45,6 @@ impl<R: Read> Read for Meter<R> {
         });
         self.estimate
             .set(self.estimate.get().saturating_add(cost.sum()));
-        if self.estimate.get() > self.max_memory {
-            return Err(io::Error::other(
-                "a record is too large for the memory limit",
-            ));
-        }
         Ok(length)
     }
 }

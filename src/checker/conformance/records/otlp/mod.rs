@@ -172,7 +172,7 @@ impl<'a> Exports<'a> {
             Header::Read => Err(self.error(value::duplicate(key))),
             Header::Ahead => Ok(()),
             Header::Unseen if frame.has_list => Err(self.error(format!(
-                "`{key}` follows more than {} MiB of its records: write it before them",
+                "`{key}` follows more of its records than fit into {} MiB or the memory limit: write it before them",
                 MAX_RECORD >> 20
             ))),
             Header::Unseen => self.set_header(frame.level, self.unique(member)?, output),

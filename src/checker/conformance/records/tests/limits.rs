@@ -105,5 +105,9 @@ fn a_record_that_would_exceed_the_memory_limit_is_refused() {
     // Neither the size of the log nor that of a string is the reason.
     assert!(errors("{\"a\":0}\n".repeat(30_000)).is_empty());
     assert!(errors(format!("[{}{{}}]", "{\"a\":0},".repeat(30_000))).is_empty());
+    let records = "{\"body\":{\"stringValue\":\"x\"}},".repeat(30_000);
+    let export =
+        format!(r#"{{"resourceLogs":[{{"scopeLogs":[{{"logRecords":[{records}{{}}]}}]}}]}}"#);
+    assert_eq!(errors(export), [""; 0]);
     assert!(errors(format!("{{\"a\":\"{}\"}}", "x".repeat(1 << 20))).is_empty());
 }
