@@ -60,7 +60,7 @@ enum CoverTarget {
 
 impl Cases {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let specification = self.model.specification(registry, false, None, console)?;
+        let specification = self.model.specification(registry, false, &[], console)?;
         self.model
             .guarded(console, |console| self.write(&specification, console))
     }

@@ -45,18 +45,20 @@ pub(crate) struct ModelArgs {
 }
 
 impl ModelArgs {
-    /// Returns the model, with one further bound changed if `raised` names one. Drop it before asking for another.
+    /// Returns the model, with the further bounds in `raised` changed. Drop it before asking for another.
     pub(crate) fn specification(
         &self,
         registry: &Registry,
         symmetry: bool,
-        raised: Option<(&str, u64)>,
+        raised: &[(String, u64)],
         console: &Console<'_>,
     ) -> Result<Specification> {
         let (mut subject, variant) = registry.select_one(&self.name)?;
         BoundChange::apply(&self.bound, &mut *subject)?;
-        if let Some((name, value)) = raised {
-            subject.set_bound(name, value).map_err(anyhow::Error::msg)?;
+        for (name, value) in raised {
+            subject
+                .set_bound(name, *value)
+                .map_err(anyhow::Error::msg)?;
         }
         if symmetry {
             // Validation checks no properties, so liveness is no obstacle.

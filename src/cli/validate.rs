@@ -89,11 +89,11 @@ impl Validate {
     }
 
     fn validate(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-        let model = |raised: Option<(&str, u64)>, console: &Console<'_>| {
+        let model = |raised: &[(String, u64)], console: &Console<'_>| {
             self.model
                 .specification(registry, self.symmetry, raised, console)
         };
-        let (program, name) = (&registry.program, model(None, console)?.name());
+        let (program, name) = (&registry.program, model(&[], console)?.name());
         let mut inputs = Inputs::new(&self.inputs, &[&self.mapping, &self.html, &self.junit]);
         let logs = self.runs(console, &mut inputs)?;
         self.junit.as_deref().map(junit::create).transpose()?;
@@ -104,10 +104,8 @@ impl Validate {
         let (mut runs, mut cases) = (Vec::new(), Vec::new());
         for (number, log) in (1..).zip(&logs) {
             let start = Instant::now();
-            let mut run = model(None, console)?.validate(log)?;
-            run.reconsider(log, |bound, value| {
-                model(Some((bound, value)), console).ok()
-            });
+            let mut run = model(&[], console)?.validate(log)?;
+            run.reconsider(log, |bounds| model(bounds, console).ok());
             cases.push(junit::FileCase {
                 name: run.files.join(", "),
                 code: exit_code(run.verdict),
@@ -121,7 +119,7 @@ impl Validate {
             runs.push(run);
         }
         let coverage = match self.coverage {
-            true => Some(model(None, console)?.covered_by(&logs)?),
+            true => Some(model(&[], console)?.covered_by(&logs)?),
             false => None,
         };
         match self.format {

@@ -3,6 +3,7 @@
 //!
 //! Actions and states are compared as JSON, so all of this is compiled once and not for each model.
 
+mod bounds;
 mod cases;
 mod coverage;
 mod depth_first;
@@ -46,6 +47,8 @@ pub struct Specification {
     name: String,
     variant: String,
     limits: Limits,
+    /// The settings that the registry applied to the model.
+    pub(crate) settings: Settings,
 }
 
 impl Specification {
@@ -72,6 +75,7 @@ impl Specification {
             name: name.to_owned(),
             variant: variant.unwrap_or(CORRECT).to_owned(),
             limits: Limits::default(),
+            settings: Settings::default(),
         }
     }
 
@@ -86,21 +90,6 @@ impl Specification {
     #[must_use]
     pub fn error(&self) -> Option<&str> {
         self.model.mistake()
-    }
-
-    /// As [`Specification::validate`], and also tries the model with each bound raised. The model must not be shared.
-    pub(crate) fn validate_raising(self, log: &Log) -> Result<Validated, LogError> {
-        let mut validated = self.validate(log)?;
-        let mut model = self.model.model;
-        validated.reconsider(log, |name, value| {
-            let settings = Settings {
-                bounds: vec![(name.to_owned(), value)],
-                ..Settings::default()
-            };
-            Arc::get_mut(&mut model)?.configure(&settings).ok()?;
-            Some(Self::of(Arc::clone(&model), &self.name, None).limits(self.limits.clone()))
-        });
-        Ok(validated)
     }
 
     /// `model@variant`.

@@ -1,11 +1,11 @@
 //! The verdict on a log.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Display};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use serde::Serialize;
-use serde_json::Value;
 
+use super::bounds::{self, Bound};
 use super::partition::Partition;
 use super::search::{Goal, Search};
 use super::{Log, LogError, Place, Refusal, Specification};
@@ -60,16 +60,23 @@ pub struct Validated {
     pub stop: Option<Stop>,
     /// The number of lines before the refusal, ignored ones included.
     #[serde(skip)]
-    depth: usize,
+    pub(super) depth: usize,
+    /// The bounds for which a refusal holds.
     #[serde(skip)]
-    raised_bounds: Vec<(String, u64)>,
+    pub(super) bounds: Vec<Bound>,
+    /// The numbers in the lines that could come next.
+    #[serde(skip)]
+    pub(super) sizes: BTreeSet<u64>,
+    /// Values of the exhausted bounds at which the model explains more.
+    #[serde(skip)]
+    pub(super) sufficient: Vec<Bound>,
 }
 
 impl Specification {
     /// Whether some behaviour of the model explains every line of a log.
     ///
-    /// A refusal holds for the model's parameters as they are. [`Check::observed_by`](crate::Check::observed_by) also tries
-    /// each of them raised by one.
+    /// A refusal holds for the model's parameters as they are, and names them. [`Specification::validate_raising`] and
+    /// [`Check::observed_by`](crate::Check::observed_by) also try larger values.
     ///
     /// # Errors
     ///
@@ -91,7 +98,9 @@ impl Specification {
             warnings: Vec::new(),
             stop: None,
             depth: 0,
-            raised_bounds: Vec::new(),
+            bounds: Vec::new(),
+            sizes: BTreeSet::new(),
+            sufficient: Vec::new(),
         };
         let (summary, stop) = self.for_each_partition(log, |partition, clock| {
             self.validate_partition(partition, clock, &mut validated)?;
@@ -104,7 +113,7 @@ impl Specification {
             validated.exhaustive = false;
         }
         if validated.verdict == Conformance::Refused {
-            validated.raised_bounds = self.raised_bounds();
+            validated.bounds = self.fixed_bounds();
         }
         validated.ignored = summary.ignored.unwrap_or(validated.ignored);
         let is_whole = summary.ignored.is_some() || validated.verdict == Conformance::Conforms;
@@ -169,6 +178,9 @@ impl Specification {
         {
             (all.verdict, all.stop, all.bound) = (verdict, stop, bound.map(str::to_owned));
             all.depth = search.depth;
+            let lines = search.order.next(search.end().0);
+            let lines = lines.filter_map(|(_, line, _)| line.constraint());
+            all.sizes = lines.flat_map(|line| bounds::sizes(&line)).collect();
             all.refusal = match search.stop {
                 None => Refusal::of(search, self, partition)?,
                 Some(_) => None,
@@ -178,61 +190,9 @@ impl Specification {
         }
         Ok(())
     }
-
-    /// Returns the numeric bounds that the search cannot lift by itself, each raised by one.
-    fn raised_bounds(&self) -> Vec<(String, u64)> {
-        let is_lifted = |name| {
-            self.model
-                .model
-                .declared()
-                .is_some_and(|model| model.lifts(name))
-        };
-        let bounds = self
-            .model
-            .schema()
-            .bounds
-            .iter()
-            .filter(|(name, _)| !is_lifted(name));
-        let raise = |(name, value): (&String, &Value)| {
-            Some((name.clone(), value.as_u64()?.checked_add(1)?))
-        };
-        bounds.filter_map(raise).collect()
-    }
-
-    /// Returns whether this model passes more lines than another did before its refusal.
-    fn passes(&self, log: &Log, refused: &Validated) -> bool {
-        let mut passes = false;
-        let searched = self.for_each_partition(log, |partition, clock| {
-            let is_refused = partition.key == refused.key.as_deref();
-            passes = is_refused
-                && Search::run(self, partition, clock, Goal::Beyond(refused.depth))?.is_beyond();
-            Ok(!is_refused)
-        });
-        searched.is_ok() && passes
-    }
 }
 
 impl Validated {
-    /// Makes a refusal inconclusive if the model gets further with one of its bounds raised. `raise` returns the model with
-    /// a bound changed, if it can be.
-    #[doc(hidden)]
-    pub fn reconsider(
-        &mut self,
-        log: &Log,
-        mut raise: impl FnMut(&str, u64) -> Option<Specification>,
-    ) {
-        for (name, value) in std::mem::take(&mut self.raised_bounds) {
-            // A model need not work with a bound that nobody asked for.
-            let passes = AssertUnwindSafe(|| {
-                raise(&name, value).is_some_and(|model| model.passes(log, self))
-            });
-            if catch_unwind(passes).unwrap_or(false) {
-                (self.verdict, self.bound) = (Conformance::Inconclusive, Some(name));
-                return;
-            }
-        }
-    }
-
     /// Panics unless the log conforms, and says why not.
     ///
     /// # Panics
@@ -284,9 +244,13 @@ impl Display for Validated {
             writeln!(f, "  for the key {}:", visible(key))?;
         }
         if let Some(bound) = &self.bound {
+            let beyond = match &self.sufficient[..] {
+                [] => "beyond it".to_owned(),
+                bounds => format!("with {}", assignments(bounds)),
+            };
             writeln!(
                 f,
-                "  the model's bound `{bound}` is exhausted, and beyond it the model explains more:"
+                "  the model's bound `{bound}` is exhausted, and {beyond} the model explains more:"
             )?;
         }
         for place in &self.torn {
@@ -301,6 +265,9 @@ impl Display for Validated {
             )?;
         }
         self.refusal.iter().try_for_each(|refusal| refusal.fmt(f))?;
+        if self.verdict == Conformance::Refused && !self.bounds.is_empty() {
+            writeln!(f, "  the model's bounds: {}", assignments(&self.bounds))?;
+        }
         if self.refusal.is_some() && self.stop.is_some() {
             writeln!(
                 f,
@@ -318,4 +285,8 @@ impl Display for Validated {
             None => Ok(()),
         }
     }
+}
+
+fn assignments(bounds: &[Bound]) -> String {
+    Vec::from_iter(bounds.iter().map(|(name, value)| format!("{name}={value}"))).join(", ")
 }

@@ -211,7 +211,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
 
         let (model, mut result) = (self.model.get_mut().expect(OWNED), Ok(()));
         for (name, to) in &settings.bounds {
-            result = self.definition.set_bound(model, name, *to);
+            result = result.and(self.definition.set_bound(model, name, *to));
             let earlier = self.schema.bounds.get(name).and_then(|n| n.as_u64());
             self.undo.extend(earlier.map(|n| (name.clone(), n)));
         }

@@ -29,7 +29,7 @@ pub struct Named {
     full: Option<Source>,
     /// One source for each variant.
     faulty: Vec<Source>,
-    settings: Settings,
+    pub(super) settings: Settings,
     options: CheckOptions,
     may_stop: bool,
     safety_only: bool,

@@ -136,8 +136,11 @@ impl<T: Registered> Subject for T {
     }
 
     fn specification(&self, variant: Option<&str>, budget: Budget) -> Option<Specification> {
-        let model = self.named().describe(variant, budget).model;
-        Some(Specification::of(model, self.name(), variant))
+        let named = self.named();
+        let model = named.describe(variant, budget).model;
+        let mut specification = Specification::of(model, self.name(), variant);
+        specification.settings = named.settings.clone();
+        Some(specification)
     }
 
     fn rerun(&self, recorded: &Counterexample) -> Rerun {

@@ -192,6 +192,71 @@ fn an_exhausted_parameter_is_inconclusive_only_if_it_matters() {
     assert_eq!(verdict(3), (Conformance::Refused, None));
 }
 
+/// Tanks of one capacity, into which an amount is poured.
+struct Tanks {
+    count: u32,
+    capacity: u32,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Pour {
+    Into(String, u32),
+    Flood,
+}
+
+impl Model for Tanks {
+    type State = Vec<u32>;
+    type Action = Pour;
+
+    fn init_states(&self) -> Vec<Vec<u32>> {
+        vec![vec![0; self.count as usize]]
+    }
+
+    fn actions(&self, _: &Vec<u32>, actions: &mut Vec<Pour>) {
+        for tank in 0..self.count {
+            actions.extend((1..=self.capacity).map(|it| Pour::Into(format!("tank-{tank}"), it)));
+        }
+        actions.extend((self.capacity >= 5).then_some(Pour::Flood));
+    }
+
+    fn next_state(&self, levels: &Vec<u32>, _: Pour) -> Option<Vec<u32>> {
+        Some(levels.clone())
+    }
+}
+
+#[test]
+fn parameters_are_raised_as_far_as_a_line_needs() {
+    let tanks = Tanks {
+        count: 2,
+        capacity: 2,
+    };
+    let mut model = Check::new(tanks)
+        .parameter("count", |tanks| &mut tanks.count)
+        .parameter("capacity", |tanks| &mut tanks.capacity)
+        .specification();
+    let pour =
+        |tank: &str, amount: i64| json!({ "kind": "Into", "args": { "0": tank, "1": amount } });
+    for (line, expected) in [
+        (pour("tank-9", 1), "with count=10 the"),
+        (pour("tank-0", 1250), "with capacity=1250 the"),
+        (pour("tank-2", 3), "with capacity=3, count=3 the"),
+        (pour("tank-20", 30), "`capacity, count` is exhausted"),
+        (json!({ "kind": "Flood" }), "with capacity=6 the"),
+        (json!({ "state": vec![0; 12] }), "with count=12 the"),
+        (pour("barrel", 1), "bounds: capacity=2, count=2"),
+        // Together, these sizes would make the model list billions of actions.
+        (pour("barrel-60000", -60000), "bounds: capacity=2, count=2"),
+        (pour("tank-1", 2), "conforms"),
+    ] {
+        let found = model.validate_raising(&log(json!([[line]]))).unwrap();
+        assert!(found.to_string().contains(expected), "{found}");
+        assert_eq!(
+            found.verdict == Conformance::Refused,
+            expected.starts_with("bounds")
+        );
+    }
+}
+
 #[test]
 fn a_refusal_says_how_many_hidden_steps_would_do() {
     let needed = |state| {

@@ -1,0 +1,257 @@
+//! Decides whether a refusal is due to an exhausted bound, by searching again with larger values.
+//!
+//! A model's code reads its bounds, so the search cannot lift them as it lifts a boundary. Each bound is raised by one,
+//! doubled, and set to the numbers in the refused line. Then all are raised together.
+
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::event::Constraint;
+use super::search::{Goal, Search};
+use super::{Conformance, Log, LogError, Specification, Validated};
+use crate::search::limits::Stop;
+
+/// The maximum number in a line that is taken for a size. Larger ones are usually timestamps or ids.
+const MAX_SIZE: u64 = 1 << 16;
+/// The maximum number of values that are tried for one bound, after the next higher one.
+const MAX_TRIES: usize = 8;
+/// The maximum number of initial states and of actions of one, beyond which a bound is not raised.
+const MAX_CHOICES: usize = 10_000;
+/// The maximum length of the `Debug` text of an initial state, beyond which a bound is not raised.
+const MAX_TEXT: usize = 1 << 20;
+
+/// A bound's name and value.
+pub(super) type Bound = (String, u64);
+
+/// Returns the numbers that a line mentions: its integers, the digits within its texts, and the lengths of its lists.
+pub(super) fn sizes(line: &Constraint) -> BTreeSet<u64> {
+    fn numbers(text: &str) -> impl Iterator<Item = u64> {
+        let digits = text.split(|character: char| !character.is_ascii_digit());
+        digits.filter_map(|digits| digits.parse().ok())
+    }
+    let mut sizes = BTreeSet::from_iter(line.kinds.iter().flat_map(|kind| numbers(kind)));
+    let parts = [&line.args, &line.before, &line.after, &line.fields];
+    let mut pending = Vec::from_iter(parts.into_iter().flatten());
+    while let Some(value) = pending.pop() {
+        match value {
+            Value::Number(number) => sizes.extend(number.as_f64().map(|it| it.abs() as u64)),
+            Value::String(text) => sizes.extend(numbers(text)),
+            Value::Array(elements) => {
+                sizes.insert(elements.len() as u64);
+                pending.extend(elements);
+            }
+            Value::Object(fields) => {
+                sizes.extend(fields.keys().flat_map(|key| numbers(key)));
+                pending.extend(fields.values());
+            }
+            Value::Null | Value::Bool(_) => {}
+        }
+    }
+    sizes.retain(|size| *size <= MAX_SIZE);
+    sizes
+}
+
+impl Specification {
+    /// Validates a log as [`Specification::validate`] does, and tries larger values of the model's
+    /// [parameters](crate::Check::parameter) before it refuses. The parameters are restored afterwards.
+    ///
+    /// # Errors
+    ///
+    /// As [`Specification::validate`].
+    pub fn validate_raising(&mut self, log: &Log) -> Result<Validated, LogError> {
+        let mut validated = self.validate(log)?;
+        let mut is_changed = false;
+        validated.reconsider(log, |bounds| {
+            is_changed = true;
+            self.configure(bounds)?;
+            let model = Self::of(Arc::clone(&self.model.model), &self.name, None);
+            Some(model.limits(self.limits.clone()))
+        });
+        if is_changed {
+            self.configure(&[]);
+        }
+        Ok(validated)
+    }
+
+    /// Changes bounds of the original model. Returns `None` if the model is shared or rejects them.
+    fn configure(&mut self, bounds: &[Bound]) -> Option<()> {
+        let mut settings = self.settings.clone();
+        settings.bounds.extend_from_slice(bounds);
+        let model = Arc::get_mut(&mut self.model.model)?;
+        model.configure(&settings).ok()
+    }
+
+    /// Returns the numeric bounds that the search cannot lift by itself.
+    pub(super) fn fixed_bounds(&self) -> Vec<Bound> {
+        let declared = self.model.model.declared();
+        let bounds = self.model.schema().bounds.iter();
+        bounds
+            .filter(|(name, _)| !declared.is_some_and(|model| model.lifts(name)))
+            .filter_map(|(name, value)| Some((name.clone(), value.as_u64()?)))
+            .collect()
+    }
+
+    /// Returns whether the model is small enough to raise a bound further. No limit can interrupt a model's own code.
+    fn is_small(&self) -> bool {
+        let initial = self.model.initial();
+        initial.len() <= MAX_CHOICES
+            && initial.first().is_some_and(|state| {
+                self.model.listed(state).len() <= MAX_CHOICES
+                    && format!("{state:?}").len() <= MAX_TEXT
+            })
+    }
+
+    /// Returns whether this model passes more lines than another did before its refusal.
+    fn passes(&self, log: &Log, refused: &Validated) -> Result<bool, Stop> {
+        let mut result = Ok(false);
+        let searched = self.for_each_partition(log, |partition, clock| {
+            if partition.key != refused.key.as_deref() {
+                return Ok(true);
+            }
+            let search = Search::run(self, partition, clock, Goal::Beyond(refused.depth))?;
+            result = match search.stop {
+                Some(stop) if stop != Stop::States && !search.is_beyond() => Err(stop),
+                _ => Ok(search.is_beyond()),
+            };
+            Ok(false)
+        });
+        searched.ok().and_then(|(_, stop)| stop).map_or(result, Err)
+    }
+}
+
+/// The searches with raised bounds for one refusal.
+struct Trials<'a> {
+    log: &'a Log,
+    refused: &'a Validated,
+    raise: &'a mut dyn FnMut(&[Bound]) -> Option<Specification>,
+}
+
+impl Trials<'_> {
+    /// Returns the exhausted bounds, with values at which the model explains more. It is empty if none was found.
+    fn exhausted(&mut self) -> Result<Vec<Bound>, Stop> {
+        let (mut next, mut largest) = (Vec::new(), Vec::new());
+        for (name, value) in &self.refused.bounds {
+            let bound = (name.clone(), value.saturating_add(1));
+            match self.passes(std::slice::from_ref(&bound), false)? {
+                Some(true) => return Ok(vec![bound]),
+                Some(false) => next.push(bound),
+                None => {}
+            }
+        }
+        for (name, first) in &next {
+            let sizes = self.refused.sizes.iter().flat_map(|size| [*size, size + 1]);
+            let targets = BTreeSet::from_iter(sizes.chain([first.saturating_mul(2)]));
+            let mut bound = [(name.clone(), *first)];
+            let targets = targets.into_iter().filter(|target| target > first);
+            for target in targets.take(MAX_TRIES) {
+                if !self.can_raise(&bound[0], target) {
+                    break;
+                }
+                bound[0].1 = target;
+                if self.passes(&bound, true)? == Some(true) {
+                    return Ok(bound.into());
+                }
+            }
+            largest.extend(bound);
+        }
+        for mut all in [next, largest].into_iter().filter(|all| all.len() > 1) {
+            if self.grows_moderately(&all) && self.passes(&all, true)? == Some(true) {
+                for index in (0..all.len()).rev() {
+                    let bound = all.remove(index);
+                    if self.passes(&all, true)? != Some(true) {
+                        all.insert(index, bound);
+                    }
+                }
+                return Ok(all);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Returns whether the model stays small on the way from a bound's value to `target`.
+    fn can_raise(&mut self, (name, from): &Bound, target: u64) -> bool {
+        steps(*from, target).all(|value| self.is_small(&[(name.clone(), value)]))
+    }
+
+    /// Returns whether the model stays small while all bounds are raised together.
+    fn grows_moderately(&mut self, targets: &[Bound]) -> bool {
+        let original = |name| self.refused.bounds.iter().find(|bound| bound.0 == name);
+        let mut bounds = Vec::from_iter(targets.iter().filter_map(|it| original(&*it.0).cloned()));
+        while bounds != targets {
+            for (bound, target) in bounds.iter_mut().zip(targets) {
+                bound.1 = steps(bound.1, target.1).next().unwrap_or(target.1);
+            }
+            if !self.is_small(&bounds) {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn is_small(&mut self, bounds: &[Bound]) -> bool {
+        self.with_model(bounds, |model| model.is_small()) == Some(true)
+    }
+
+    /// Returns `None` if the model does not work with these bounds. A guess gets little more room than the refusal needed.
+    fn passes(&mut self, bounds: &[Bound], is_guess: bool) -> Result<Option<bool>, Stop> {
+        let (log, refused) = (self.log, self.refused);
+        let passes = self.with_model(bounds, |mut model| {
+            if is_guess {
+                let most = model.limits.max_states;
+                let most = most.unwrap_or(Specification::DEFAULT_WIDTH);
+                model.limits.max_states = Some(most.min(2 * refused.width + MAX_CHOICES));
+            }
+            model.passes(log, refused)
+        });
+        passes.transpose()
+    }
+
+    fn with_model<T>(
+        &mut self,
+        bounds: &[Bound],
+        run: impl FnOnce(Specification) -> T,
+    ) -> Option<T> {
+        // A model need not work with a bound that nobody asked for.
+        catch_unwind(AssertUnwindSafe(|| (self.raise)(bounds).map(run))).ok()?
+    }
+}
+
+/// Returns the values after `from` up to `target`, each at most half as large again as the last.
+fn steps(from: u64, target: u64) -> impl Iterator<Item = u64> {
+    let next = move |last: &u64| {
+        (*last < target).then(|| target.min(last.saturating_add((last / 2).max(1))))
+    };
+    std::iter::successors(next(&from), next)
+}
+
+impl Validated {
+    /// Makes a refusal inconclusive if the model explains more with larger bounds. `raise` returns the model with the given
+    /// bounds changed, if it accepts them.
+    #[doc(hidden)]
+    pub fn reconsider(
+        &mut self,
+        log: &Log,
+        mut raise: impl FnMut(&[(String, u64)]) -> Option<Specification>,
+    ) {
+        if self.verdict != Conformance::Refused {
+            return;
+        }
+        let mut trials = Trials {
+            log,
+            refused: self,
+            raise: &mut raise,
+        };
+        match trials.exhausted() {
+            Ok(bounds) if bounds.is_empty() => return,
+            Ok(bounds) => {
+                self.bound = Some(Vec::from_iter(bounds.iter().map(|it| &*it.0)).join(", "));
+                self.sufficient = bounds;
+            }
+            Err(stop) => self.stop = Some(stop),
+        }
+        self.verdict = Conformance::Inconclusive;
+    }
+}
