@@ -29,7 +29,6 @@ type Key = (Fingerprint, State);
 /// A state on the current path.
 struct Frame {
     step: Successor,
-    key: Key,
     /// The number of lines that were tried without hidden steps.
     tried: usize,
     /// The number of hidden steps that were tried, and of states that they led to.
@@ -50,8 +49,9 @@ struct Successor {
 
 /// The configurations that were visited.
 struct Visited {
-    all: HashSet<Key>,
-    /// Their number at each depth.
+    /// Those without an explanation. One on the current path cannot recur, because each step takes a line.
+    dead_ends: HashSet<Key>,
+    /// The number of all at each depth.
     widths: Vec<usize>,
     /// Those at the greatest depth.
     deepest: Vec<(Cut, Successor)>,
@@ -62,7 +62,7 @@ impl Search<'_> {
     pub(super) fn depth_first(&mut self) -> Result<Result<(), Interruption>, LogError> {
         (self.is_exhaustive, self.order.packs) = (false, true);
         let mut visited = Visited {
-            all: HashSet::new(),
+            dead_ends: HashSet::new(),
             widths: Vec::new(),
             deepest: Vec::new(),
         };
@@ -102,6 +102,7 @@ impl Search<'_> {
                 match stack.last_mut() {
                     None => return Ok(Ok(true)),
                     Some(frame) if frame.is_expanded => {
+                        visited.dead_ends.insert(self.key(&cut, &frame.step.state));
                         frame
                             .step
                             .chain
@@ -120,27 +121,16 @@ impl Search<'_> {
             };
             // A restart repeats the current path, which must not cost more than the dead ends did.
             if dead_ends >> round.min(usize::BITS - 1) > FIRST_RESTART && dead_ends > stack.len() {
-                for (depth, frame) in stack.into_iter().enumerate() {
-                    visited.all.remove(&frame.key);
-                    visited.widths[depth] -= 1;
-                }
+                let path = &mut visited.widths[..stack.len()];
+                path.iter_mut().for_each(|width| *width -= 1);
                 return Ok(Ok(false));
             }
             step.chain.into_iter().for_each(|chain| cut[chain] += 1);
-            let fingerprint = Hashing {
-                seed: 0,
-                is_wide: true,
-            }
-            .fingerprint(&cut);
-            let model = self.stepper.space.model;
-            let representative = self.is_symmetric.then(|| model.representative(&step.state));
-            let key = (
-                fingerprint,
-                representative
-                    .flatten()
-                    .unwrap_or_else(|| step.state.clone()),
-            );
-            if !visited.all.insert(key.clone()) {
+            let is_new_depth = visited
+                .widths
+                .get(stack.len())
+                .is_none_or(|width| *width == 0);
+            if !is_new_depth && visited.dead_ends.contains(&self.key(&cut, &step.state)) {
                 step.chain.into_iter().for_each(|chain| cut[chain] -= 1);
                 continue;
             }
@@ -164,13 +154,23 @@ impl Search<'_> {
             }
             stack.push(Frame {
                 step,
-                key,
                 tried: 0,
                 hidden: (0, 1),
                 is_expanded: false,
                 pending: Vec::new(),
             });
         }
+    }
+
+    fn key(&self, cut: &Cut, state: &State) -> Key {
+        let hashing = Hashing {
+            seed: 0,
+            is_wide: true,
+        };
+        let model = self.stepper.space.model;
+        let representative = self.is_symmetric.then(|| model.representative(state));
+        let state = representative.flatten().unwrap_or_else(|| state.clone());
+        (hashing.fingerprint(cut), state)
     }
 
     /// Generates further successors of a frame: those of one more line, or of all lines after more hidden steps.
