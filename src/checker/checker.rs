@@ -38,6 +38,7 @@ pub use crate::search::backend::SearchError;
 pub use crate::search::disk::Disk;
 #[cfg(feature = "distributed")]
 pub use crate::search::distributed::Process;
+pub use crate::search::invalid::abort_check;
 pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 pub use crate::search::progress::Estimate;
 

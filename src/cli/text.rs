@@ -126,6 +126,9 @@ pub(crate) fn explained(
     violates: Option<&str>,
 ) -> String {
     let mut text = String::new();
+    for line in explanation.iter().flat_map(|it| it.cause.lines()) {
+        writeln!(text, "  {BOLD}{}{BOLD:#}", visible(line)).expect(WRITABLE);
+    }
     if let Some(Explanation { statement, id, .. }) = explanation
         && !statement.is_empty()
     {

@@ -183,6 +183,10 @@ impl<P: Protocol> Checkable for Cluster<P> {
             || self.protocol.damage_names().contains(&kind)
     }
 
+    fn is_optional(&self, kind: &str) -> bool {
+        self.protocol.is_optional(kind)
+    }
+
     fn kind_of(&self, action: &Action<P>) -> &'static str {
         self.kind(action)
     }

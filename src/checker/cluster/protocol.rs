@@ -351,6 +351,11 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     /// Every name that [`Protocol::tick_name`] gives.
     fn tick_names(&self) -> Vec<&'static str>;
 
+    /// Returns whether a kind of action may never occur, without a warning. Reports then omit it.
+    fn is_optional(&self, _kind: &str) -> bool {
+        false
+    }
+
     /// Whether any machine ever asks a query; decides which kinds of action are declared.
     fn has_queries(&self) -> bool {
         true

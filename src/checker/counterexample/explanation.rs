@@ -12,6 +12,9 @@ use crate::readable;
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explanation {
+    /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if the property provides none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause: String,
     /// What is claimed, in one sentence.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub statement: String,

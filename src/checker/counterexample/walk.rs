@@ -8,8 +8,9 @@ use super::format::{Counterexample, Step};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
 use super::rerun::decode;
-use crate::model::{Description, Lane, MarkKind};
+use crate::model::{Description, Lane, MarkKind, State};
 use crate::readable;
+use crate::search::properties::Expectation;
 
 /// A path that somebody takes step by step.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -96,6 +97,43 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
     }
 }
 
+/// As [`explain`], with the cause of a property's violation.
+pub(crate) fn explain_violation(
+    model: &Description<'_>,
+    path: &Path,
+    found: &Counterexample,
+) -> Explanation {
+    Explanation {
+        cause: cause(model, path, found).unwrap_or_default(),
+        ..explain(model, path)
+    }
+}
+
+fn cause(model: &Description<'_>, path: &Path, found: &Counterexample) -> Option<String> {
+    let property = found.property_in(model)?;
+    // A replay on changed code may no longer violate the property.
+    path.objection(model, property, found.cycle_start)
+        .is_none()
+        .then_some(())?;
+    let misses_goal = |at: &usize| match model.compiled.claims[property] {
+        Expectation::Stays(goal) => !model.holds(goal, &path.states[*at]),
+        _ => true,
+    };
+    let last = path.actions.len();
+    let end = (found.cycle_start.unwrap_or(last)..last)
+        .find(misses_goal)
+        .unwrap_or(last);
+    let states: Option<Vec<_>> = path.states[..=end].iter().map(State::value).collect();
+    let states = states?;
+    // A stuttering step has no action.
+    let steps = path.actions.iter().zip(&states[1..]);
+    let (actions, targets): (Vec<_>, Vec<_>) = steps
+        .filter_map(|(action, state)| Some((action.value()?, *state)))
+        .unzip();
+    let states = [&states[..1], &targets].concat();
+    model.model.cause(&found.property, &states, &actions)
+}
+
 /// Explains a counterexample. Returns `None` if its steps cannot be taken.
 pub(crate) fn explain_found(
     model: &Description<'_>,
@@ -116,7 +154,7 @@ pub(crate) fn explain_found(
         Reading::Violating(path) | Reading::Harmless(path) if is_whole(&path) => path,
         _ => return None,
     };
-    let mut explanation = explain(model, &path);
+    let mut explanation = explain_violation(model, &path, found);
     for (at, step) in explanation.steps.iter_mut().enumerate() {
         step.new_text = matcher.new_text(&path.actions[at], at);
     }

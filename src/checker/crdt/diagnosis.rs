@@ -54,7 +54,9 @@ pub(super) fn conclusion(
     let table = &*last.table;
     for replica in last.replicas() {
         let (name, history) = (letter(replica), last.history(replica));
-        lines.extend(history.panic().map(|why| format!("{name} panics: {why}")));
+        if let Some(why) = history.panic() {
+            lines.extend(format!("{name} panics: {why}").lines().map(str::to_owned));
+        }
         for (index, why) in history.violated() {
             let (value, specification) = (last.text(replica), model.specifications[*index].0);
             lines.push(format!(

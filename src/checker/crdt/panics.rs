@@ -4,22 +4,25 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
-use crate::search::invalid::panic_message;
+use crate::search::invalid::{panic_message, refusal};
 
 thread_local! {
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
     static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Returns the result of `call`, or the message and location of its panic.
+/// Returns the result of `call`, or the message and location of its panic. An aborted check keeps unwinding.
 pub(super) fn catch<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     install_hook();
     let was_catching = IS_CATCHING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(call));
     IS_CATCHING.set(was_catching);
     result.map_err(|panic| {
-        let location = LOCATION.take().unwrap_or_default();
-        panic_message(&*panic) + &location
+        let (message, location) = (panic_message(&*panic), LOCATION.take());
+        if refusal(&message).is_some() {
+            panic::resume_unwind(panic);
+        }
+        message + &location.unwrap_or_default()
     })
 }
 

@@ -240,6 +240,31 @@ impl<M: Model + 'static> Check<M> {
         self.document(|doc| doc.statement = statement)
     }
 
+    /// Describes a violation of the last property by its values, such as `expected 3, but a reads 2`. A counterexample
+    /// opens with this sentence.
+    ///
+    /// `explain` gets the violating state. For a liveness property, that is the first state of the cycle that misses the goal.
+    #[must_use]
+    pub fn explains(
+        self,
+        explain: impl Fn(&M, &M::State) -> String + Send + Sync + 'static,
+    ) -> Self {
+        self.explains_path(move |model, states, _| explain(model, &states[states.len() - 1]))
+    }
+
+    /// As [`Check::explains`], but `explain` gets the states up to the violating one, and the actions between them.
+    #[must_use]
+    pub fn explains_path(
+        mut self,
+        explain: impl Fn(&M, &[M::State], &[M::Action]) -> String + Send + Sync + 'static,
+    ) -> Self {
+        let added = self.definition.properties.last().map(|it| it.doc.name);
+        if let Some(name) = added.or_else(|| Some(self.model.properties().last()?.name)) {
+            self.definition.explainers.push((name, Arc::new(explain)));
+        }
+        self
+    }
+
     /// Sets the id that the last property has in a specification.
     #[must_use]
     pub fn id(self, id: &'static str) -> Self {

@@ -9,7 +9,7 @@ use super::report::Run;
 use crate::counterexample::explanation::Explanation;
 use crate::counterexample::format::Counterexample;
 use crate::counterexample::text::{States, tell_path};
-use crate::counterexample::walk::explain;
+use crate::counterexample::walk::explain_violation;
 use crate::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdict};
 use crate::search::assurance::Assurance;
 use crate::search::limits::{Notice, Stop};
@@ -181,8 +181,11 @@ impl Summary {
             PropertyResult {
                 doc: finding.property.doc,
                 verdict: finding.verdict,
-                path: shown
-                    .and_then(|path| Some((finding.record(model, job)?, explain(model, path)))),
+                path: shown.and_then(|path| {
+                    let found = finding.record(model, job)?;
+                    let explanation = explain_violation(model, path, &found);
+                    Some((found, explanation))
+                }),
                 why: finding.why,
             }
         });
@@ -308,6 +311,9 @@ impl Display for PropertyResult {
         let Some((found, explanation)) = &self.path else {
             return Ok(());
         };
+        for line in explanation.cause.lines() {
+            writeln!(f, "    {}", crate::readable::visible(line))?;
+        }
         if !statement.is_empty() {
             let id = id.map(|id| format!("{id}: ")).unwrap_or_default();
             writeln!(f, "    {id}{statement}")?;

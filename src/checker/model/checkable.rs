@@ -48,6 +48,11 @@ pub trait Checkable:
         self.kinds().contains(&kind)
     }
 
+    /// Returns whether a declared kind may never occur, without a warning or a failure. Reports then omit it.
+    fn is_optional(&self, _kind: &str) -> bool {
+        false
+    }
+
     /// Tells apart actions of one kind to which fairness is owed separately: delivering one
     /// message does not discharge the obligation to deliver another.
     ///

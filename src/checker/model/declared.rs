@@ -100,6 +100,7 @@ pub(crate) trait Declared {
         request: &Request<'_>,
     ) -> Option<Candidates<Action>>;
     fn lifts(&self, bound: &str) -> bool;
+    fn is_optional(&self, kind: &str) -> bool;
     fn logged_counters(&self) -> &'static [&'static str];
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Diagram;
     fn conclusion(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Vec<String>;
@@ -177,6 +178,10 @@ impl<M: Checkable> Declared for M {
             Checkable::logged_actions(self, state.get(), request)?,
             0,
         ))
+    }
+
+    fn is_optional(&self, kind: &str) -> bool {
+        Checkable::is_optional(self, kind)
     }
 
     fn lifts(&self, bound: &str) -> bool {

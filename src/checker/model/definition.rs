@@ -25,6 +25,8 @@ type Representative<S> = fn(&S) -> S;
 type Documentation<M> = fn(&M) -> Vec<Stated<M>>;
 type Memoizer<M> = Box<dyn for<'a> Fn(&'a M, Wanted<'a, M>) -> Option<Tabling<'a>> + Send + Sync>;
 type Illustrator<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> Diagram;
+pub(crate) type Explainer<M> =
+    Arc<dyn Fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String + Send + Sync>;
 type Setter<M> = Box<dyn Fn(&mut M, u64) -> Result<(), String> + Send + Sync>;
 
 /// A state predicate.
@@ -115,6 +117,8 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) documentation: Option<Documentation<M>>,
     /// Documentation of the last of [`Model::properties`].
     pub(crate) last_own: Option<Property>,
+    /// The functions that describe violations, by the name of their property.
+    pub(crate) explainers: Vec<(&'static str, Explainer<M>)>,
     pub(crate) weak: Vec<Selector<M>>,
     pub(crate) strong: Vec<Selector<M>>,
     pub(crate) groups: Vec<(Strength, Grouping<M::Action>)>,
@@ -156,6 +160,7 @@ impl<M: Model + 'static> Definition<M> {
             only: Vec::new(),
             documentation: None,
             last_own: None,
+            explainers: Vec::new(),
             weak: Vec::new(),
             strong: Vec::new(),
             groups: Vec::new(),
@@ -199,6 +204,22 @@ impl<M: Model + 'static> Definition<M> {
         let mut selected = schema.select(&self.only, &settings.only).into_iter();
         conditions.retain(|_| selected.next() == Some(true));
         (schema, conditions)
+    }
+
+    /// Returns the description of a violation at the end of a path, if the property provides one.
+    pub(super) fn cause(
+        &self,
+        model: &M,
+        property: &str,
+        states: &[M::State],
+        actions: &[M::Action],
+    ) -> Option<String> {
+        if let Some((_, explain)) = self.explainers.iter().rfind(|(name, _)| *name == property) {
+            return Some(explain(model, states, actions));
+        }
+        let stated = self.documentation?(model);
+        let mut named = stated.iter().filter(|it| it.claim.name == property);
+        named.find_map(|it| it.cause(model, states, actions))
     }
 
     /// A transition that the boundary cuts off counts as enabled.

@@ -70,6 +70,14 @@ pub(crate) trait DynModel: Send + Sync {
     fn format_action(&self, action: &dyn AnyValue) -> String;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
 
+    /// Returns a property's description of its violation at the end of a path.
+    fn cause(
+        &self,
+        property: &str,
+        states: &[&dyn AnyValue],
+        actions: &[&dyn AnyValue],
+    ) -> Option<String>;
+
     /// Returns the actions that the user constructs from a log line.
     fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>>;
     fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)>;

@@ -114,6 +114,9 @@ impl Description<'_> {
         for (kind, name) in &self.notes.lock().kinds {
             *coverage.entry(name.clone()).or_default() += counts[usize::from(*kind)];
         }
+        if let Some(model) = self.model.declared() {
+            coverage.retain(|kind, count| *count > 0 || !model.is_optional(kind));
+        }
         coverage
     }
 }

@@ -34,7 +34,11 @@ pub struct Stated<M: Model> {
     /// The `sometimes` that shows that its interesting case is reached.
     pub witness: Option<&'static str>,
     is_claimed: bool,
+    explains: Option<fn(&M, &M::State) -> String>,
+    explains_path: Option<PathExplainer<M>>,
 }
+
+type PathExplainer<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String;
 
 impl<M: Model> Claim<M> {
     /// Says in one sentence what is claimed.
@@ -45,6 +49,8 @@ impl<M: Model> Claim<M> {
             id: None,
             witness: None,
             is_claimed: true,
+            explains: None,
+            explains_path: None,
         }
     }
 }
@@ -76,6 +82,35 @@ impl<M: Model> Stated<M> {
     pub fn when(mut self, is_claimed: bool) -> Self {
         self.is_claimed &= is_claimed;
         self
+    }
+
+    /// Describes a violation by its values, as [`Check::explains`](crate::Check::explains) does.
+    #[must_use]
+    pub fn explains(mut self, explain: fn(&M, &M::State) -> String) -> Self {
+        self.explains = Some(explain);
+        self
+    }
+
+    /// Describes a violation from its path, as [`Check::explains_path`](crate::Check::explains_path) does.
+    #[must_use]
+    pub fn explains_path(mut self, explain: PathExplainer<M>) -> Self {
+        self.explains_path = Some(explain);
+        self
+    }
+
+    pub(super) fn cause(
+        &self,
+        model: &M,
+        states: &[M::State],
+        actions: &[M::Action],
+    ) -> Option<String> {
+        match self.explains_path.filter(|_| self.is_claimed) {
+            Some(explain) => Some(explain(model, states, actions)),
+            None => Some(self.explains.filter(|_| self.is_claimed)?(
+                model,
+                states.last()?,
+            )),
+        }
     }
 
     /// Returns the documentation, unless the property is switched off.

@@ -304,6 +304,19 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
         }
     }
 
+    fn cause(
+        &self,
+        property: &str,
+        states: &[&dyn AnyValue],
+        actions: &[&dyn AnyValue],
+    ) -> Option<String> {
+        let (states, actions) = (cloned(states), cloned(actions));
+        in_model("`explains`", || {
+            self.definition
+                .cause(self.model.get(), property, &states, &actions)
+        })
+    }
+
     fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>> {
         let actions = self.definition.line_actions.as_ref()?(self.model.get(), state.get(), line)?;
         let actions = actions.into_iter().map(|action| (action, None));

@@ -125,7 +125,8 @@ fn is_nothing(part: &Value) -> bool {
 }
 
 /// Returns a count with its noun, which is plural unless the count is 1.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
+#[must_use]
+pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 

@@ -238,8 +238,10 @@ impl Failure {
         };
         let explanation = done.explanations.get(&found.property);
         if let Some(explanation) = explanation {
-            if !explanation.statement.is_empty() {
-                writeln!(diagram, "\n{}", escaped(&explanation.statement))?;
+            for text in [&explanation.cause, &explanation.statement] {
+                if !text.is_empty() {
+                    writeln!(diagram, "\n{}", escaped(text))?;
+                }
             }
             let drawn = Sequence::of(found, explanation).to_mermaid();
             writeln!(diagram, "\n```mermaid\n{drawn}```")?;

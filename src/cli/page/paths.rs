@@ -1,7 +1,7 @@
 //! Paths: a sequence diagram, and beside it the steps with what each changed.
 
 use concord_checker::checker::{Counterexample, Explanation, Sequence, Step, Walk};
-use concord_checker::readable::{lines, visible};
+use concord_checker::readable::{lines, visible, visible_lines};
 use maud::{Markup, PreEscaped, html};
 use serde_json::Value;
 
@@ -16,6 +16,7 @@ pub(super) fn counterexample(
     html! {
         h2 { (found.model) "@" (found.variant) " violates " (found.property) }
         @if let Some(explanation) = explanation {
+            @if !explanation.cause.is_empty() { pre .conclusion { (visible_lines(&explanation.cause)) } }
             p .claim {
                 @if let Some(id) = explanation.id.as_ref().filter(|id| **id != found.property) { b { (id) } " " }
                 (explanation.statement)
