@@ -1,0 +1,352 @@
+// A node library for `concord check --node`. It speaks version 1 of the node protocol.
+//
+// One process serves all nodes, so handlers must keep all state in Durable and Volatile. They must
+// not depend on goroutines, clocks, random numbers or the order of a map; use timers and Choose.
+
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// Only answers may reach standard output, so prints go to standard error.
+var answerOutput = func() *os.File {
+	output := os.Stdout
+	os.Stdout = os.Stderr
+	return output
+}()
+
+// Body is a convenient type for the body of a message. Any value that marshals to JSON works.
+type Body = map[string]any
+
+// Message is a message from a node such as "n0", or a call from a client such as "c7".
+type Message struct {
+	Src, Dest string
+	Body      json.RawMessage
+}
+
+// Node runs the registered handlers. D and V must survive a round trip through encoding/json, so
+// their fields must be exported. Both start as zero values.
+type Node[D, V any] struct {
+	// Durable survives a crash. It is saved before a step's messages leave.
+	Durable D
+	// Volatile is erased by a crash.
+	Volatile V
+
+	handlers      map[string]func(Message) error
+	timerHandlers map[string]func() error
+	periodic      map[string]bool
+	invariants    map[string]func([]json.RawMessage) error
+	observers     map[string]func() any
+	start         func() error
+
+	id             string
+	ids            []string
+	timers         map[string]bool
+	choices        []int
+	sends, replies [][2]any
+}
+
+type nodeRequest struct {
+	Protocol, Node, Nodes int
+	State                 *json.RawMessage
+	Inputs                []nodeInput
+	Choices               []int
+	Invariant             *string
+	Views                 []json.RawMessage
+}
+
+type nodeInput struct {
+	Type, Name    string
+	ID            uint64
+	From          int
+	Body, Durable json.RawMessage
+	Choices       []int
+}
+
+// The state is wrapped, so that the field `durable` of an answer is never null.
+type durableState[D any] struct {
+	Value D `json:"value"`
+}
+
+type nodeSnapshot[D, V any] struct {
+	Durable  D        `json:"durable"`
+	Volatile V        `json:"volatile"`
+	Timers   []string `json:"timers"`
+}
+
+// Panics of these types end a step.
+type (
+	choiceNeeded    int
+	failedAssertion string
+)
+
+// NewNode returns a node without handlers. Register them, then call Run.
+func NewNode[D, V any]() *Node[D, V] {
+	return &Node[D, V]{
+		handlers:      map[string]func(Message) error{},
+		timerHandlers: map[string]func() error{},
+		periodic:      map[string]bool{},
+		invariants:    map[string]func([]json.RawMessage) error{},
+		observers:     map[string]func() any{},
+		start:         func() error { return nil },
+	}
+}
+
+// Handle registers the handler of calls and messages whose body has this type.
+// An error or a panic in any handler is a counterexample.
+func (n *Node[D, V]) Handle(bodyType string, handler func(Message) error) {
+	n.handlers[bodyType] = handler
+}
+
+// OnStart registers a function that runs at the first start and after each crash. It may send.
+func (n *Node[D, V]) OnStart(hook func() error) { n.start = hook }
+
+// OnTimer registers a one-shot timer, which fires once after SetTimer.
+func (n *Node[D, V]) OnTimer(name string, hook func() error) { n.timerHandlers[name] = hook }
+
+// Every registers a periodic timer, which is set at each start and fires until CancelTimer.
+func (n *Node[D, V]) Every(name string, hook func() error) {
+	n.periodic[name] = true
+	n.OnTimer(name, hook)
+}
+
+// View registers a function that returns the value on which all nodes must agree.
+func (n *Node[D, V]) View(view func() any) { n.observers["view"] = view }
+
+// Ops registers a function that returns the calls that a client could make now.
+func (n *Node[D, V]) Ops(ops func() []Body) {
+	n.observers["ops"] = func() any { return append([]Body{}, ops()...) }
+}
+
+// Invariant registers a predicate on the views of all nodes; the view of a crashed node is null.
+// It returns nil if it holds, and otherwise the reason.
+func (n *Node[D, V]) Invariant(name string, predicate func(views []json.RawMessage) error) {
+	n.invariants[name] = predicate
+}
+
+// ID returns the name of this node, such as "n0".
+func (n *Node[D, V]) ID() string { return n.id }
+
+// NodeIDs returns the names of all nodes, including this one.
+func (n *Node[D, V]) NodeIDs() []string { return append([]string{}, n.ids...) }
+
+// Send sends a copy of body to a node, or to a client as the reply to its call.
+// It panics if the recipient is unknown or the body is not JSON data, so the result is always nil.
+func (n *Node[D, V]) Send(dest string, body any) error {
+	for index, id := range n.ids {
+		if id == dest {
+			n.sends = append(n.sends, [2]any{index, mustMarshal(body)})
+			return nil
+		}
+	}
+	call, err := strconv.ParseUint(strings.TrimPrefix(dest, "c"), 10, 64)
+	if err != nil || !strings.HasPrefix(dest, "c") {
+		panic(fmt.Errorf("unknown recipient %q", dest))
+	}
+	n.replies = append(n.replies, [2]any{call, mustMarshal(body)})
+	return nil
+}
+
+// Reply replies to msg. To reply in a later step, store msg.Src and Send to it.
+func (n *Node[D, V]) Reply(msg Message, body any) error {
+	if id, ok := mustUnmarshal[map[string]json.RawMessage](msg.Body)["msg_id"]; ok {
+		fields := mustUnmarshal[map[string]json.RawMessage](mustMarshal(body))
+		fields["in_reply_to"] = id
+		body = fields
+	}
+	return n.Send(msg.Src, body)
+}
+
+// SetTimer sets a registered timer. It may fire at any later time.
+func (n *Node[D, V]) SetTimer(name string) {
+	if n.timerHandlers[name] == nil {
+		panic(fmt.Errorf("unknown timer %q", name))
+	}
+	n.timers[name] = true
+}
+
+// CancelTimer cancels a timer, if it is set.
+func (n *Node[D, V]) CancelTimer(name string) { delete(n.timers, name) }
+
+// Choose returns a number below count, which is at most 100. The checker tries each one.
+// It ends the step with a panic if it needs a choice; do not recover from that.
+func (n *Node[D, V]) Choose(count int) int {
+	if len(n.choices) == 0 {
+		panic(choiceNeeded(count))
+	}
+	choice := n.choices[0]
+	n.choices = n.choices[1:]
+	return choice
+}
+
+// Assert ends the step with a counterexample unless the condition holds.
+func (n *Node[D, V]) Assert(condition bool, format string, args ...any) {
+	if !condition {
+		panic(failedAssertion(fmt.Sprintf(format, args...)))
+	}
+}
+
+// Run answers requests until standard input ends.
+func (n *Node[D, V]) Run() error {
+	decoder, encoder := json.NewDecoder(os.Stdin), json.NewEncoder(answerOutput)
+	for {
+		var request nodeRequest
+		if err := decoder.Decode(&request); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if request.Protocol != 1 {
+			return fmt.Errorf("unsupported protocol version %d", request.Protocol)
+		}
+		n.ids = nil
+		for index := 0; index < request.Nodes; index++ {
+			n.ids = append(n.ids, fmt.Sprint("n", index))
+		}
+		respond := n.answer
+		if request.Invariant != nil {
+			respond = n.check
+		}
+		if err := encoder.Encode(respond(request)); err != nil {
+			return err
+		}
+	}
+}
+
+func (n *Node[D, V]) check(request nodeRequest) Body {
+	if err := n.invariants[*request.Invariant](request.Views); err != nil {
+		return Body{"holds": false, "why": err.Error()}
+	}
+	return Body{"holds": true}
+}
+
+func (n *Node[D, V]) answer(request nodeRequest) (answer Body) {
+	defer func() {
+		switch cause := recover().(type) {
+		case nil:
+		case choiceNeeded:
+			answer = Body{"choose": cause}
+		case failedAssertion:
+			answer = Body{"assertion": string(cause) + shortTrace()}
+		default:
+			answer = Body{"error": fmt.Sprint("panic: ", cause, shortTrace())}
+		}
+	}()
+	n.id = n.ids[request.Node]
+	n.sends, n.replies = nil, nil
+	var state nodeSnapshot[D, V]
+	inputs := request.Inputs
+	if request.State != nil {
+		state = mustUnmarshal[nodeSnapshot[D, V]](*request.State)
+	} else if len(inputs) == 0 || inputs[0].Durable == nil {
+		inputs = append([]nodeInput{{Type: "restart", Choices: request.Choices}}, inputs...)
+	}
+	n.Durable, n.Volatile = state.Durable, state.Volatile
+	n.resetTimers(state.Timers)
+	for _, input := range inputs {
+		if err := n.apply(input); err != nil {
+			return Body{"error": err.Error()}
+		}
+	}
+	timers := sortedKeys(n.timers)
+	answer = Body{
+		"state":      mustMarshal(nodeSnapshot[D, V]{n.Durable, n.Volatile, timers}),
+		"durable":    mustMarshal(durableState[D]{n.Durable}),
+		"timers":     timers,
+		"sends":      append([][2]any{}, n.sends...),
+		"replies":    append([][2]any{}, n.replies...),
+		"invariants": sortedKeys(n.invariants),
+	}
+	for _, field := range sortedKeys(n.observers) {
+		answer[field] = mustMarshal(n.observers[field]())
+	}
+	return answer
+}
+
+func (n *Node[D, V]) apply(input nodeInput) error {
+	n.sends, n.replies, n.choices = nil, nil, input.Choices
+	switch input.Type {
+	case "restart":
+		if input.Durable != nil {
+			n.Durable = mustUnmarshal[durableState[D]](input.Durable).Value
+		}
+		n.Volatile = *new(V)
+		n.resetTimers(sortedKeys(n.periodic))
+		return n.start()
+	case "timer":
+		if !n.periodic[input.Name] {
+			n.CancelTimer(input.Name)
+		}
+		return n.timerHandlers[input.Name]()
+	}
+	var body struct{ Type string }
+	if json.Unmarshal(input.Body, &body) != nil || n.handlers[body.Type] == nil {
+		return fmt.Errorf("no handler for %s", input.Body)
+	}
+	src := fmt.Sprint("n", input.From)
+	if input.Type == "call" {
+		src = fmt.Sprint("c", input.ID)
+	}
+	return n.handlers[body.Type](Message{Src: src, Dest: n.id, Body: input.Body})
+}
+
+func (n *Node[D, V]) resetTimers(names []string) {
+	n.timers = map[string]bool{}
+	for _, name := range names {
+		n.timers[name] = true
+	}
+}
+
+func mustMarshal(value any) json.RawMessage {
+	data, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return data
+}
+
+func mustUnmarshal[T any](data json.RawMessage) (value T) {
+	if err := json.Unmarshal(data, &value); err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func sortedKeys[T any](table map[string]T) []string {
+	keys := []string{}
+	for key := range table {
+		keys = append(keys, key)
+	}
+	sort.Strings(keys)
+	return keys
+}
+
+// shortTrace returns the innermost frames of the node's own code. It has no addresses, which would
+// differ between processes.
+func shortTrace() string {
+	_, library, _, _ := runtime.Caller(0)
+	callers := make([]uintptr, 32)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	var lines []string
+	for more := true; more && len(lines) < 5; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if frame.File == library && strings.HasSuffix(frame.Function, ".Run") {
+			break
+		}
+		if frame.File != library && !strings.HasPrefix(frame.Function, "runtime.") {
+			lines = append(lines, fmt.Sprintf("\n  at %s (%s:%d)", frame.Function, filepath.Base(frame.File), frame.Line))
+		}
+	}
+	return strings.Join(lines, "")
+}

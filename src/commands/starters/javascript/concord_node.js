@@ -1,0 +1,277 @@
+// @ts-check
+// A node library for `concord check --node`. It speaks version 1 of the node protocol.
+//
+// One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
+// They must not use promises, clocks or random numbers; use timers and `node.choose` instead.
+"use strict";
+
+const { AssertionError } = require("node:assert");
+const path = require("node:path");
+const readline = require("node:readline");
+
+/** @typedef {Record<string, any>} Body */
+/**
+ * A message from a node such as "n0", or a call from a client such as "c7".
+ * @typedef {{ src: string, dest: string, body: Body }} Message
+ */
+/** @typedef {{ durable: Body, volatile: Body, timers: string[] }} Snapshot */
+
+// Only answers may reach standard output, so prints go to standard error.
+const writeAnswer = process.stdout.write.bind(process.stdout);
+process.stdout.write = process.stderr.write.bind(process.stderr);
+
+/** Register handlers, then call `run`. */
+class Node {
+  nodeId = "";
+  /** @type {string[]} */
+  nodeIds = [];
+  /** @type {Body} JSON data that survives a crash. It is saved before a step's messages leave. */
+  durable = {};
+  /** @type {Body} JSON data that a crash erases. */
+  volatile = {};
+
+  /** @type {Map<string, (msg: Message) => void>} */
+  #handlers = new Map();
+  /** @type {Map<string, () => void>} */
+  #timerHandlers = new Map();
+  /** @type {Set<string>} */
+  #periodic = new Set();
+  /** @type {Map<string, (views: any[]) => boolean | string>} */
+  #invariants = new Map();
+  /** @type {Map<string, () => unknown>} */
+  #observers = new Map();
+  #start = () => {};
+
+  /** @type {Set<string>} */
+  #timers = new Set();
+  /** @type {number[]} */
+  #choices = [];
+  /** @type {number | undefined} The argument of the first `choose` that ran out of choices. */
+  #needed;
+  /** @type {[number, Body][]} */
+  #sends = [];
+  /** @type {[number, Body][]} */
+  #replies = [];
+
+  /**
+   * Registers the handler of calls and messages whose body has this `type`.
+   * @param {string} type
+   * @param {(msg: Message) => void} handler
+   */
+  on(type, handler) {
+    this.#handlers.set(type, synchronous(handler));
+  }
+
+  /**
+   * Registers a function that runs at the first start and after each crash. It may send.
+   * @param {() => void} hook
+   */
+  onStart(hook) {
+    this.#start = synchronous(hook);
+  }
+
+  /**
+   * Registers a one-shot timer, which fires once after `setTimer`.
+   * @param {string} name
+   * @param {() => void} hook
+   */
+  onTimer(name, hook) {
+    this.#timerHandlers.set(name, synchronous(hook));
+  }
+
+  /**
+   * Registers a periodic timer, which is set at each start and fires until `cancelTimer`.
+   * @param {string} name
+   * @param {() => void} hook
+   */
+  every(name, hook) {
+    this.#periodic.add(name);
+    this.onTimer(name, hook);
+  }
+
+  /**
+   * Registers a function that returns the value on which all nodes must agree.
+   * @param {() => unknown} view
+   */
+  view(view) {
+    this.#observers.set("view", view);
+  }
+
+  /**
+   * Registers a function that returns the calls that a client could make now.
+   * @param {() => Body[]} ops
+   */
+  ops(ops) {
+    this.#observers.set("ops", ops);
+  }
+
+  /**
+   * Registers a predicate on the views of all nodes; the view of a crashed node is null.
+   * @param {string} name
+   * @param {(views: any[]) => boolean | string} predicate Returns true, or else false or a reason.
+   */
+  invariant(name, predicate) {
+    this.#invariants.set(name, predicate);
+  }
+
+  /**
+   * Sends a copy of `body` to a node, or to a client as the reply to its call.
+   * @param {string} dest
+   * @param {Body} body
+   */
+  send(dest, body) {
+    if (this.nodeIds.includes(dest)) this.#sends.push([this.nodeIds.indexOf(dest), copy(body)]);
+    else if (/^c\d+$/.test(dest)) this.#replies.push([Number(dest.slice(1)), copy(body)]);
+    else throw new Error(`unknown recipient ${JSON.stringify(dest)}`);
+  }
+
+  /**
+   * Replies to `msg`. To reply in a later step, store `msg.src` and `send` to it.
+   * @param {Message} msg
+   * @param {Body} body
+   */
+  reply(msg, body) {
+    this.send(msg.src, "msg_id" in msg.body ? { ...body, in_reply_to: msg.body.msg_id } : body);
+  }
+
+  /**
+   * Sets a registered timer. It may fire at any later time.
+   * @param {string} name
+   */
+  setTimer(name) {
+    if (!this.#timerHandlers.has(name)) throw new Error(`unknown timer ${JSON.stringify(name)}`);
+    this.#timers.add(name);
+  }
+
+  /**
+   * Cancels a timer, if it is set.
+   * @param {string} name
+   */
+  cancelTimer(name) {
+    this.#timers.delete(name);
+  }
+
+  /**
+   * Returns a number below `count`, which is at most 100. The checker tries each one.
+   * @param {number} count
+   * @returns {number}
+   */
+  choose(count) {
+    const choice = this.#choices.shift();
+    if (choice !== undefined) return choice;
+    // A field, because the handler may catch the exception.
+    this.#needed ??= count;
+    throw new Error("the step needs a choice");
+  }
+
+  /** Answers requests until standard input ends. */
+  run() {
+    readline.createInterface({ input: process.stdin }).on("line", (line) => {
+      const request = JSON.parse(line);
+      if (request.protocol !== 1) throw new Error(`unsupported protocol version ${request.protocol}`);
+      this.nodeIds = Array.from({ length: request.nodes }, (_, index) => `n${index}`);
+      this.#needed = undefined;
+      const answer = "invariant" in request ? this.#check(request) : this.#answer(request);
+      writeAnswer(`${JSON.stringify(this.#needed === undefined ? answer : { choose: this.#needed })}\n`);
+    });
+  }
+
+  /** @param {Body} request */
+  #check(request) {
+    const result = this.#invariants.get(request.invariant)?.(request.views);
+    return typeof result === "string" ? { holds: false, why: result } : { holds: Boolean(result) };
+  }
+
+  /** @param {Body} request */
+  #answer(request) {
+    this.nodeId = this.nodeIds[request.node];
+    let { state, inputs } = request;
+    if (state === null && inputs[0]?.durable === undefined) {
+      inputs = [{ type: "restart", durable: {}, choices: request.choices }, ...inputs];
+    }
+    [this.#sends, this.#replies] = [[], []];
+    try {
+      if (state !== null) this.#restore(state);
+      for (const input of inputs) {
+        this.#apply(input);
+        // Restoring sorts the keys, so that their order never depends on the history.
+        state = copy({ durable: this.durable, volatile: this.volatile, timers: [...this.#timers].sort() });
+        this.#restore(state);
+      }
+      return {
+        ...Object.fromEntries([...this.#observers].map(([field, observe]) => [field, copy(observe() ?? null)])),
+        state,
+        durable: state.durable,
+        timers: state.timers,
+        sends: this.#sends,
+        replies: this.#replies,
+        invariants: [...this.#invariants.keys()].sort(),
+      };
+    } catch (error) {
+      return { [error instanceof AssertionError ? "assertion" : "error"]: describe(error) };
+    }
+  }
+
+  /** @param {Body} input */
+  #apply(input) {
+    [this.#sends, this.#replies, this.#choices] = [[], [], input.choices ?? []];
+    if (input.type === "restart") {
+      [this.durable, this.volatile] = [input.durable ?? this.durable, {}];
+      this.#timers = new Set(this.#periodic);
+      this.#start();
+    } else if (input.type === "timer") {
+      if (!this.#periodic.has(input.name)) this.cancelTimer(input.name);
+      this.#timerHandlers.get(input.name)?.();
+    } else {
+      const handler = this.#handlers.get(input.body?.type);
+      if (!handler) throw new Error(`no handler for ${JSON.stringify(input.body)}`);
+      handler({ src: input.type === "call" ? `c${input.id}` : `n${input.from}`, dest: this.nodeId, body: input.body });
+    }
+  }
+
+  /** @param {Snapshot} snapshot */
+  #restore(snapshot) {
+    const { durable, volatile, timers } = copy(snapshot);
+    [this.durable, this.volatile, this.#timers] = [durable, volatile, new Set(timers)];
+  }
+}
+
+/**
+ * @template {Function} F
+ * @param {F} handler
+ * @returns {F}
+ */
+function synchronous(handler) {
+  if (handler.constructor.name !== "AsyncFunction") return handler;
+  throw new TypeError("a handler cannot be async: continue in the handler of a reply or timer");
+}
+
+/**
+ * Returns a deep copy with sorted keys. Rejects values such as a Set or NaN, which JSON would lose silently.
+ * @param {any} value
+ * @returns {any}
+ */
+function copy(value) {
+  if (value === null || ["string", "boolean"].includes(typeof value) || Number.isFinite(value)) return value;
+  if (Array.isArray(value)) return Array.from(value, copy);
+  if (typeof value !== "object" || ![Object.prototype, null].includes(Object.getPrototypeOf(value))) {
+    throw new TypeError(`not JSON data: ${typeof value === "object" ? value.constructor.name : String(value)}`);
+  }
+  const keys = Object.keys(value).filter((key) => value[key] !== undefined);
+  return Object.fromEntries(keys.sort().map((key) => [key, copy(value[key])]));
+}
+
+/**
+ * Returns the error and the innermost frames of the node's own code.
+ * @param {unknown} error
+ */
+function describe(error) {
+  if (!(error instanceof Error)) return String(error);
+  const frames = (error.stack ?? "")
+    .split("\n")
+    .filter((line) => /^\s+at .*:\d+\)?$/.test(line) && !line.includes(__filename) && !/[ (]node:/.test(line))
+    .map((line) => `  ${line.trim().replace(__dirname + path.sep, "")}`);
+  return [`${error.name}: ${error.message}`, ...frames.slice(0, 5)].join("\n");
+}
+
+module.exports = { Node };

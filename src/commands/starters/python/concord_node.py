@@ -1,0 +1,227 @@
+"""A node library for `concord check --node`. It speaks version 1 of the node protocol.
+
+One process serves all nodes, so handlers must keep all state in `node.durable` and `node.volatile`.
+They must not use threads, clocks or random numbers; use timers and `node.choose` instead.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import sys
+import traceback
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+Body = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Message:
+    """A message from a node such as "n0", or a call from a client such as "c7"."""
+
+    src: str
+    dest: str
+    body: Body
+
+
+Handler = Callable[[Message], None]
+Hook = Callable[[], None]
+Invariant = Callable[[list[Any]], "bool | str"]
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+
+class _ChoiceNeeded(BaseException):
+    """Ends a step that has run out of choices. `except Exception` does not catch it."""
+
+
+class Node:
+    """Register handlers with the decorators, then call `run`."""
+
+    def __init__(self) -> None:
+        self.node_id = ""
+        self.node_ids: list[str] = []
+        # JSON data that survives a crash. It is saved before a step's messages leave.
+        self.durable: dict[str, Any] = {}
+        # JSON data that a crash erases.
+        self.volatile: dict[str, Any] = {}
+
+        self._handlers: dict[str, Handler] = {}
+        self._timer_handlers: dict[str, Hook] = {}
+        self._periodic: set[str] = set()
+        self._invariants: dict[str, Invariant] = {}
+        self._start: Hook = lambda: None
+        self._observers: dict[str, Callable[[], Any]] = {}
+
+        self._timers: set[str] = set()
+        self._choices: list[int] = []
+        self._sends: list[tuple[int, Body]] = []
+        self._replies: list[tuple[int, Body]] = []
+
+        # Only answers may reach standard output, so prints go to standard error.
+        self._output = os.fdopen(os.dup(1), "w", encoding="utf-8")
+        os.dup2(2, 1)
+        sys.stdout = sys.stderr
+
+    def on(self, body_type: str) -> Callable[[Handler], Handler]:
+        """Registers the handler of calls and messages whose body has this `type`."""
+        return lambda handler: _register(self._handlers, body_type, handler)
+
+    def on_start(self, hook: Hook) -> Hook:
+        """Registers a function that runs at the first start and after each crash. It may send."""
+        self._start = _synchronous(hook)
+        return hook
+
+    def on_timer(self, name: str) -> Callable[[Hook], Hook]:
+        """Registers a one-shot timer, which fires once after `set_timer`."""
+        return lambda hook: _register(self._timer_handlers, name, hook)
+
+    def every(self, name: str) -> Callable[[Hook], Hook]:
+        """Registers a periodic timer, which is set at each start and fires until `cancel_timer`."""
+        self._periodic.add(name)
+        return self.on_timer(name)
+
+    def view(self, function: Callable[[], Any]) -> Callable[[], Any]:
+        """Registers a function that returns the value on which all nodes must agree."""
+        self._observers["view"] = function
+        return function
+
+    def ops(self, function: Callable[[], list[Body]]) -> Callable[[], list[Body]]:
+        """Registers a function that returns the calls that a client could make now."""
+        self._observers["ops"] = function
+        return function
+
+    def invariant(self, name: str) -> Callable[[Invariant], Invariant]:
+        """Registers a predicate on the views of all nodes; the view of a crashed node is None.
+
+        It returns True if it holds, and otherwise False or a reason.
+        """
+        return lambda predicate: _register(self._invariants, name, predicate)
+
+    def send(self, dest: str, body: Body) -> None:
+        """Sends a copy of `body` to a node, or to a client as the reply to its call."""
+        if dest in self.node_ids:
+            self._sends.append((self.node_ids.index(dest), _copy(body)))
+        elif dest[:1] == "c" and dest[1:].isdecimal():
+            self._replies.append((int(dest[1:]), _copy(body)))
+        else:
+            raise ValueError(f"unknown recipient {dest!r}")
+
+    def reply(self, msg: Message, body: Body) -> None:
+        """Replies to `msg`. To reply in a later step, store `msg.src` and `send` to it."""
+        if "msg_id" in msg.body:
+            body = {**body, "in_reply_to": msg.body["msg_id"]}
+        self.send(msg.src, body)
+
+    def set_timer(self, name: str) -> None:
+        """Sets a registered timer. It may fire at any later time."""
+        if name not in self._timer_handlers:
+            raise ValueError(f"unknown timer {name!r}")
+        self._timers.add(name)
+
+    def cancel_timer(self, name: str) -> None:
+        """Cancels a timer, if it is set."""
+        self._timers.discard(name)
+
+    def choose(self, count: int) -> int:
+        """Returns a number below `count`, which is at most 100. The checker tries each one."""
+        if not self._choices:
+            raise _ChoiceNeeded(count)
+        return self._choices.pop(0)
+
+    def run(self) -> None:
+        """Answers requests until standard input ends."""
+        for line in sys.stdin.buffer:
+            request = json.loads(line)
+            if request["protocol"] != 1:
+                sys.exit(f"unsupported protocol version {request['protocol']}")
+            self.node_ids = [f"n{index}" for index in range(request["nodes"])]
+            answer = self._check(request) if "invariant" in request else self._answer(request)
+            print(json.dumps(answer, allow_nan=False), file=self._output, flush=True)
+
+    def _check(self, request: Body) -> Body:
+        result = self._invariants[request["invariant"]](request["views"])
+        return {"holds": False, "why": result} if isinstance(result, str) else {"holds": result}
+
+    def _answer(self, request: Body) -> Body:
+        self.node_id = self.node_ids[request["node"]]
+        state, inputs = request["state"], request["inputs"]
+        if state is None and not (inputs and "durable" in inputs[0]):
+            first_start = {"type": "restart", "durable": {}, "choices": request.get("choices", [])}
+            inputs = [first_start, *inputs]
+        self._sends, self._replies = [], []
+        try:
+            self._restore(state)
+            for step in inputs:
+                self._apply(step)
+                # Restoring sorts the keys, so that their order never depends on the history.
+                state = self._snapshot()
+                self._restore(state)
+            observed = {field: _copy(function()) for field, function in self._observers.items()}
+        except _ChoiceNeeded as needed:
+            return {"choose": needed.args[0]}
+        except Exception as error:
+            return {"assertion" if isinstance(error, AssertionError) else "error": _describe(error)}
+        return {
+            **observed,
+            "state": state,
+            "durable": state["durable"],
+            "timers": state["timers"],
+            "sends": self._sends,
+            "replies": self._replies,
+            "invariants": sorted(self._invariants),
+        }
+
+    def _apply(self, step: Body) -> None:
+        self._sends, self._replies, self._choices = [], [], list(step.get("choices", []))
+        if step["type"] == "restart":
+            self.durable, self.volatile = step.get("durable", self.durable), {}
+            self._timers = set(self._periodic)
+            self._start()
+        elif step["type"] == "timer":
+            if step["name"] not in self._periodic:
+                self.cancel_timer(step["name"])
+            self._timer_handlers[step["name"]]()
+        else:
+            src = f"c{step['id']}" if step["type"] == "call" else f"n{step['from']}"
+            body = step["body"]
+            if not isinstance(body, dict) or body.get("type") not in self._handlers:
+                raise LookupError(f"no handler for {json.dumps(body)}")
+            self._handlers[body["type"]](Message(src, self.node_id, body))
+
+    def _snapshot(self) -> Any:
+        state = {"durable": self.durable, "volatile": self.volatile, "timers": sorted(self._timers)}
+        snapshot = _copy(state)
+        if snapshot != state:
+            raise TypeError("the state is not JSON data: use lists, and strings as keys")
+        return snapshot
+
+    def _restore(self, snapshot: Body | None) -> None:
+        if snapshot is not None:
+            state = _copy(snapshot)
+            self.durable, self.volatile = state["durable"], state["volatile"]
+            self._timers = set(state["timers"])
+
+
+def _synchronous(function: _Function) -> _Function:
+    if inspect.iscoroutinefunction(function):
+        raise TypeError("a handler cannot be async: continue in the handler of a reply or timer")
+    return function
+
+
+def _register(table: dict[str, _Function], name: str, function: _Function) -> _Function:
+    table[name] = _synchronous(function)
+    return function
+
+
+def _copy(value: Any) -> Any:
+    return json.loads(json.dumps(value, sort_keys=True, allow_nan=False))
+
+
+def _describe(error: Exception) -> str:
+    """Returns the error and the innermost frames of the node's own code."""
+    frames = [f for f in traceback.extract_tb(error.__traceback__) if f.filename != __file__]
+    lines = [f"  at {f.name} ({os.path.basename(f.filename)}:{f.lineno})" for f in frames[::-1][:5]]
+    return "\n".join([f"{type(error).__name__}: {error}", *lines])
