@@ -15,7 +15,7 @@ use crate::{
     simulate, validate,
 };
 
-const SYSTEMS: &[System] = &[System {
+pub(crate) const SYSTEMS: &[System] = &[System {
     name: "models",
     summary: "the models of this program",
     models: Vec::new,

@@ -117,11 +117,23 @@ impl Explore {
                     }
                 });
             }
-            explorer
-                .checked
-                .get_or_init(|| self.check(&registry.program, &selected, variant));
-        });
-        Ok(exit::HOLDS)
+            let mut checked = self.check(&registry.program, &selected, variant);
+            let limits = Limits {
+                timeout: Some(self.timeout),
+                ..Limits::default()
+            };
+            let audit = registry.audit(&limits);
+            if audit.is_err() {
+                (checked.page, checked.run) =
+                    ("There is no verdict: see the terminal.".into(), None);
+                (0..WORKERS).for_each(|_| server.unblock());
+            }
+            explorer.checked.get_or_init(|| checked);
+            audit?
+                .into_iter()
+                .for_each(|audit| console.note(audit.text));
+            Ok(exit::HOLDS)
+        })
     }
 
     /// Checks every variant, so that what is shown is what `concord check` finds.

@@ -1,10 +1,11 @@
 //! The models of a program, and their selection by name.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use anyhow::{Result, anyhow, bail, ensure};
 use concord_checker::check::Named;
-use concord_checker::checker::CORRECT;
+use concord_checker::checker::{CORRECT, Limits};
 use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, Target};
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
@@ -49,9 +50,48 @@ pub struct Registry {
     pub systems: &'static [System],
     /// The models passed to [`crate::command()`], which has a single system.
     pub(crate) named: Vec<Named>,
+    /// The flags that a hint must repeat to get these models, each after a space.
+    pub(crate) flags: String,
+    pub(crate) auditor: Option<Arc<Auditor>>,
+}
+
+type Auditor = dyn Fn(&Limits) -> Result<AuditReport> + Send + Sync;
+
+/// The coverage of an audit that passed.
+pub struct AuditReport {
+    /// One line.
+    pub text: String,
+    /// The value of the JSON field `audit`.
+    pub json: serde_json::Value,
 }
 
 impl Registry {
+    /// Returns a registry of other models. `auditor` runs before their verdicts are reported, and its error replaces them.
+    #[must_use]
+    pub fn with_models(
+        &self,
+        named: Vec<Named>,
+        flags: String,
+        auditor: impl Fn(&Limits) -> Result<AuditReport> + Send + Sync + 'static,
+    ) -> Self {
+        Registry {
+            program: self.program.clone(),
+            systems: crate::command::SYSTEMS,
+            named,
+            flags,
+            auditor: Some(Arc::new(auditor)),
+        }
+    }
+
+    pub(crate) fn audit(&self, limits: &Limits) -> Result<Option<AuditReport>> {
+        self.auditor.as_ref().map(|audit| audit(limits)).transpose()
+    }
+
+    /// Returns the command that replays a saved counterexample, without the file.
+    pub(crate) fn rerun_command(&self) -> String {
+        format!("{} rerun{}", self.program, self.flags)
+    }
+
     fn models(&self) -> impl Fn(&System) -> Vec<Box<dyn Subject>> {
         |system| {
             let named = self.named.iter().map(|model| Box::new(model.clone()) as _);
@@ -101,11 +141,15 @@ impl Registry {
         Ok(selected)
     }
 
-    /// The one model and variant that `name` stands for; of a model's name, the correct model.
+    /// The one model and variant that `name` stands for; of a model's name, the correct model. The empty
+    /// name stands for the first of the program's own models.
     pub(crate) fn select_one(
         &self,
         name: &str,
     ) -> Result<(Box<dyn Subject>, Option<&'static str>)> {
+        if let ("", [first, ..]) = (name, &self.named[..]) {
+            return Ok((Box::new(first.clone()), None));
+        }
         let mut targets = self.targets(name)?;
         if targets.len() > 1 {
             let models: Vec<_> = targets.iter().map(|target| target.subject.name()).collect();
@@ -154,7 +198,11 @@ impl Registry {
     }
 
     fn list_hint(&self) -> String {
-        format!("`{} list` shows every name", self.program)
+        if self.flags.is_empty() {
+            return format!("`{} list` shows every name", self.program);
+        }
+        let names = Vec::from_iter(self.named.iter().map(Subject::name));
+        format!("the node's models are: {}", names.join(", "))
     }
 }
 

@@ -85,6 +85,7 @@ impl Rerun {
                     _ => {}
                 }
             }
+            registry.audit(&Limits::default())?;
             match self.format {
                 Format::Json => {
                     console.print_line(&reproduction.document(&file))?;
@@ -215,7 +216,11 @@ impl Loaded {
     fn reproduce(&self) -> Reproduction {
         let recorded = &self.saved.counterexample;
         let Some(subject) = &self.subject else {
-            return Reproduction::unusable(format!("there is no model `{}`", recorded.model));
+            let hint = match &*recorded.system {
+                "node" => "; pass the --node and --scenario that it was found with",
+                _ => "",
+            };
+            return Reproduction::unusable(format!("there is no model `{}`{hint}", recorded.model));
         };
         // The name of a model begins with that of its system; a program's own model is one by itself.
         if subject.name().split('/').next() != Some(&*recorded.system) {

@@ -113,6 +113,7 @@ impl RandomWalks {
                 notice => console.note(notice),
             }
         }
+        let audit = registry.audit(&limits)?;
         let Simulated {
             mut outcome,
             coverage,
@@ -129,6 +130,9 @@ impl RandomWalks {
                 let mut document = serde_json::to_value(&report)?;
                 document["simulation"] = serde_json::to_value(coverage)?;
                 document["simulation"]["seed"] = self.seed.into();
+                if let Some(audit) = audit {
+                    document["audit"] = audit.json;
+                }
                 console.print_document(&document)?;
             }
             Format::Human => {
@@ -136,7 +140,7 @@ impl RandomWalks {
                 for found in &outcome.counterexamples {
                     let explanation = explanations.get(&found.property);
                     let output = violation(
-                        &registry.program,
+                        &registry.rerun_command(),
                         found,
                         explanation,
                         self.states,
@@ -145,7 +149,8 @@ impl RandomWalks {
                     );
                     console.print(format_args!("\n{output}"))?;
                 }
-                console.print(format_args!("\n{}", summary::text(&report, 1)))?;
+                let audit = summary::audit(audit.as_ref());
+                console.print(format_args!("\n{audit}{}", summary::text(&report, 1)))?;
             }
         }
         Ok(match outcome.stop {

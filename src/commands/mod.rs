@@ -1,6 +1,8 @@
 //! The full `concord` command: the subcommands of `concord-cli`, and those of the built-in systems.
 
 mod completions;
+mod foreign;
+mod init;
 #[cfg(feature = "nodes")]
 mod nodes;
 mod plot;
@@ -12,13 +14,14 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use anyhow::Result;
-use clap::{CommandFactory as _, Parser};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches, Parser};
 use concord_cli::Console;
 use concord_cli::internal::{
     Check, Inspect, List, Registry, Resume, execute, renamed, with_process_console,
 };
 
 use crate::models::registry::System;
+use foreign::NodeArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -42,6 +45,7 @@ Names:
 #[command(name = "concord", version, after_long_help = EXIT_CODES)]
 enum Command {
     List(List),
+    Init(init::Init),
     Check(Check),
     Resume(Resume),
     Simulate(simulate::Simulate),
@@ -54,6 +58,27 @@ enum Command {
     Nodes(nodes::Command),
     Completions(completions::Completions),
     Man(completions::Man),
+}
+
+/// A subcommand, and the node that replaces the built-in models.
+struct Invocation(Command, Option<NodeArgs>);
+
+impl FromArgMatches for Invocation {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Invocation(
+            Command::from_arg_matches(matches)?,
+            NodeArgs::of(matches)?,
+        ))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+fn parser() -> clap::Command {
+    NodeArgs::add_to(Command::command())
 }
 
 /// Runs the command on the streams of this process.
@@ -72,13 +97,24 @@ pub fn run(
 
 // Not generic, so that callers do not compile the command again.
 fn run_collected(systems: &'static [System], args: Vec<OsString>, console: &mut Console<'_>) -> u8 {
-    execute(Command::command(), systems, vec![], args, console, dispatch)
+    execute(parser(), systems, vec![], args, console, invoke)
+}
+
+fn invoke(invocation: Invocation, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
+    let Invocation(command, Some(node)) = invocation else {
+        return dispatch(invocation.0, registry, console);
+    };
+    let is_rerun = matches!(command, Command::Inspect(Inspect::Rerun(_)));
+    node.run(is_rerun, registry, console, |registry, console| {
+        dispatch(command, registry, console)
+    })
 }
 
 fn dispatch(command: Command, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
-    let parser = || renamed(Command::command(), &registry.program).display_name(&registry.program);
+    let parser = || renamed(parser(), &registry.program).display_name(&registry.program);
     match command {
         Command::List(list) => list.run(registry, console),
+        Command::Init(init) => init.run(&registry.program, console),
         Command::Check(check) => check.run(registry, console),
         Command::Resume(resume) => resume.check()?.run(registry, console),
         Command::Simulate(simulate) => simulate.run(registry, console),

@@ -9,6 +9,7 @@ mod distributed;
 mod explore;
 mod files;
 mod following;
+mod foreign;
 mod graph;
 mod history;
 mod logs;

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::support::{Ran, concord, toys};
 
 /// The schema of a document, by the name that it has itself.
-fn schema(name: &str) -> Validator {
+pub(crate) fn schema(name: &str) -> Validator {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/schemas");
     let file = folder.join(format!("{}.json", name.replace('/', "-")));
     let schema: Value = serde_json::from_slice(&fs::read(file).unwrap()).unwrap();

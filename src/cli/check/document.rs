@@ -2,6 +2,7 @@
 
 use concord_checker::checker::{Assurance, Judgement, Report, Run};
 use serde::Serialize;
+use serde_json::Value;
 
 use super::Finished;
 
@@ -13,6 +14,8 @@ pub(super) struct Document<'a> {
     runs: Vec<AssuredRun<'a>>,
     /// The warnings that concern no single run.
     warnings: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    audit: Option<&'a Value>,
 }
 
 #[derive(Serialize)]
@@ -27,6 +30,7 @@ pub(super) fn of<'a>(
     report: &'a Report,
     done: &'a [Finished],
     warning: Option<&'a str>,
+    audit: Option<&'a Value>,
 ) -> Document<'a> {
     let runs = done.iter().map(|done| AssuredRun {
         run: &done.outcome.run,
@@ -38,5 +42,6 @@ pub(super) fn of<'a>(
         seconds: report.seconds,
         runs: runs.collect(),
         warnings: Vec::from_iter(warning),
+        audit,
     }
 }

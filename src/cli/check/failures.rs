@@ -112,7 +112,7 @@ impl Renderer<'_> {
         let explanation = done.explanations.get(&found.property);
         let saved = self.check.out.as_deref();
         out.write_str(&violation(
-            &self.check.program,
+            &format!("{} rerun{}", self.check.program, self.check.flags),
             found,
             explanation,
             self.check.states,
@@ -150,7 +150,7 @@ impl Renderer<'_> {
 
 /// What is violated and how, and the command that executes it if it was saved in a directory.
 pub(crate) fn violation(
-    program: &str,
+    rerun: &str,
     found: &Counterexample,
     explanation: Option<&Explanation>,
     states: StatesShown,
@@ -166,7 +166,7 @@ pub(crate) fn violation(
     text += &explained(found, explanation, states.states(), terminal, violates);
     if let Some(directory) = saved {
         let file = directory.join(found.file_name());
-        writeln!(text, "  execute:    {program} rerun {}", file.display()).expect(WRITABLE);
+        writeln!(text, "  execute:    {rerun} {}", file.display()).expect(WRITABLE);
     }
     text
 }

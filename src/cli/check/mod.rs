@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use crate::options::{
     BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
 };
-use crate::registry::{Registry, Selected, Which, set_options};
+use crate::registry::{AuditReport, Registry, Selected, Which, set_options};
 use crate::text::counted;
 use crate::{Console, exit};
 
@@ -215,6 +215,11 @@ pub struct Check {
     #[arg(skip)]
     #[serde(skip)]
     program: String,
+
+    /// The flags that select the models, for hints.
+    #[arg(skip)]
+    #[serde(skip)]
+    flags: String,
 }
 
 /// The level of detail of human output.
@@ -246,6 +251,7 @@ impl Check {
             "--hosts and --workers need the Cargo feature `distributed`, which this build lacks"
         );
         self.program.clone_from(&registry.program);
+        self.flags.clone_from(&registry.flags);
         let mut registry = registry.clone();
         if self.may_stop {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();
@@ -279,7 +285,7 @@ impl Check {
             backend => backend?,
         };
         let started = Instant::now();
-        let done = match self.run_all(&selected, backend, console) {
+        let (done, audit) = match self.run_all(&registry, &selected, backend, console) {
             Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
                 console.error(error);
                 console.note(match self.resume_hint() {
@@ -304,12 +310,16 @@ impl Check {
             junit::write(file, &self, &done, seconds)?;
         }
         match self.format {
-            Format::Json => console.print_document(&document::of(&report, &done, warning))?,
+            Format::Json => {
+                let audit = audit.as_ref().map(|audit| &audit.json);
+                console.print_document(&document::of(&report, &done, warning, audit))?
+            }
             Format::Human => {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
                     console.print(failures::text(&self, verbosity, &done, console.width))?;
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
+                    console.print(summary::audit(audit.as_ref()))?;
                 }
                 let all = selected.iter().map(|selected| selected.variants.len());
                 console.print(summary::text(&report, all.sum()))?;
@@ -335,10 +345,11 @@ impl Check {
 
     fn run_all(
         &self,
+        registry: &Registry,
         selected: &[Selected],
         backend: Backend,
         console: &mut Console<'_>,
-    ) -> Result<Vec<Finished>> {
+    ) -> Result<(Vec<Finished>, Option<AuditReport>)> {
         let runner = Runner::new(
             self.budget.budget(),
             self.limits(console),
@@ -352,7 +363,8 @@ impl Check {
         let mut table = table::Table::of(selected, console.width, verbosity == Verbosity::All);
         let mut lines = summary::Lines::of(selected);
         let is_alone = runner.is_alone();
-        let mut all = Vec::new();
+        let runs: usize = selected.iter().map(|it| it.variants.len()).sum();
+        let (mut all, mut audit) = (Vec::new(), None);
         runner.run(
             console,
             &mut |console, selected, _, (mut outcome, assurance)| {
@@ -370,6 +382,9 @@ impl Check {
                     }
                 }
                 let has_failed = outcome.run.judgement() == Judgement::Fail;
+                if all.len() + 1 == runs || has_failed && self.fail_fast {
+                    audit = registry.audit(&self.limits(console))?;
+                }
                 let is_shown = has_failed || is_alone || self.out.is_some();
                 let explanations = match is_shown {
                     true => saved::explain(&*selected.subject, &outcome),
@@ -397,7 +412,7 @@ impl Check {
         if verbosity == Verbosity::Systems {
             console.print(lines.end())?;
         }
-        Ok(all)
+        Ok((all, audit))
     }
 
     /// A bound that no selected model has is a mistake.
@@ -519,8 +534,9 @@ impl Check {
     fn resume_hint(&self) -> Option<String> {
         let process = self.process.map(|index| format!(" --process {index}"));
         Some(format!(
-            "{} resume {}{}",
+            "{} resume{} {}{}",
             self.program,
+            self.flags,
             self.checkpoint.as_ref()?.display(),
             process.unwrap_or_default()
         ))
@@ -529,8 +545,8 @@ impl Check {
     /// The command that gives one run again, alone.
     fn command(&self, run: &Run) -> String {
         let mut words = vec![format!(
-            "{} check {}@{}",
-            self.program, run.model, run.variant
+            "{} check{} {}@{}",
+            self.program, self.flags, run.model, run.variant
         )];
         words.extend((self.budget == BudgetName::Full).then(|| "--budget full".to_owned()));
         for BoundChange { name, to } in &self.bound {

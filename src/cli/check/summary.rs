@@ -6,7 +6,7 @@ use concord_checker::checker::{Assurance, Comparison, Judgement, Report, Run};
 
 use super::Finished;
 use super::table::verdict;
-use crate::registry::Selected;
+use crate::registry::{AuditReport, Selected};
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
 /// Words for what came of runs, in the order in which they are told.
@@ -137,6 +137,11 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         text += &format!("{DIM}odds that a collision of fingerprints hid a state: {odds}{DIM:#}\n");
     }
     text
+}
+
+/// Returns the line about the audit, if there was one.
+pub(crate) fn audit(audit: Option<&AuditReport>) -> String {
+    audit.map_or_else(String::new, |audit| format!("{DIM}{}{DIM:#}\n", audit.text))
 }
 
 /// Among n states with fingerprints of b bits, about n²/2ᵇ⁺¹ pairs collide.

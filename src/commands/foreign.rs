@@ -1,0 +1,145 @@
+//! `--node` and `--scenario`: runs a subcommand on the models of a child process instead of the built-in ones.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use clap::builder::ArgPredicate;
+use clap::{ArgMatches, Args, Command, FromArgMatches as _};
+use concord_cli::internal::{AuditReport, Registry, parse_seconds};
+use concord_cli::{Console, exit};
+use concord_foreign::{Error, ForeignNode, Scenario};
+
+use crate::models::readable::visible_lines;
+
+const SUBCOMMANDS: [&str; 6] = ["check", "resume", "simulate", "explore", "rerun", "graph"];
+
+#[derive(Args)]
+#[command(next_help_heading = "A node in any language", about = None, long_about = None)]
+pub(super) struct NodeArgs {
+    /// Check this program instead of the built-in models. It speaks the node protocol; `init` writes an example.
+    #[arg(long, value_name = "COMMAND")]
+    node: Option<String>,
+
+    /// A TOML or JSON file with the node's workload, faults and properties.
+    #[arg(long, value_name = "FILE", requires = "node")]
+    scenario: Option<PathBuf>,
+
+    /// Maximum time for one answer of the node, in seconds (by default 10).
+    #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, requires = "node")]
+    node_timeout: Option<Duration>,
+}
+
+impl NodeArgs {
+    /// Adds the flags to the subcommands that take them. With `--node`, the name of the model becomes optional.
+    pub(super) fn add_to(command: Command) -> Command {
+        command.mut_subcommands(|subcommand| {
+            if !SUBCOMMANDS.contains(&subcommand.get_name()) {
+                return subcommand;
+            }
+            let flags = Self::augment_args(Command::new(""));
+            let subcommand = subcommand.args(flags.get_arguments().cloned());
+            subcommand.mut_args(|arg| match arg.get_id().as_str() {
+                "name" => (arg.required(false).required_unless_present("node")).default_value_if(
+                    "node",
+                    ArgPredicate::IsPresent,
+                    "",
+                ),
+                "replicas" => arg.conflicts_with("node"),
+                _ => arg,
+            })
+        })
+    }
+
+    /// Returns the flags if `--node` is given.
+    pub(super) fn of(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
+        match matches.subcommand() {
+            Some((name, matches)) if SUBCOMMANDS.contains(&name) && matches.contains_id("node") => {
+                Self::from_arg_matches(matches).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Starts the node, runs a subcommand on its models, and ends it.
+    pub(super) fn run(
+        &self,
+        shows_stderr: bool,
+        registry: &Registry,
+        console: &mut Console<'_>,
+        subcommand: impl FnOnce(&Registry, &mut Console<'_>) -> Result<u8>,
+    ) -> Result<u8> {
+        let command = shlex::split(self.node.as_deref().unwrap_or_default());
+        let command = command.context("--node has an unclosed quote")?;
+        let (scenario, interrupt) = (self.scenario()?, console.interrupt.clone());
+        let node = Arc::new(ForeignNode::start(
+            command,
+            scenario,
+            self.node_timeout,
+            interrupt,
+        )?);
+        let (models, note) = node.models()?;
+        note.into_iter().for_each(|note| console.note(note));
+        let audited = Arc::clone(&node);
+        let registry = registry.with_models(models, self.flags(), move |limits| {
+            let audit = audited.audit(limits)?;
+            Ok(AuditReport {
+                text: audit.to_string(),
+                json: serde_json::to_value(audit)?,
+            })
+        });
+        let result = subcommand(&registry, console);
+        let stderr = node.stop();
+        let result = match (node.error(), result) {
+            (Some(error @ Error::Invalid(_)), _) | (Some(error), Err(_)) => Err(error.into()),
+            (_, result) => result,
+        };
+        match result {
+            Err(error) if matches!(error.downcast_ref(), Some(Error::Interrupted)) => {
+                Ok(exit::INTERRUPTED)
+            }
+            Ok(code) if shows_stderr && !stderr.trim().is_empty() => {
+                let stderr = visible_lines(stderr.trim_end());
+                console.note(format_args!(
+                    "the node's standard error ends with:\n{stderr}"
+                ));
+                Ok(code)
+            }
+            result => result,
+        }
+    }
+
+    fn scenario(&self) -> Result<Scenario> {
+        let Some(path) = &self.scenario else {
+            return Ok(Scenario::standard());
+        };
+        let context = || format!("cannot use the scenario {}", path.display());
+        Scenario::read(BufReader::new(File::open(path).with_context(context)?))
+            .with_context(context)
+    }
+
+    /// Returns the flags as a shell reads them, for hints.
+    fn flags(&self) -> String {
+        let flags = [
+            ("--node", self.node.clone()),
+            (
+                "--scenario",
+                self.scenario
+                    .as_ref()
+                    .map(|path| path.display().to_string()),
+            ),
+            (
+                "--node-timeout",
+                self.node_timeout
+                    .map(|timeout| timeout.as_secs_f64().to_string()),
+            ),
+        ];
+        let flag = |(name, value): (_, Option<String>)| {
+            Some(format!(" {name} {}", shlex::try_quote(&value?).ok()?))
+        };
+        flags.into_iter().filter_map(flag).collect()
+    }
+}

@@ -1,0 +1,400 @@
+//! Adapts the node to the cluster model.
+//!
+//! A step of the model is deterministic. So a node that needs a random choice, or an operation to be picked, waits in a
+//! [`Phase`] of its own, and each option is a tick.
+
+use std::fmt::{self, Debug};
+
+use concord_checker::cluster::{self, Cause, Effect, Protocol, Seen, call_of};
+use concord_checker::readable;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::json::Json;
+use crate::linearizability::Operations;
+use crate::protocol::{Event, Failure, Input};
+use crate::table::{NodeState, Step, Table, inputs};
+
+/// The number of times in a row that a timer may fire at a node without `state` and `key`.
+const MAX_FIRINGS: usize = 50;
+/// The only point at which a step can crash: its state is saved, and nothing is sent yet.
+const CRASH_POINT: &str = "crash_write";
+
+pub(crate) struct Nodes {
+    pub(crate) table: &'static Table,
+    pub(crate) count: u8,
+    /// Whether a property reads [`Ghost::operations`]. Recording them enlarges the state space.
+    pub(crate) records_operations: bool,
+    /// Whether a property reads [`Ghost::has_unknown_outcome`].
+    pub(crate) records_unknown_outcomes: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+pub(crate) struct Machine {
+    node: u8,
+    /// `None` until the start has finished.
+    pub(crate) state: Option<NodeState>,
+    disk: Disk,
+    pub(crate) phase: Phase,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+pub(crate) enum Disk {
+    Blank,
+    Durable(Json),
+    /// The node has no `durable`, and forgets its volatile state itself at a restart.
+    Whole(NodeState),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
+pub(crate) enum Phase {
+    Idle,
+    /// The call with this id will be one of the node's `ops`.
+    Offering(u32),
+    /// The handler of this input needs one of this many options.
+    Choosing(Input, u8),
+    Failed(Failure),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Call {
+    Body(Json),
+    /// Any of the node's `ops`.
+    Offered,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Tick {
+    Timer(Option<String>),
+    Operation {
+        id: u32,
+        body: Json,
+    },
+    /// The input with one more choice. Fairness is per input, so one choice cannot stand in for another handler's.
+    Choice(Input),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+pub(crate) struct Ghost {
+    pub(crate) operations: Operations,
+    /// Whether a crash has abandoned a call that may or may not take effect.
+    pub(crate) has_unknown_outcome: bool,
+}
+
+type Effects = Vec<Effect<Nodes>>;
+
+impl Nodes {
+    /// Gives an input to a machine. Its state is saved before anything is sent.
+    fn handle(&self, machine: &mut Machine, input: Input, effects: &mut Effects) {
+        let before = match (&input.event, &machine.disk) {
+            (Event::Restart { .. }, Disk::Whole(state)) => Some(*state),
+            _ => machine.state,
+        };
+        let step = Step {
+            node: machine.node,
+            nodes: self.count,
+            before,
+            input,
+        };
+        let reaction = self.table.react(&step);
+        let answer = &reaction.answer;
+        let Some(state) = reaction.after else {
+            machine.phase = match &answer.failure {
+                Some(failure) => Phase::Failed(failure.clone()),
+                None => Phase::Choosing(step.input, answer.choose.unwrap_or_default()),
+            };
+            return;
+        };
+        if !state.is_identified() && matches!(step.input.event, Event::Timer { .. }) {
+            self.check_timer_ends(state, &step.input.event);
+        }
+        (machine.state, machine.phase) = (Some(state), Phase::Idle);
+        let disk = (state.durable.clone()).map_or(Disk::Whole(state), Disk::Durable);
+        if disk != machine.disk {
+            machine.disk = disk.clone();
+            effects.extend([Effect::Write(disk), Effect::Sync]);
+        }
+        effects.extend(answer.sends.iter().map(|(to, body)| Effect::Send {
+            to: usize::from(*to),
+            message: body.clone(),
+        }));
+        let replies = match (&answer.replies, &step.input.event) {
+            (None, Event::Call { id, .. }) => vec![(*id, Json::new(()))],
+            (replies, _) => replies.clone().unwrap_or_default(),
+        };
+        effects.extend(
+            replies
+                .into_iter()
+                .map(|(token, reply)| Effect::Reply { token, reply }),
+        );
+    }
+
+    /// Aborts if a timer stays set at a node whose states are its histories, because each firing is then a new state.
+    fn check_timer_ends(&self, mut state: NodeState, timer: &Event) {
+        let first = state.origin();
+        for _ in 0..MAX_FIRINGS {
+            let is_set = matches!(timer, Event::Timer { name } if state.timers.contains(name));
+            match is_set.then(|| self.table.react(&state.step(timer.clone())).after) {
+                Some(Some(next)) if !next.is_identified() => state = next,
+                _ => return,
+            }
+        }
+        self.table.abort(format_args!(
+            "the search would be endless: a timer stays set, and the node answers neither `state` nor `key`\n{}",
+            inputs(&first.history())
+        ))
+    }
+
+    /// Returns whether a step would have answered a call, had a crash not cut it short after its write.
+    fn would_reply(&self, seen: &Seen<'_, Self>, id: u32) -> bool {
+        let mut effects = Vec::new();
+        if let (Cause::Event(event), Some(before)) = (seen.cause, seen.before) {
+            self.step(&mut before.clone(), event.clone(), &mut effects);
+        }
+        (effects.iter()).any(|it| matches!(it, Effect::Reply { token, .. } if *token == id))
+    }
+}
+
+/// Returns a body in which `"$fresh"` is a letter that only the call with this id has.
+fn with_fresh(body: &Json, id: u32) -> Json {
+    let (client, index) = call_of(id);
+    let mut letters = ('a'..='z').chain('A'..='Z').chain('\u{100}'..);
+    body.with_fresh(letters.nth(8 * index + client).expect("ids have 16 bits"))
+}
+
+impl Protocol for Nodes {
+    type Machine = Machine;
+    type Disk = Disk;
+    type Write = Disk;
+    type Message = Json;
+    type Call = Call;
+    type Reply = Json;
+    type Query = ();
+    type Answer = ();
+    type Tick = Tick;
+    type Ghost = Ghost;
+
+    fn blank(&self, _: usize) -> Disk {
+        Disk::Blank
+    }
+
+    fn start(&self, node: usize, _: u8, disk: &Disk, effects: &mut Effects) -> Machine {
+        let event = match disk {
+            Disk::Blank => Event::Start,
+            Disk::Durable(durable) => Event::Restart {
+                durable: Some(durable.clone()),
+            },
+            Disk::Whole(_) => Event::Restart { durable: None },
+        };
+        let mut machine = Machine {
+            node: node as u8,
+            state: None,
+            disk: disk.clone(),
+            phase: Phase::Idle,
+        };
+        self.handle(&mut machine, event.into(), effects);
+        machine
+    }
+
+    fn disk<'a>(&self, machine: &'a Machine) -> &'a Disk {
+        &machine.disk
+    }
+
+    fn apply(&self, disk: &mut Disk, write: &Disk) {
+        disk.clone_from(write);
+    }
+
+    fn step(&self, machine: &mut Machine, event: cluster::Event<Self>, effects: &mut Effects) {
+        let input = match event {
+            cluster::Event::Call {
+                token,
+                call: Call::Body(body),
+            } => Event::Call {
+                id: token,
+                body: with_fresh(&body, token),
+            }
+            .into(),
+            cluster::Event::Call {
+                token,
+                call: Call::Offered,
+            } => {
+                match machine.state.is_some_and(|state| !state.ops.is_empty()) {
+                    true => machine.phase = Phase::Offering(token),
+                    false => effects.push(Effect::Reply {
+                        token,
+                        reply: Json::new(()),
+                    }),
+                }
+                return;
+            }
+            cluster::Event::Deliver { from, message } => Event::Receive {
+                from: from as u8,
+                body: message,
+            }
+            .into(),
+            cluster::Event::Tick(Tick::Timer(name)) => Event::Timer { name }.into(),
+            cluster::Event::Tick(Tick::Operation { id, body }) => Event::Call { id, body }.into(),
+            cluster::Event::Tick(Tick::Choice(input)) => input,
+            _ => return,
+        };
+        self.handle(machine, input, effects);
+    }
+
+    fn ready(&self, machine: &Machine, _: &Json) -> bool {
+        machine.phase == Phase::Idle
+    }
+
+    fn may_call(&self, machine: &Machine, _: &Call) -> bool {
+        machine.phase == Phase::Idle
+    }
+
+    fn ticks(&self, machine: &Machine) -> Vec<Tick> {
+        match (&machine.phase, &machine.state) {
+            (Phase::Idle, Some(state)) => state.timers.iter().cloned().map(Tick::Timer).collect(),
+            (&Phase::Offering(id), Some(state)) => {
+                let bodies = state.ops.iter().map(|body| with_fresh(body, id));
+                bodies.map(|body| Tick::Operation { id, body }).collect()
+            }
+            (Phase::Choosing(input, options), _) => {
+                let extended = |choice| {
+                    let mut input = input.clone();
+                    input.choices.push(choice);
+                    Tick::Choice(input)
+                };
+                (0..*options).map(extended).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn is_timer(&self, tick: &Tick) -> bool {
+        matches!(tick, Tick::Timer(_))
+    }
+
+    fn claims_note_reads(&self) -> bool {
+        true
+    }
+
+    fn observe(&self, ghost: &mut Ghost, seen: &Seen<'_, Self>) {
+        if self.records_unknown_outcomes {
+            ghost.has_unknown_outcome |=
+                seen.abandoned.iter().any(|id| !self.would_reply(seen, *id));
+        }
+        if !self.records_operations {
+            return;
+        }
+        match seen.cause {
+            Cause::Event(cluster::Event::Call {
+                token,
+                call: Call::Body(body),
+            }) => {
+                ghost.operations.invoke(*token, with_fresh(body, *token));
+            }
+            Cause::Event(cluster::Event::Tick(Tick::Operation { id, body })) => {
+                ghost.operations.invoke(*id, body.clone());
+            }
+            _ => {}
+        }
+        for effect in seen.effects {
+            if let Effect::Reply { token, reply } = effect {
+                ghost.operations.complete(*token, reply);
+            }
+        }
+    }
+
+    fn write_name(&self, _: &Disk) -> &'static str {
+        CRASH_POINT
+    }
+
+    fn call_name(&self, _: &Call) -> &'static str {
+        "call"
+    }
+
+    fn tick_name(&self, tick: &Tick) -> &'static str {
+        match tick {
+            Tick::Timer(_) => "timer",
+            Tick::Operation { .. } => "operation",
+            Tick::Choice(_) => "choose",
+        }
+    }
+
+    fn crash_points(&self) -> Vec<&'static str> {
+        vec![CRASH_POINT]
+    }
+
+    fn tick_names(&self) -> Vec<&'static str> {
+        vec!["timer", "operation", "choose"]
+    }
+
+    fn is_optional(&self, kind: &str) -> bool {
+        kind == CRASH_POINT || self.tick_names().contains(&kind)
+    }
+
+    fn has_queries(&self) -> bool {
+        false
+    }
+
+    fn has_publications(&self) -> bool {
+        false
+    }
+
+    fn readable_disk(&self, disk: &Disk) -> Value {
+        match disk {
+            Disk::Durable(durable) => Value::clone(durable),
+            Disk::Blank | Disk::Whole(_) => Value::Null,
+        }
+    }
+
+    fn readable_memory(&self, machine: &Machine) -> Value {
+        let Some(state) = &machine.state else {
+            return Value::Null;
+        };
+        let mut snapshot = state.state.as_deref().cloned().unwrap_or_default();
+        // A snapshot usually repeats the durable state and the timers, which are shown apart.
+        if let Some(fields) = snapshot.as_object_mut() {
+            fields.retain(|name, value| {
+                name != "timers" && (name != "durable" || state.durable.as_deref() != Some(value))
+            });
+        }
+        let timers = state
+            .timers
+            .iter()
+            .map(|name| name.as_deref().unwrap_or("timer"));
+        readable::parts([
+            ("view", state.view.as_ref().map(Json::text).into()),
+            ("state", snapshot),
+            ("timers", timers.collect()),
+        ])
+    }
+
+    fn readable_history(&self, ghost: &Ghost) -> Value {
+        readable::parts([("replies", ghost.operations.replies().collect())])
+    }
+
+    fn message_text(&self, message: &Json) -> String {
+        message.to_string()
+    }
+
+    fn call_text(&self, call: &Call) -> String {
+        match call {
+            Call::Body(body) => format!("call {body}"),
+            Call::Offered => "begin a call".to_owned(),
+        }
+    }
+
+    fn tick_text(&self, tick: &Tick) -> String {
+        match tick {
+            Tick::Timer(name) => Input::from(Event::Timer { name: name.clone() }).to_string(),
+            Tick::Operation { body, .. } => format!("call {body}"),
+            Tick::Choice(input) => format!("choose {}", input.choices.last().unwrap_or(&0)),
+        }
+    }
+}
+
+impl Debug for Nodes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Nodes").field(&self.count).finish()
+    }
+}

@@ -1,0 +1,139 @@
+//! JSON values that are cheap to copy, compare and hash.
+
+use std::cmp::Ordering;
+use std::fmt::{self, Debug, Display};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Deref;
+use std::sync::Arc;
+
+use concord_checker::readable::{cut, visible};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+
+/// The maximum number of characters of a value in a message or a step's text.
+const MAX_SHOWN: usize = 200;
+
+/// The placeholder in a call that the checker replaces with a unique letter.
+const FRESH: &str = "$fresh";
+
+/// A value that is identified by its compact text, in which keys are sorted.
+#[derive(Clone)]
+pub(crate) struct Json(Arc<(u64, String, Value)>);
+
+impl Json {
+    pub(crate) fn new(value: impl Into<Value>) -> Self {
+        let mut value = value.into();
+        value.sort_all_objects();
+        let text = value.to_string();
+        Json(Arc::new((stable_hash(&text), text, value)))
+    }
+
+    /// Returns a view, in which `1.0` equals `1` because languages print whole numbers differently.
+    pub(crate) fn view(value: &Value) -> Self {
+        Json::new(map_scalars(value, &|scalar| {
+            let number = scalar.as_f64().filter(|_| scalar.is_f64())?;
+            (number.fract() == 0.0 && number.abs() < 2_f64.powi(53)).then(|| (number as i64).into())
+        }))
+    }
+
+    /// Returns the value with each `"$fresh"` replaced.
+    pub(crate) fn with_fresh(&self, fresh: char) -> Self {
+        if !self.text().contains(FRESH) {
+            return self.clone();
+        }
+        let replace = |scalar: &Value| (scalar == FRESH).then(|| fresh.to_string().into());
+        Json::new(map_scalars(self, &replace))
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.0.1
+    }
+}
+
+/// Returns a hash that is equal in all processes of one build, as checkpoints require.
+pub(crate) fn stable_hash(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Returns the start of a text, without control characters.
+pub(crate) fn excerpt(text: &str) -> String {
+    visible(&cut(text.chars().take(MAX_SHOWN + 1).collect(), MAX_SHOWN))
+}
+
+/// Deserializes a field whose null differs from its absence.
+pub(crate) fn present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(field).map(Some)
+}
+
+fn map_scalars(value: &Value, replace: &dyn Fn(&Value) -> Option<Value>) -> Value {
+    match value {
+        Value::Array(elements) => elements.iter().map(|it| map_scalars(it, replace)).collect(),
+        Value::Object(fields) => {
+            let fields = fields.iter();
+            (fields.map(|(name, it)| (name.clone(), map_scalars(it, replace)))).collect()
+        }
+        scalar => replace(scalar).unwrap_or_else(|| scalar.clone()),
+    }
+}
+
+impl Deref for Json {
+    type Target = Value;
+
+    fn deref(&self) -> &Value {
+        &self.0.2
+    }
+}
+
+impl PartialEq for Json {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.0.0 == other.0.0 && self.text() == other.text()
+    }
+}
+
+impl Eq for Json {}
+
+impl Ord for Json {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.text().cmp(other.text())
+    }
+}
+
+impl PartialOrd for Json {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for Json {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.0.0);
+    }
+}
+
+/// Writes the whole text, because the checker tells fair actions apart by `Debug`.
+impl Debug for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.text())
+    }
+}
+
+/// Writes the start of the text.
+impl Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&excerpt(self.text()))
+    }
+}
+
+impl Serialize for Json {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Value::serialize(self, serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Json {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Value::deserialize(deserializer).map(Json::new)
+    }
+}

@@ -1,0 +1,126 @@
+//! Model-checks a node that runs as a child process, for `concord check --node`.
+//!
+//! The node's answers are memoized, and adapted to the public cluster and CRDT APIs of `concord-checker`. This crate
+//! serves the `concord` command and has no stable API.
+
+mod audit;
+mod cluster;
+mod crdt;
+mod json;
+mod linearizability;
+mod process;
+mod properties;
+mod protocol;
+mod scenario;
+mod specifications;
+mod table;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use concord_checker::check::Named;
+use concord_checker::checker::Limits;
+use concord_checker::model;
+
+pub use audit::Audit;
+pub use scenario::Scenario;
+
+use process::Program;
+use table::{Step, Table};
+
+/// The reason why a node cannot be checked.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Error {
+    /// The program or the scenario is at fault.
+    #[error("{0}")]
+    Invalid(String),
+    /// The user interrupted the wait for an answer.
+    #[error("interrupted")]
+    Interrupted,
+}
+
+/// A running program with its scenario. Dropping it ends the program, but memoized answers are never freed.
+pub struct ForeignNode {
+    table: &'static Table,
+    scenario: Scenario,
+}
+
+impl ForeignNode {
+    /// Starts a program with arguments. `timeout` replaces that of the scenario.
+    ///
+    /// # Errors
+    ///
+    /// If the program cannot be started.
+    pub fn start(
+        command: Vec<String>,
+        scenario: Scenario,
+        timeout: Option<Duration>,
+        interrupt: Arc<AtomicBool>,
+    ) -> Result<Self, Error> {
+        let program = Program {
+            command,
+            timeout: timeout.unwrap_or(scenario.timeout()),
+            interrupt,
+        };
+        let table = Box::leak(Box::new(Table::new(program)?));
+        Ok(ForeignNode { table, scenario })
+    }
+
+    /// Returns the models of the scenario, and a note if the workload had to be guessed.
+    ///
+    /// # Errors
+    ///
+    /// If the program does not answer its start.
+    pub fn models(&self) -> Result<(Vec<Named>, Option<&'static str>), Error> {
+        let (table, scenario) = (self.table, &self.scenario);
+        let mut features = properties::Features::default();
+        for node in 0..scenario.nodes() {
+            let mut start = Step::start(node, scenario.nodes());
+            while table.try_react(&start)?.answer.choose.is_some() {
+                start.input.choices.push(0);
+            }
+            features.add(&table.try_react(&start)?.answer);
+        }
+        let mut models = Vec::new();
+        if scenario.has_cluster() {
+            let check = properties::check(table, scenario, &features);
+            models.push(model("node/cluster", check));
+        }
+        if let Some(options) = &scenario.crdt {
+            let check = crdt::check(table, scenario, options, features.has_ops);
+            models.push(model("node/crdt", check));
+        }
+        let is_guessed = !features.has_ops && scenario.listed_calls().is_none();
+        let note =
+            "the node offers no `ops` and no scenario lists `calls`, so each call is the number 1";
+        Ok((models, is_guessed.then_some(note)))
+    }
+
+    /// Repeats the steps so far in a second process, within the timeout of `limits`.
+    ///
+    /// # Errors
+    ///
+    /// If an answer differs, or the program has misbehaved before.
+    pub fn audit(&self, limits: &Limits) -> Result<Audit, Error> {
+        self.error().map_or(Ok(()), Err)?;
+        audit::run(self.table, &self.scenario, limits)
+    }
+
+    /// Returns the first failure of the program. It has ended every search that needed an answer since.
+    #[must_use]
+    pub fn error(&self) -> Option<Error> {
+        self.table.error()
+    }
+
+    /// Ends the program, and returns the end of its standard error.
+    pub fn stop(&self) -> String {
+        self.table.stop()
+    }
+}
+
+impl Drop for ForeignNode {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,208 @@
+//! A child process that answers each line of its input with one line.
+
+use std::collections::VecDeque;
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use concord_checker::readable::visible;
+
+use crate::Error;
+use crate::json::excerpt;
+
+/// The maximum size of an answer in bytes.
+const MAX_ANSWER: usize = 16 << 20;
+/// The number of bytes of standard error that are kept.
+const STDERR_BYTES: usize = 16 << 10;
+/// The time that a program gets to exit, or to flush, once its input is closed.
+const GRACE: Duration = Duration::from_secs(1);
+/// The interval at which a wait for an answer checks for an interrupt.
+const POLL: Duration = Duration::from_millis(250);
+
+/// The way to start a process.
+pub(crate) struct Program {
+    /// The program and its arguments.
+    pub(crate) command: Vec<String>,
+    /// The maximum time for one answer.
+    pub(crate) timeout: Duration,
+    pub(crate) interrupt: Arc<AtomicBool>,
+}
+
+pub(crate) struct Process {
+    child: Child,
+    watchdog: Option<Child>,
+    /// Threads do the blocking I/O, so that every wait has a timeout. Dropping this closes the program's input.
+    requests: Option<Sender<String>>,
+    answers: Receiver<Vec<u8>>,
+    stderr: Arc<Mutex<VecDeque<u8>>>,
+    stderr_reader: JoinHandle<()>,
+    timeout: Duration,
+    interrupt: Arc<AtomicBool>,
+}
+
+impl Program {
+    pub(crate) fn start(&self) -> Result<Process, Error> {
+        const PIPED: &str = "all three streams are piped";
+        let Some((program, arguments)) = self.command.split_first() else {
+            return Err(Error::Invalid("the node's command is empty".to_owned()));
+        };
+        let mut command = Command::new(program);
+        command.args(arguments).stdin(Stdio::piped());
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let watchdog = watchdog(&mut command);
+        let mut child = match command.spawn() {
+            Ok(child) => child,
+            Err(error) => {
+                let _ = watchdog.map(|mut watchdog| watchdog.wait());
+                let why = match error.kind() {
+                    ErrorKind::NotFound if program.contains('/') => {
+                        "no such file, or its interpreter is missing".to_owned()
+                    }
+                    ErrorKind::NotFound => "it is not in PATH".to_owned(),
+                    _ => error.to_string(),
+                };
+                let program = visible(program);
+                return Err(Error::Invalid(format!("cannot start `{program}`: {why}")));
+            }
+        };
+        let (requests, pending) = mpsc::channel::<String>();
+        let mut input = child.stdin.take().expect(PIPED);
+        thread::spawn(move || (pending.iter()).try_for_each(|it| input.write_all(it.as_bytes())));
+
+        let (answered, answers) = mpsc::sync_channel(1);
+        let mut output = BufReader::new(child.stdout.take().expect(PIPED));
+        thread::spawn(move || {
+            loop {
+                let (mut line, max) = (Vec::new(), MAX_ANSWER as u64 + 2);
+                let length = output.by_ref().take(max).read_until(b'\n', &mut line);
+                let is_blank = line.trim_ascii().is_empty();
+                if !matches!(length, Ok(1..)) || !is_blank && answered.send(line).is_err() {
+                    return;
+                }
+            }
+        });
+
+        let stderr = Arc::<Mutex<VecDeque<u8>>>::default();
+        let (mut errors, tail) = (child.stderr.take().expect(PIPED), Arc::clone(&stderr));
+        let stderr_reader = thread::spawn(move || {
+            let mut buffer = [0; 4096];
+            while let Ok(length @ 1..) = errors.read(&mut buffer) {
+                let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
+                tail.extend(&buffer[..length]);
+                let excess = tail.len().saturating_sub(STDERR_BYTES);
+                tail.drain(..excess);
+            }
+        });
+        Ok(Process {
+            child,
+            watchdog,
+            requests: Some(requests),
+            answers,
+            stderr,
+            stderr_reader,
+            timeout: self.timeout,
+            interrupt: Arc::clone(&self.interrupt),
+        })
+    }
+}
+
+/// Starts the leader of a new process group for `command`. It kills the group once its input closes, which also happens
+/// if this process is killed. That reaches the children of a launcher such as `go run`, too.
+#[cfg(unix)]
+fn watchdog(command: &mut Command) -> Option<Child> {
+    use std::os::unix::process::CommandExt as _;
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "read _; kill -s KILL 0"]);
+    shell.stdin(Stdio::piped()).stdout(Stdio::null());
+    let watchdog = shell.stderr(Stdio::null()).process_group(0).spawn().ok()?;
+    command.process_group(watchdog.id() as i32);
+    Some(watchdog)
+}
+
+#[cfg(not(unix))]
+fn watchdog(_: &mut Command) -> Option<Child> {
+    None
+}
+
+impl Process {
+    /// Sends a request and returns the answer. The process is unusable after an error.
+    pub(crate) fn ask(&mut self, request: String) -> Result<Vec<u8>, Error> {
+        let invalid = |why| Err(Error::Invalid(why));
+        if let Ok(line) = self.answers.try_recv() {
+            return invalid(format!(
+                "the node printed a line that nothing requested: {}\n  write debug output to standard error",
+                excerpt(String::from_utf8_lossy(&line).trim_end())
+            ));
+        }
+        // A closed input shows as the end of the output, or as a timeout.
+        let _ = self.requests.as_ref().map(|it| it.send(request + "\n"));
+        let started = Instant::now();
+        while let Some(left) = self.timeout.checked_sub(started.elapsed()) {
+            match self.answers.recv_timeout(left.min(POLL)) {
+                Ok(line) if line.trim_ascii_end().len() > MAX_ANSWER => {
+                    let max = MAX_ANSWER >> 20;
+                    return invalid(format!("the node's answer is larger than {max} MiB"));
+                }
+                Ok(line) => return Ok(line),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return invalid(match self.wait(GRACE) {
+                        Some(status) => format!("the node exited without an answer ({status})"),
+                        None => "the node closed its standard output without an answer".to_owned(),
+                    });
+                }
+                Err(_) if self.interrupt.load(Ordering::Relaxed) => return Err(Error::Interrupted),
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+        }
+        let seconds = self.timeout.as_secs_f64();
+        self.requests = None;
+        invalid(match self.answers.recv_timeout(GRACE) {
+            Ok(_) => format!(
+                "the node gave no answer within {seconds} s, but did once its input was closed\n  \
+                 end each answer with a newline and flush standard output; if it is merely slow, raise --node-timeout"
+            ),
+            Err(_) => format!(
+                "the node gave no answer within {seconds} s\n  it may hang; if it is merely slow, raise --node-timeout"
+            ),
+        })
+    }
+
+    fn wait(&mut self, timeout: Duration) -> Option<ExitStatus> {
+        poll(timeout, || self.child.try_wait().ok().flatten())
+    }
+
+    /// Ends the process and its children, and returns the end of its standard error.
+    pub(crate) fn stop(&mut self) -> String {
+        if self.requests.take().is_some() {
+            self.wait(GRACE);
+        }
+        // Each of these fails only if the process is gone. Waiting for the watchdog closes its input.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+        let _ = self.watchdog.take().map(|mut watchdog| watchdog.wait());
+        poll(GRACE, || self.stderr_reader.is_finished().then_some(()));
+        let mut tail = self.stderr.lock().unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(tail.make_contiguous()).into_owned()
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+fn poll<T>(timeout: Duration, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+    let started = Instant::now();
+    loop {
+        let result = attempt();
+        if result.is_some() || started.elapsed() >= timeout {
+            return result;
+        }
+        thread::sleep(Duration::from_millis(1));
+    }
+}

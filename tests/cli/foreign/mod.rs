@@ -1,0 +1,321 @@
+//! `--node` and `init`. The node is this test binary, started again.
+#![cfg(unix)]
+
+#[path = "../../../examples/counter.rs"]
+#[expect(dead_code, reason = "the example's `main`")]
+mod counter;
+mod node;
+
+use std::collections::BTreeSet;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::schemas::{assert_valid, schema};
+use crate::support::{Ran, command};
+
+const FAULTY: &str = r#"{"calls":[[2,-1],[1]],"expect":2,"crashes":1,"losses":1,"duplicates":1}"#;
+const SMALL: &str = "calls = [[2, -1], [1]]\nexpect = 2\n";
+
+/// A folder with a scenario, in which the command runs.
+struct Project(TempDir);
+
+impl Project {
+    fn new(scenario: impl AsRef<[u8]>) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("scenario"), scenario).unwrap();
+        Project(folder)
+    }
+
+    fn command(&self, arguments: &str, variant: Option<&str>) -> Command {
+        let mut command = command(&Vec::from_iter(arguments.split(' ')));
+        if let Some(variant) = variant {
+            // `exit` keeps the shell between concord and the node, as a launcher would be.
+            let node = r#"sh -c '"$NODE" --exact foreign::a_node_has_the_states_of_its_rust_twin --nocapture 3>&1 >/dev/null; exit $?'"#;
+            command.args(["--node", node]).env("NODE_VARIANT", variant);
+            command.env("NODE", env::current_exe().unwrap());
+        }
+        command.current_dir(self.0.path());
+        command
+    }
+
+    fn run(&self, arguments: &str, variant: Option<&str>) -> Ran {
+        let output = self.command(arguments, variant).output().unwrap();
+        Ran {
+            code: output.status.code().unwrap(),
+            output: String::from_utf8(output.stdout).unwrap(),
+            errors: String::from_utf8(output.stderr).unwrap(),
+        }
+    }
+
+    fn check(&self, variant: &str, flags: &str) -> Ran {
+        self.run(
+            format!("check --scenario scenario {flags}").trim(),
+            Some(variant),
+        )
+    }
+}
+
+#[track_caller]
+fn assert_ran(ran: &Ran, code: i32, parts: &[&str]) {
+    let text = format!("{}{}", ran.output, ran.errors);
+    let has_parts = parts.iter().all(|part| text.contains(part));
+    assert!(
+        ran.code == code && has_parts,
+        "expected {code} and {parts:?}, got {}:\n{text}",
+        ran.code
+    );
+}
+
+#[test]
+fn a_node_has_the_states_of_its_rust_twin() {
+    if let Ok(variant) = env::var("NODE_VARIANT") {
+        node::serve(&variant);
+    }
+    let twin = counter::check(&[&[2, -1], &[1]]).run();
+    twin.assert_holds();
+    for variant in ["snapshot", "key", "durable"] {
+        let ran = Project::new(FAULTY).check(variant, "--format json");
+        let document = ran.document();
+        assert_valid(&document);
+        let (run, audit) = (&document["runs"][0], &document["audit"]);
+        assert_eq!((ran.code, &*ran.errors), (0, ""));
+        assert_eq!(run["states"], twin.states(), "{variant}");
+        assert_eq!(run["transitions"], twin.transitions(), "{variant}");
+        assert_eq!(audit["repeated"], audit["steps"]);
+        assert!(
+            audit["after_other_histories"].as_u64() > Some(50),
+            "{audit}"
+        );
+    }
+}
+
+#[test]
+fn each_distinct_step_is_requested_once_and_as_the_schema_says() {
+    let project = Project::new(format!("{SMALL}crashes = 1\naudit = false"));
+    let steps = project.check("recorded", "--format json").document()["audit"]["steps"].take();
+    let lines = fs::read_to_string(project.0.path().join("lines")).unwrap();
+    let requests = Vec::from_iter(lines.lines().step_by(2));
+    assert_eq!(steps, requests.len());
+    assert_eq!(steps, BTreeSet::from_iter(requests).len());
+    let schema = schema("concord.node/1");
+    for line in lines.lines() {
+        assert!(
+            schema.is_valid(&serde_json::from_str::<Value>(line).unwrap()),
+            "{line}"
+        );
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn properties_hold_or_state_their_values() {
+    let register = r#"{"calls":[[{"type":"write","value":"$fresh"}],[{"type":"read"},{"type":"write","value":7},{"type":"read"}]],"linearizable":"register"}"#;
+    let (three, crdt) = ("calls = [[1], [], []]", "[crdt]\nmerges = 2\nspecification = 'counter'");
+    let cases: &[(_, _, _, _, &[_])] = &[
+        ("by_value", SMALL, "", 1, &["expected 2, but a reads 3, b reads 3"]),
+        ("forgets", SMALL, "", 0, &["audit: "]),
+        ("forgets", SMALL, "--bound crashes=1", 1, &["expected 2, but a reads 3"]),
+        ("once", SMALL, "", 0, &[]),
+        // The remaining crash would resend the state, but it need not happen.
+        ("once", "calls = [[1], []]\nlosses = 1\ncrashes = 1", "", 1, &["converges is violated", "a reads 1, b reads 0"]),
+        ("chooses", three, "", 0, &[]),
+        ("chooses_first", "calls = [[1], []]", "", 0, &[]),
+        ("chooses_first", "calls = [[1], []]", "--bound replicas=3", 1, &["b reads 1, c reads 0", "choose 0 at a"]),
+        ("offers", "calls = 2", "--format json", 0, &["\"operation\": "]),
+        ("by_value", "calls = 3", "", 1, &["call -1 at a"]),
+        ("invariant", SMALL, "", 1, &["at_most_two is violated", "3 is too much (a reads"]),
+        ("exception", SMALL, "", 1, &["no_exception is violated in 2 steps", "b raises an exception: KeyError: 'x'\n"]),
+        ("assertion", SMALL, "", 1, &["an assertion fails at b: nobody writes to me"]),
+        ("register-forwards", register, "", 0, &[]),
+        ("register-forwards", register, "--bound losses=1", 1, &["calls_return is violated", "at b never gets a reply"]),
+        ("register-stale", register, "", 1, &["linearizable is violated in 2 steps"]),
+        ("offers", crdt, "--bound replicas=3 --bound operations=2", 0, &[]),
+        ("by_value", crdt, "", 1, &["node/crdt", "which violates counter"]),
+        ("exception", crdt, "", 1, &["panics: KeyError"]),
+        ("snapshot", "[crdt]\nrequests = 0\nspecification = 'list'", "", 2, &["`list` cannot read the view 0"]),
+        ("chooses", crdt, "", 2, &["supports no random choices"]),
+        ("once", crdt, "", 2, &["sends none to node"]),
+        ("register-forwards", "calls = [[{ type = 'pop' }]]\nlinearizable = 'set'", "", 2, &["unknown function \"pop\""]),
+    ];
+    for (variant, scenario, flags, code, parts) in cases {
+        println!("{variant} {scenario} {flags}");
+        assert_ran(&Project::new(scenario).check(variant, flags), *code, parts);
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_misbehaving_node_gets_a_clear_error() {
+    let project = Project::new(SMALL);
+    let cases: &[(_, &[_])] = &[
+        ("random", &["the node is not deterministic", "`timers` of the last step differs"]),
+        ("hidden", &["snapshot is incomplete", "`sends` of the last step differs"]),
+        ("hidden_key", &["key is too coarse", "both histories have the key"]),
+        ("anonymous", &["would be endless"]),
+        ("exit", &["exited without an answer (exit status: 7)", "2  receive [[0,0],[0,0]] from a", "    out of luck"]),
+        ("print", &["a line that is no answer: received something"]),
+        ("print_json", &["unknown field `level`"]),
+        ("truncated", &["it is not JSON"]),
+        ("big_integer", &["does not fit into 64 bits"]),
+        ("oversized", &["larger than 16 MiB"]),
+        ("mistyped", &["`sends` must be a list of [recipient, body]"]),
+        ("stranger", &["unknown recipient 2; the nodes are 0 to 1"]),
+        ("future", &["protocol version 2"]),
+    ];
+    for (variant, parts) in cases {
+        let ran = project.check(variant, "");
+        assert_ran(&ran, 2, parts);
+        assert_eq!(ran.output, "", "{variant}");
+    }
+    for subcommand in ["simulate --walks 50", "explore --addr 127.0.0.1:0"] {
+        let arguments = format!("{subcommand} --scenario scenario");
+        assert_ran(&project.run(&arguments, Some("hidden")), 2, &["snapshot is incomplete"]);
+        assert_ran(&project.run(&arguments, Some("exit")), 2, &["out of luck"]);
+    }
+    assert_ran(&project.run("check --node no-such-node", None), 2, &["`no-such-node`: it is not in PATH"]);
+}
+
+#[test]
+fn a_silent_node_times_out() {
+    let project = Project::new(format!("{SMALL}timeout = 2"));
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            assert_ran(
+                &project.check("unflushed", ""),
+                2,
+                &["flush standard output"],
+            )
+        });
+        assert_ran(
+            &project.check("hang", ""),
+            2,
+            &["no answer within 2 s", "it may hang"],
+        );
+    });
+}
+
+#[test]
+fn a_hanging_node_ends_with_the_command() {
+    let wait = |is_done: &dyn Fn() -> bool| {
+        (0..6_000).any(|_| {
+            is_done() || {
+                thread::sleep(Duration::from_millis(10));
+                false
+            }
+        })
+    };
+    for (signal, code) in [("KILL", None), ("INT", Some(130))] {
+        let project = Project::new(format!("{SMALL}timeout = 600"));
+        let mut check = project.command("check --scenario scenario", Some("hang"));
+        let mut check = check.stdout(Stdio::null()).spawn().unwrap();
+        let pid = || fs::read_to_string(project.0.path().join("pid")).unwrap_or_default();
+        assert!(wait(&|| !pid().is_empty()));
+        let kill = format!("kill -s {signal} {}", check.id());
+        assert!(
+            Command::new("sh")
+                .args(["-c", &kill])
+                .status()
+                .unwrap()
+                .success()
+        );
+        assert_eq!(check.wait().unwrap().code(), code);
+        // An orphan may stay a zombie, if nothing reaps it.
+        let stat = || fs::read_to_string(format!("/proc/{}/stat", pid()));
+        assert!(
+            wait(&|| stat().ok().is_none_or(|stat| stat.contains(") Z "))),
+            "{signal}"
+        );
+    }
+}
+
+#[test]
+fn a_saved_counterexample_needs_the_command_again() {
+    let project = Project::new(SMALL);
+    assert_ran(
+        &project.check("by_value", "--out found"),
+        1,
+        &["concord rerun --node "],
+    );
+    let file = project
+        .0
+        .path()
+        .join("found/node-cluster-correct-expected_value.json");
+    let saved = fs::read_to_string(file).unwrap();
+    assert_valid(&serde_json::from_str(&saved).unwrap());
+    assert!(!saved.contains("$NODE"));
+    assert_ran(&project.run("rerun found", None), 2, &["pass the --node"]);
+    let rerun = |flags, variant| {
+        project.run(
+            &format!("rerun found --scenario scenario{flags}"),
+            Some(variant),
+        )
+    };
+    assert_ran(
+        &rerun("", "by_value"),
+        0,
+        &["confirmed", "standard error ends with:\npid "],
+    );
+    assert_ran(&rerun(" --expect holds", "snapshot"), 0, &["no longer"]);
+    assert_ran(
+        &project.run("simulate --walks 50", Some("exception")),
+        1,
+        &["each call is the number 1", "KeyError"],
+    );
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_scenario_is_read_as_saved_or_refused_with_the_cause() {
+    let utf16 = Vec::from_iter(format!("\u{feff}{}", SMALL.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes));
+    assert_ran(&Project::new(utf16).check("snapshot", ""), 0, &[]);
+    for (scenario, why) in [
+        ("crash = 1", "unknown field `crash`"),
+        ("{\"nodes\": 9}", "1 to 8 nodes are supported, got 9"),
+        ("{\"nodes\": 2, \"nodes\": 3}", "duplicate field `nodes`"),
+        ("calls = [1, 2]", "`calls` must be a number, or a list of calls for each node"),
+        ("nodes = 1\ncalls = [[1], [2]]", "`calls` has 2 lists"),
+        ("calls = 1000", "at most 255 calls"),
+        ("timeout = -1", "positive number"),
+        ("linearizable = 'queue'", "must be register, kv, set or counter"),
+        ("crdt.specification = ['counter', 3]", "unknown specification 3"),
+        ("crashes = 1\n[crdt]", "need `calls`"),
+    ] {
+        assert_ran(&Project::new(scenario).check("snapshot", ""), 2, &["cannot use the scenario", why]);
+    }
+}
+
+#[test]
+fn init_overwrites_nothing() {
+    let project = Project::new("");
+    let path = |name| project.0.path().join(name);
+    assert_ran(
+        &project.run("init --language python a", None),
+        0,
+        &["--node \"python3 node.py\""],
+    );
+    assert_ran(
+        &project.run("init --language go a", None),
+        2,
+        &["scenario.toml exists, so nothing was written"],
+    );
+    assert!(path("a/node.py").exists() && !path("a/node.go").exists());
+    assert_ran(
+        &project.run("init --language rust b", None),
+        0,
+        &["cargo run"],
+    );
+    let manifest = fs::read_to_string(path("b/Cargo.toml")).unwrap();
+    assert!(
+        manifest.contains(env!("CARGO_MANIFEST_DIR")) && !manifest.contains('@'),
+        "{manifest}"
+    );
+    assert_ran(
+        &project.run("init --language rust c --sources a", None),
+        2,
+        &["sources are not in"],
+    );
+}
