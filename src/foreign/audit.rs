@@ -190,7 +190,7 @@ impl<'a> Auditor<'a> {
                 "the node's key is too coarse",
                 "after the other inputs".to_owned(),
                 format!(
-                    "both histories have the key {} before their last input; the other\n{}",
+                    "add the missing data to `key`, which was {} before the last of both these and the following inputs\n{}",
                     json_of(step.before.and_then(|it| it.key.clone())),
                     inputs(&step.history())
                 ),

@@ -154,7 +154,7 @@ fn a_misbehaving_node_gets_a_clear_error() {
     let cases: &[(_, &[_])] = &[
         ("random", &["the node is not deterministic", "`timers` of the last step differs"]),
         ("hidden", &["snapshot is incomplete", "`sends` of the last step differs"]),
-        ("hidden_key", &["key is too coarse", "both histories have the key"]),
+        ("hidden_key", &["key is too coarse", "add the missing data to `key`"]),
         ("anonymous", &["would be endless"]),
         ("exit", &["exited without an answer (exit status: 7)", "2  receive [[0,0],[0,0]] from a", "    out of luck"]),
         ("print", &["a line that is no answer: received something"]),
