@@ -51,6 +51,9 @@ fn run() -> Result<(), Box<dyn Error>> {
     if filters.is_empty() {
         let mut text = String::new();
         markdown::write(&mut text, &checked)?;
+        let old = std::fs::read_to_string(REPORT)
+            .map_err(|error| format!("cannot read {REPORT}: {error}"))?;
+        text.push_str(markdown::yjs_section(&old));
         std::fs::write(REPORT, text).map_err(|error| format!("cannot write {REPORT}: {error}"))?;
     }
     Ok(())
