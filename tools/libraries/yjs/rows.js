@@ -38,14 +38,14 @@ const ROWS = [
   { release: 'yjs-13.5.10', type: 'text', sync: 'log', scenario: 'loss', finding: LOG_WITH_GAP },
   { release: 'yjs-13.5.11', type: 'text', sync: 'log', scenario: 'loss', fixes: LOG_WITH_GAP },
   { release: 'yjs', type: 'text', sync: 'log', scenario: 'loss', fixes: LOG_WITH_GAP },
+  { release: 'yjs', type: 'text', sync: 'log', scenario: 'faults' },
   { release: 'yjs', type: 'text', sync: 'document', scenario: 'faults' },
   { release: 'yjs', type: 'text', sync: 'none', scenario: 'list-causal' },
   { release: 'yjs', type: 'text', sync: 'none', scenario: 'list-any' },
   { release: 'yjs', type: 'text', sync: 'document', scenario: 'list-sync' },
-  { release: 'yjs', type: 'text', sync: 'log', scenario: 'list-sync' },
-  { release: 'yjs', type: 'array', sync: 'none', scenario: 'list-any' },
+  { release: 'yjs', type: 'array', sync: 'none', scenario: 'list-causal' },
+  { release: 'yjs', type: 'map', sync: 'document', scenario: 'faults' },
   { release: 'yjs', type: 'map', sync: 'none', scenario: 'map-any' },
-  { release: 'yjs', type: 'map', sync: 'document', scenario: 'map-sync' },
 ];
 
 module.exports = { ROWS };

@@ -14,7 +14,7 @@ const { ROWS } = require('./rows');
  * @typedef {import('./rows').Row} Row
  * @typedef {import('./markdown').Checked} Checked
  * @typedef {{name: string, verdict: string, counterexample: {file: string} | null}} Property
- * @typedef {{bounds: Record<string, number>, states: number, properties: Property[]}} Run
+ * @typedef {{model: string, bounds: import('./markdown').Bounds, properties: Property[]}} Run
  */
 
 const REPORT = path.join(__dirname, '../../../reports/libraries.md');
@@ -27,7 +27,7 @@ const USAGE = `usage: node survey.js PATH_OF_CONCORD [--check] [--quick]
  * @param {string} concord
  * @param {Row} row
  * @param {string} out A directory for counterexamples.
- * @returns {Pick<Checked, 'states' | 'counterexample'>}
+ * @returns {Pick<Checked, 'model' | 'bounds' | 'counterexample'>}
  */
 function check(concord, row, out) {
   const node = `node node.js ${row.release} ${row.type} ${row.sync}`;
@@ -41,11 +41,12 @@ function check(concord, row, out) {
   const expected = row.finding ? 1 : 0;
   if (status !== expected) throw new Error(`the exit code is ${status}, expected ${expected}\n${stdout}`);
   /** @type {Run} */
-  const { states, properties } = JSON.parse(stdout).runs[0];
-  if (!row.finding) return { states };
+  const { model, bounds, properties } = JSON.parse(stdout).runs[0];
+  if (!row.finding) return { model, bounds };
   const violated = properties.find(({ name, verdict }) => name === 'converges' && verdict === 'violated');
   if (!violated?.counterexample) throw new Error(`converges is not violated\n${stdout}`);
-  return { states, counterexample: JSON.parse(fs.readFileSync(violated.counterexample.file, 'utf8')) };
+  const saved = fs.readFileSync(path.join(out, violated.counterexample.file), 'utf8');
+  return { model, bounds, counterexample: JSON.parse(saved) };
 }
 
 /**
