@@ -373,6 +373,10 @@ impl Protocol for Nodes {
         readable::parts([("replies", ghost.operations.replies().collect())])
     }
 
+    fn view(&self, _: &Disk, machine: Option<&Machine>) -> Option<String> {
+        Some(machine?.state?.view.as_ref()?.to_string())
+    }
+
     fn message_text(&self, message: &Json) -> String {
         message.to_string()
     }

@@ -424,13 +424,13 @@ impl<P: Protocol> Cluster<P> {
             ActionOf::Deliver { to, from, message }
             | ActionOf::Duplicate { to, from, message }
             | ActionOf::Lose { to, from, message } => {
-                let message = protocol.message_text(message);
+                let message = protocol.displayed_message(message);
                 format!("{kind} {message} {} -> {}", letter(*from), letter(*to))
             }
             ActionOf::Damage {
                 to, from, damaged, ..
             } => {
-                let damaged = protocol.message_text(damaged);
+                let damaged = protocol.displayed_message(damaged);
                 format!("{kind} {damaged} {} -> {}", letter(*from), letter(*to))
             }
             ActionOf::Answer { node, query, from }

@@ -59,6 +59,7 @@ pub type Past<P> = State<P>;
 
 use memo::Memoized;
 use outage::Outages;
+use shown::Audience;
 
 /// A cluster of nodes that run the protocol `P`.
 #[derive(Debug)]
@@ -153,7 +154,7 @@ impl<P: Protocol> Model for Cluster<P> {
 
     fn format_step(&self, last: &State<P>, action: Action<P>) -> Option<String> {
         let next = self.execute(last, &action)?;
-        let states = [last, &next].map(|state| self.shown(state));
+        let states = [last, &next].map(|state| self.shown(state, Audience::People));
         Some(readable::changes(&states[0], &states[1]).join("\n"))
     }
 
@@ -212,7 +213,21 @@ impl<P: Protocol> Checkable for Cluster<P> {
     }
 
     fn readable(&self, state: &State<P>) -> Value {
-        self.shown(state)
+        self.shown(state, Audience::Logs)
+    }
+
+    fn displayed(&self, state: &State<P>) -> Value {
+        self.shown(state, Audience::People)
+    }
+
+    fn views(&self, state: &State<P>) -> Vec<(String, String)> {
+        let view = |(node, host): (u8, &std::sync::Arc<Host<P>>)| {
+            let view = self
+                .protocol
+                .view(&host.written(&self.protocol), host.machine.as_ref());
+            Some((letter(node).to_string(), view?))
+        };
+        (0..).zip(&state.hosts).filter_map(view).collect()
     }
 
     fn logged_state(&self, state: &State<P>) -> Value {
@@ -225,7 +240,7 @@ impl<P: Protocol> Checkable for Cluster<P> {
         });
         logged
             .collect::<Option<Value>>()
-            .unwrap_or_else(|| self.shown(state))
+            .unwrap_or_else(|| self.readable(state))
     }
 
     fn unreduced_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {

@@ -392,6 +392,32 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         changing(history)
     }
 
+    /// Returns a disk as counterexamples display it. Unlike [`Protocol::readable_disk`], logs never refer to it.
+    fn displayed_disk(&self, disk: &Self::Disk) -> Value {
+        self.readable_disk(disk)
+    }
+
+    /// Returns a running machine's volatile state as counterexamples display it.
+    fn displayed_memory(&self, machine: &Self::Machine) -> Value {
+        self.readable_memory(machine)
+    }
+
+    /// Returns the history variables as counterexamples display them.
+    fn displayed_history(&self, history: &Self::Ghost) -> Value {
+        self.readable_history(history)
+    }
+
+    /// Returns a message as steps and diagrams display it. Unlike [`Protocol::message_text`], logs never refer to it.
+    fn displayed_message(&self, message: &Self::Message) -> String {
+        self.message_text(message)
+    }
+
+    /// Returns the value that a node's clients see. The page compares these views side by side. `machine` is `None` while
+    /// the node is stopped.
+    fn view(&self, _disk: &Self::Disk, _machine: Option<&Self::Machine>) -> Option<String> {
+        None
+    }
+
     /// What logs and test cases have of a node, by all that it has written. If none, they have what people are shown.
     fn logged(&self, _disk: &Self::Disk) -> Option<Value> {
         None

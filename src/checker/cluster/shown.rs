@@ -17,6 +17,13 @@ use crate::counterexample::sequence::Sequence;
 use crate::model::{Lane, Mark, MarkKind};
 use crate::readable;
 
+/// The reader of a rendered state. Stored mappings refer to the form for logs, so it must not change.
+#[derive(Clone, Copy)]
+pub(super) enum Audience {
+    People,
+    Logs,
+}
+
 impl<P: Protocol> Cluster<P> {
     /// A sequence diagram of a path as SVG: a line for each node, dotted while the node is stopped, an arrow for
     /// each message and answer, a mark for each local event, and the steps beside them.
@@ -41,9 +48,24 @@ impl<P: Protocol> Cluster<P> {
 
     /// Nodes by name, messages in flight, history. Budgets that are left are not shown: the steps tell what was
     /// spent.
-    pub(super) fn shown(&self, state: &State<P>) -> Value {
+    pub(super) fn shown(&self, state: &State<P>, audience: Audience) -> Value {
+        let (history, message): (_, fn(&P, &P::Message) -> String) = match audience {
+            Audience::People => (
+                self.protocol.displayed_history(&state.ghost),
+                P::displayed_message,
+            ),
+            Audience::Logs => (
+                self.protocol.readable_history(&state.ghost),
+                P::message_text,
+            ),
+        };
+        let packet_text = |packet: &Packet<P::Message>| {
+            let message = message(&self.protocol, &packet.message);
+            format!("{message} {} -> {}", letter(packet.from), letter(packet.to))
+        };
         let hosts = (0..).zip(&state.hosts);
-        let hosts = hosts.map(|(node, host)| (letter(node).to_string(), self.shown_host(host)));
+        let hosts =
+            hosts.map(|(node, host)| (letter(node).to_string(), self.shown_host(host, audience)));
         let packets = state.network.packets().iter();
         let calls = self.bounds.clients.iter().zip(&state.clients);
         let open = calls
@@ -55,26 +77,29 @@ impl<P: Protocol> Cluster<P> {
             });
         let isolated = (0..state.hosts.len() as u8).filter(|node| state.isolated >> node & 1 == 1);
         let others = [
-            (
-                "in flight",
-                packets.map(|packet| self.packet_text(packet)).collect(),
-            ),
+            ("in flight", packets.map(packet_text).collect()),
             (
                 "isolated",
                 isolated.map(|node| letter(node).to_string()).collect(),
             ),
             ("unanswered", open.collect()),
-            ("history", self.protocol.readable_history(&state.ghost)),
+            ("history", history),
         ];
         let others = others.map(|(name, part)| (name.to_owned(), part));
         readable::parts(hosts.chain(others))
     }
 
-    fn shown_host(&self, host: &Host<P>) -> Value {
-        let disk = host.written(&self.protocol);
-        let disk = self.protocol.readable_disk(&disk);
+    fn shown_host(&self, host: &Host<P>, audience: Audience) -> Value {
+        let disk_value = |disk: &P::Disk| match audience {
+            Audience::People => self.protocol.displayed_disk(disk),
+            Audience::Logs => self.protocol.readable_disk(disk),
+        };
+        let disk = disk_value(&host.written(&self.protocol));
         let machine = host.machine.as_ref();
-        let memory = machine.map(|machine| self.protocol.readable_memory(machine));
+        let memory = machine.map(|machine| match audience {
+            Audience::People => self.protocol.displayed_memory(machine),
+            Audience::Logs => self.protocol.readable_memory(machine),
+        });
         let unsynced = host.unsynced().iter();
         let runs = match machine {
             Some(_) => format!("life {}", host.lives),
@@ -92,12 +117,7 @@ impl<P: Protocol> Cluster<P> {
                 memory.filter(|memory| *memory != disk).unwrap_or_default(),
             ),
             ("disk", disk),
-            (
-                "backup",
-                backup
-                    .map(|it| self.protocol.readable_disk(it))
-                    .unwrap_or_default(),
-            ),
+            ("backup", backup.map(disk_value).unwrap_or_default()),
             (
                 "cut off from",
                 cut.map(|from| letter(from).to_string()).collect(),
@@ -109,11 +129,6 @@ impl<P: Protocol> Cluster<P> {
                     .collect(),
             ),
         ])
-    }
-
-    pub(super) fn packet_text(&self, packet: &Packet<P::Message>) -> String {
-        let message = self.protocol.message_text(&packet.message);
-        format!("{message} {} -> {}", letter(packet.from), letter(packet.to))
     }
 
     pub(super) fn all_lanes(&self, initial: &State<P>) -> Vec<Lane> {
@@ -151,7 +166,7 @@ impl<P: Protocol> Cluster<P> {
         let travels = |kind, to: &u8, from: &u8, message: &P::Message, arrives: &P::Message| {
             Mark::new(kind, lane(to))
                 .from(lane(from))
-                .saying(self.protocol.message_text(arrives))
+                .saying(self.protocol.displayed_message(arrives))
                 .sent(sent.after(*to, *from, message))
         };
         let at = |kind, node: &u8| Mark::new(kind, lane(node));

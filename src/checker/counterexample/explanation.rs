@@ -26,6 +26,9 @@ pub struct Explanation {
     /// The initial state as a [`readable`] value.
     pub start: Value,
     pub steps: Vec<Explained>,
+    /// Each replica's name and view, before the first step and after each. Empty if the model provides none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub views: Vec<Vec<(String, String)>>,
     /// Lines that explain what is wrong after the last step, if the model provides any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conclusion: Vec<String>,

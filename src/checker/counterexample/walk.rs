@@ -88,8 +88,13 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
         marks,
         new_text: None,
     });
+    let mut views = Vec::from_iter(path.states.iter().map(|state| model.views(state)));
+    if views.iter().all(Vec::is_empty) {
+        views.clear();
+    }
     Explanation {
         lanes,
+        views,
         steps: steps.collect(),
         start: states.into_iter().next().unwrap_or_default(),
         conclusion: model.conclusion(&path.states, &path.actions),

@@ -220,6 +220,11 @@ impl Checkable for ConvergenceModel {
         readable::parts(replicas.map(|r| (letter(r), state.text(r).into())))
     }
 
+    fn views(&self, state: &State) -> Vec<(String, String)> {
+        let view = |replica| (letter(replica).to_string(), state.text(replica).to_string());
+        state.replicas().map(view).collect()
+    }
+
     fn lanes(&self, initial: &State) -> Vec<Lane> {
         let lane = |replica| Lane {
             name: letter(replica).into(),

@@ -83,6 +83,17 @@ pub trait Checkable:
         readable::of(state)
     }
 
+    /// Returns a state as counterexamples display it. Override it to decode values without changing
+    /// [`Checkable::logged_state`].
+    fn displayed(&self, state: &Self::State) -> Value {
+        self.readable(state)
+    }
+
+    /// Returns each replica's name with the value that its clients see. The page compares them side by side.
+    fn views(&self, _state: &Self::State) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
     /// A state as the lines of a log are compared with it. Equal states give the same.
     fn logged_state(&self, state: &Self::State) -> Value {
         self.readable(state)

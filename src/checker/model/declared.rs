@@ -91,6 +91,7 @@ pub(crate) trait Declared {
     fn write_identity(&self, action: &dyn AnyValue, out: &mut Vec<u8>);
     fn digest(&self, state: &dyn AnyValue) -> String;
     fn readable(&self, state: &dyn AnyValue) -> Value;
+    fn views(&self, state: &dyn AnyValue) -> Vec<(String, String)>;
     fn label(&self, state: &dyn AnyValue) -> Option<String>;
     fn logged_state(&self, state: &dyn AnyValue) -> Value;
     fn logged_action(&self, action: &dyn AnyValue) -> (String, Value);
@@ -154,7 +155,11 @@ impl<M: Checkable> Declared for M {
     }
 
     fn readable(&self, state: &dyn AnyValue) -> Value {
-        Checkable::readable(self, state.get())
+        Checkable::displayed(self, state.get())
+    }
+
+    fn views(&self, state: &dyn AnyValue) -> Vec<(String, String)> {
+        Checkable::views(self, state.get())
     }
 
     fn label(&self, state: &dyn AnyValue) -> Option<String> {

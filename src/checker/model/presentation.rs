@@ -125,6 +125,14 @@ impl Description<'_> {
         (lanes, marks)
     }
 
+    /// Returns the replicas' views, if the model has any.
+    pub(crate) fn views(&self, state: &State) -> Vec<(String, String)> {
+        let declared = self.model.declared().zip(state.value());
+        declared.map_or_else(Vec::new, |(model, state)| {
+            in_model("`views`", || model.views(state))
+        })
+    }
+
     /// Returns the model's explanation of a counterexample.
     pub(crate) fn conclusion(&self, states: &[State], actions: &[Action]) -> Vec<String> {
         let path = self.declared_path(states, actions);
