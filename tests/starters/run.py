@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""Checks the starters that `concord init` writes, their seeded bugs, and their node libraries."""
+
+import argparse
+import json
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+FIXTURES = Path(__file__).parent / "fixture"
+
+# A text that occurs on one line of a counter, and its replacement.
+Edit = tuple[str, str]
+# The number of states and transitions of each check that holds.
+Counts = dict[str, tuple[int, int]]
+
+
+@dataclass(frozen=True)
+class Language:
+    name: str
+    source: str
+    command: str
+    # The marked line: an old message overwrites a newer count.
+    overwrites: Edit
+    # A restart resets the counts.
+    forgets: Edit
+    # A merge takes only the sender's own counts, and drops those that it relays.
+    drops_relayed: Edit
+
+
+LANGUAGES = [
+    Language(
+        "python",
+        "node.py",
+        "python3 node.py",
+        overwrites=("if count > ", "if count != "),
+        forgets=("if not node.durable:", "if True:"),
+        drops_relayed=("for name in node.node_ids:", "for name in [msg.src]:"),
+    ),
+    Language(
+        "javascript",
+        "node.js",
+        "node node.js",
+        overwrites=("if (count > ", "if (count !== "),
+        forgets=("??=", "="),
+        drops_relayed=("name of node.nodeIds) {", "name of [msg.src]) {"),
+    ),
+    Language(
+        "go",
+        "node.go",
+        "go run .",
+        overwrites=("if count > ", "if count != "),
+        forgets=("if n.Durable == nil {", "if true {"),
+        drops_relayed=("name := range body.Counts {", "_, name := range []string{msg.Src} {"),
+    ),
+]
+
+
+@dataclass(frozen=True)
+class Case:
+    """A scenario for the fixture, with the property that it violates and parts of the report."""
+
+    name: str
+    scenario: dict[str, Any]
+    violates: str | None = None
+    shows: tuple[str, ...] = ()
+
+
+WRITE, READ, ARM = {"type": "write", "value": 1}, {"type": "read"}, {"type": "arm"}
+CASES = [
+    Case("deferred replies", {"calls": [[READ], [WRITE, READ]], "linearizable": "register"}),
+    Case(
+        "stale read",
+        {"calls": [[], [WRITE, READ | {"stale": True}]], "linearizable": "register"},
+        "linearizable",
+    ),
+    Case("timers", {"calls": [[ARM], [ARM | {"cancel": True}]], "crashes": 1}),
+    Case("invariant", {"calls": [[ARM], [ARM]]}, "one_alarm", ("two alarms rang",)),
+    Case("choices", {"calls": [[{"type": "roll"}], []]}, "assertions", ("rolled 1122",)),
+    Case(
+        "exception",
+        {"calls": [[{"type": "throw"}], []]},
+        "no_exception",
+        ("unknown recipient", "nobody", "{source}:"),
+    ),
+    Case("unknown call", {"calls": [[1], []]}, "no_exception", ("no handler for 1",)),
+]
+
+
+@dataclass(frozen=True)
+class Project:
+    concord: Path
+    language: Language
+    folder: Path
+
+    def check(self, title: str, exit_code: int, *arguments: str) -> str:
+        command = [str(self.concord), "check", "--node", self.language.command, *arguments]
+        result = subprocess.run(command, cwd=self.folder, capture_output=True, text=True)
+        self.require(
+            result.returncode == exit_code,
+            f"{title}: exit code {result.returncode}, not {exit_code}",
+            result.stdout + result.stderr,
+        )
+        return result.stdout
+
+    def holds(self, title: str, *arguments: str) -> Counts:
+        runs = json.loads(self.check(title, 0, "--format=json", *arguments))["runs"]
+        return {f"{title}, {run['model']}": (run["states"], run["transitions"]) for run in runs}
+
+    def require(self, condition: bool, problem: str, output: str = "") -> None:
+        if not condition:
+            sys.exit(f"error: {self.language.name}: {problem}\n{output}")
+
+    @contextmanager
+    def edited(self, edit: Edit) -> Iterator[None]:
+        path = self.folder / self.language.source
+        original = path.read_text()
+        self.require(original.count(edit[0]) == 1, f"{edit[0]!r} must occur once")
+        path.write_text(original.replace(*edit))
+        yield
+        path.write_text(original)
+
+
+def check_counter(project: Project) -> Counts:
+    language, scenario = project.language, "--scenario=scenario.toml"
+    counts = project.holds("counter", scenario)
+    project.require(len(counts) == 2, f"expected two models, got {list(counts)}")
+
+    source = (project.folder / language.source).read_text()
+    marked = source.partition("For a first counterexample")[2].splitlines()[1]
+    project.require(language.overwrites[0] in marked, "the comment marks another line")
+    with project.edited(language.overwrites):
+        project.check("overwrites", 1, scenario)
+    with project.edited(language.forgets):
+        project.check("forgets", 1, scenario)
+        project.holds("forgets, no crash", scenario, "node/cluster", "--bound=crashes=0")
+    with project.edited(language.drops_relayed):
+        project.check("drops_relayed", 1, scenario, "node/crdt")
+        project.holds("drops_relayed, two nodes", scenario, "--bound=replicas=2")
+    return counts
+
+
+def check_fixture(project: Project) -> Counts:
+    source, counts = project.language.source, Counts()
+    shutil.copy(FIXTURES / source, project.folder)
+    for case in CASES:
+        scenario = {"converges": False, "timeout": 60, **case.scenario}
+        (project.folder / "case.json").write_text(json.dumps(scenario))
+        if case.violates is None:
+            counts |= project.holds(case.name, "--scenario=case.json")
+            continue
+        report = project.check(case.name, 1, "--scenario=case.json")
+        for part in [f"violates {case.violates}", *case.shows]:
+            text = part.format(source=source)
+            project.require(text in report, f"{case.name}: the report lacks {text!r}", report)
+    return counts
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("concord", type=Path, help="the path of the command")
+    concord: Path = parser.parse_args().concord.resolve()
+    expected: Counts = {}
+    for language in LANGUAGES:
+        with tempfile.TemporaryDirectory() as parent:
+            project = Project(concord, language, Path(parent) / "counter")
+            init = [str(concord), "init", "--language", language.name, str(project.folder)]
+            printed = subprocess.check_output(init, text=True)
+            project.require(language.command in printed, "init prints another command", printed)
+            counts = check_counter(project) | check_fixture(project)
+        expected = expected or counts
+        project.require(counts == expected, f"the counts are {counts}, not {expected}")
+        print(f"{language.name}: the counter holds, its bugs are caught, and the library works")
+    for title, (states, transitions) in expected.items():
+        print(f"{title}: {states:,} states and {transitions:,} transitions in each language")
+
+
+if __name__ == "__main__":
+    main()
