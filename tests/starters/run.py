@@ -26,8 +26,8 @@ class Language:
     name: str
     source: str
     command: str
-    # The marked line: an old message overwrites a newer count.
-    overwrites: Edit
+    # The marked line: a merge keeps the smaller count.
+    keeps_smaller: Edit
     # A restart resets the counts.
     forgets: Edit
     # A merge takes only the sender's own counts, and drops those that it relays.
@@ -39,7 +39,7 @@ LANGUAGES = [
         "python",
         "node.py",
         "python3 node.py",
-        overwrites=("if count > ", "if count != "),
+        keeps_smaller=('max(ours["removed"]', 'min(ours["removed"]'),
         forgets=("if not node.durable:", "if True:"),
         drops_relayed=("for name in node.node_ids:", "for name in [msg.src]:"),
     ),
@@ -47,7 +47,7 @@ LANGUAGES = [
         "javascript",
         "node.js",
         "node node.js",
-        overwrites=("if (count > ", "if (count !== "),
+        keeps_smaller=("max(ours.removed", "min(ours.removed"),
         forgets=("??=", "="),
         drops_relayed=("name of node.nodeIds) {", "name of [msg.src]) {"),
     ),
@@ -55,7 +55,7 @@ LANGUAGES = [
         "go",
         "node.go",
         "go run .",
-        overwrites=("if count > ", "if count != "),
+        keeps_smaller=('theirs["removed"] >', 'theirs["removed"] <'),
         forgets=("if n.Durable == nil {", "if true {"),
         drops_relayed=("name := range body.Counts {", "_, name := range []string{msg.Src} {"),
     ),
@@ -134,12 +134,13 @@ def check_counter(project: Project) -> Counts:
 
     source = (project.folder / language.source).read_text()
     marked = source.partition("For a first counterexample")[2].splitlines()[1]
-    project.require(language.overwrites[0] in marked, "the comment marks another line")
-    with project.edited(language.overwrites):
-        project.check("overwrites", 1, scenario)
+    project.require(language.keeps_smaller[0] in marked, "the comment marks another line")
+    with project.edited(language.keeps_smaller):
+        project.check("keeps_smaller", 1, scenario)
     with project.edited(language.forgets):
-        project.check("forgets", 1, scenario)
-        project.holds("forgets, no crash", scenario, "node/cluster", "--bound=crashes=0")
+        reliable = [scenario, "node/cluster", "--bound=losses=0", "--bound=duplicates=0"]
+        project.check("forgets", 1, *reliable)
+        project.holds("forgets, no crash", *reliable, "--bound=crashes=0")
     with project.edited(language.drops_relayed):
         project.check("drops_relayed", 1, scenario, "node/crdt")
         project.holds("drops_relayed, two nodes", scenario, "--bound=replicas=2")

@@ -65,11 +65,13 @@ func main() {
 			return err
 		}
 		for name := range body.Counts {
-			for kind, count := range body.Counts[name] {
-				// For a first counterexample, change > to != in the next line.
-				if count > n.Durable[name][kind] {
-					n.Durable[name][kind] = count
-				}
+			ours, theirs := n.Durable[name], body.Counts[name]
+			if theirs["added"] > ours["added"] {
+				ours["added"] = theirs["added"]
+			}
+			// For a first counterexample, change > to < in the next line.
+			if theirs["removed"] > ours["removed"] {
+				ours["removed"] = theirs["removed"]
 			}
 		}
 		return nil

@@ -38,10 +38,10 @@ node.every("gossip", () => {
 
 node.on("merge", (msg) => {
   for (const name of node.nodeIds) {
-    for (const [kind, count] of Object.entries(msg.body.counts[name])) {
-      // For a first counterexample, change > to !== in the next line.
-      if (count > node.durable[name][kind]) node.durable[name][kind] = count;
-    }
+    const [ours, theirs] = [node.durable[name], msg.body.counts[name]];
+    ours.added = Math.max(ours.added, theirs.added);
+    // For a first counterexample, change max to min in the next line.
+    ours.removed = Math.max(ours.removed, theirs.removed);
   }
 });
 

@@ -43,10 +43,10 @@ def gossip() -> None:
 @node.on("merge")
 def merge(msg: Message) -> None:
     for name in node.node_ids:
-        for kind, count in msg.body["counts"][name].items():
-            # For a first counterexample, change > to != in the next line.
-            if count > node.durable[name][kind]:
-                node.durable[name][kind] = count
+        ours, theirs = node.durable[name], msg.body["counts"][name]
+        ours["added"] = max(ours["added"], theirs["added"])
+        # For a first counterexample, change max to min in the next line.
+        ours["removed"] = max(ours["removed"], theirs["removed"])
 
 
 node.run()
