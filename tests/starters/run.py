@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -163,23 +164,27 @@ def check_fixture(project: Project) -> Counts:
     return counts
 
 
+def check_language(concord: Path, language: Language) -> Counts:
+    with tempfile.TemporaryDirectory() as parent:
+        project = Project(concord, language, Path(parent) / "counter")
+        init = [str(concord), "init", "--language", language.name, str(project.folder)]
+        printed = subprocess.check_output(init, text=True)
+        project.require(language.command in printed, "init prints another command", printed)
+        return check_counter(project) | check_fixture(project)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("concord", type=Path, help="the path of the command")
     concord: Path = parser.parse_args().concord.resolve()
-    expected: Counts = {}
-    for language in LANGUAGES:
-        with tempfile.TemporaryDirectory() as parent:
-            project = Project(concord, language, Path(parent) / "counter")
-            init = [str(concord), "init", "--language", language.name, str(project.folder)]
-            printed = subprocess.check_output(init, text=True)
-            project.require(language.command in printed, "init prints another command", printed)
-            counts = check_counter(project) | check_fixture(project)
-        expected = expected or counts
-        project.require(counts == expected, f"the counts are {counts}, not {expected}")
-        print(f"{language.name}: the counter holds, its bugs are caught, and the library works")
+    with ThreadPoolExecutor() as pool:
+        expected, *others = pool.map(lambda language: check_language(concord, language), LANGUAGES)
+    for language, counts in zip(LANGUAGES[1:], others, strict=True):
+        if counts != expected:
+            sys.exit(f"error: {language.name}: the counts are {counts}, not {expected}")
     for title, (states, transitions) in expected.items():
         print(f"{title}: {states:,} states and {transitions:,} transitions in each language")
+    print("Each counter holds, and each seeded bug is caught.")
 
 
 if __name__ == "__main__":
