@@ -83,8 +83,10 @@ fn files_that_are_named_exist() {
 
 #[test]
 fn every_flag_is_described() {
+    let nodes = Page::read("docs/use/any-language.md");
     for (subcommand, page) in [
         ("list", "command"),
+        ("init", "any-language"),
         ("check", "command"),
         ("resume", "large-spaces"),
         ("simulate", "large-spaces"),
@@ -110,7 +112,7 @@ fn every_flag_is_described() {
         let flags = flags.filter(|line| line.starts_with("--"));
         for flag in flags.filter_map(|line| line.split_whitespace().next()) {
             assert!(
-                page.text.contains(flag),
+                page.text.contains(flag) || nodes.text.contains(&format!("| `{flag} ")),
                 "{}: {subcommand} {flag}",
                 page.name
             );
@@ -126,6 +128,7 @@ fn every_dependency_has_its_line() {
         "src/trace/",
         "src/checker/",
         "src/cli/",
+        "src/foreign/",
         "src/systems/",
         "src/adapters/",
         "models/",
