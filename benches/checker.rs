@@ -52,6 +52,10 @@ criterion_group! {
 }
 
 fn main() {
+    if cfg!(not(target_os = "linux")) {
+        println!("skipped: this bench reads /proc");
+        return;
+    }
     if cost::answer() || !common::is_bench() {
         return;
     }

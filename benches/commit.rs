@@ -43,6 +43,10 @@ struct Cost {
 }
 
 fn main() {
+    if cfg!(not(target_os = "linux")) {
+        println!("skipped: this bench reads /proc");
+        return;
+    }
     match &common::arguments()[..] {
         [option, file, keys] if option == FILE => {
             let cost = cost(file.as_ref(), keys.parse().expect("a number of keys"));

@@ -118,6 +118,10 @@ fn three_nodes(increments: u64) -> Result<f64> {
 }
 
 fn main() -> Result<()> {
+    if cfg!(not(target_os = "linux")) {
+        println!("skipped: this bench reads /proc");
+        return Ok(());
+    }
     match &Vec::from_iter(env::args().skip(1))[..] {
         [option, width, period, lines] if option == "--one" => {
             measure(width.parse()?, period.parse()?, lines.parse()?)?

@@ -12,6 +12,7 @@ use concord::goals::{Samples, median};
 use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
+#[cfg(target_os = "linux")]
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
 use super::{Group, Measured, thread_time};
@@ -97,6 +98,7 @@ impl<'a> Pairs<'a> {
         let variants = &self.variants;
         let mut paired: Vec<Paired> = variants.iter().map(|_| Paired::default()).collect();
         let meeting = Meeting::default();
+        #[cfg(target_os = "linux")]
         let allowed = sched_getaffinity(None).expect("a thread may know its cores");
         let start = Instant::now();
         let run = |at: usize, thread| {
@@ -109,10 +111,12 @@ impl<'a> Pairs<'a> {
         let (orders, ordered) = mpsc::channel();
         let (done, spans) = mpsc::channel();
         thread::scope(|scope| {
-            let (run, allowed) = (&run, &allowed);
-            stay(allowed, 0);
+            let run = &run;
+            #[cfg(target_os = "linux")]
+            stay(&allowed, 0);
             scope.spawn(move || {
-                stay(allowed, 1);
+                #[cfg(target_os = "linux")]
+                stay(&allowed, 1);
                 for at in ordered {
                     done.send(run(at, 1)).expect("the first thread waits");
                 }
@@ -136,7 +140,8 @@ impl<'a> Pairs<'a> {
                 }
             }
             drop(orders);
-            sched_setaffinity(None, allowed).expect("it was allowed before");
+            #[cfg(target_os = "linux")]
+            sched_setaffinity(None, &allowed).expect("it was allowed before");
         });
         let names = variants.iter().map(|variant| variant.name);
         names
@@ -222,6 +227,7 @@ impl Meeting {
 
 /// Keeps the calling thread on one of the first two cores that it may use, if it may use two: a busy
 /// scheduler leaves two threads on one core for long.
+#[cfg(target_os = "linux")]
 fn stay(allowed: &CpuSet, thread: usize) {
     let mut cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
     if let (Some(core), true) = (cores.nth(thread), allowed.count() > 1) {

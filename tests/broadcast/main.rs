@@ -1,5 +1,6 @@
 //! The broadcaster from outside.
 
+#[cfg(target_os = "linux")]
 mod burst;
 mod core;
 mod forms;

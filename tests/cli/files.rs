@@ -79,6 +79,7 @@ fn junit(arguments: &str) -> String {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_file_that_cannot_be_written_gives_2_before_anything_is_checked() {
     for option in ["check big --out", "check big --junit", "report --html"] {
         let ran = toys(&format!("{option} /dev/null/nowhere"));

@@ -5,6 +5,7 @@ use std::fs;
 use concord::cli;
 use serde_json::json;
 
+#[cfg(target_os = "linux")]
 use crate::chromium::Page;
 use crate::schemas::assert_valid;
 use crate::support::{concord, with_console};
@@ -192,6 +193,7 @@ fn the_page_of_a_long_history_is_small() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn the_timeline_shows_order_outcomes_and_text() {
     let history = [
         call(0, "add", "\"<b id=x>\"", "ok"),

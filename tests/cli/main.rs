@@ -2,8 +2,10 @@
 //! function over toys that hold, are violated, escape, or never end.
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
+#[cfg(target_os = "linux")]
 mod browser;
 mod check;
+#[cfg(target_os = "linux")]
 mod chromium;
 mod distributed;
 mod explore;

@@ -199,6 +199,7 @@ fn a_silent_node_times_out() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_hanging_node_ends_with_the_command() {
     let wait = |is_done: &dyn Fn() -> bool| {
         (0..6_000).any(|_| {
