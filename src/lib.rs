@@ -1,6 +1,71 @@
-//! concord: model-checks, property-tests, benchmarks and replays deterministic implementations of
-//! replicated systems. This crate re-exports the parts, and `cli` is the `concord` command over
-//! them.
+//! A model checker and test harness for replicated systems.
+//!
+//! concord runs your real code under every order of messages and faults within given bounds. It either proves a property for
+//! those bounds, or returns a shortest counterexample.
+//!
+//! # Example
+//!
+//! Two threads increment a counter by a separate read and write. The check finds the lost update:
+//!
+//! ```
+//! use concord::stateright::Model;
+//! use concord::{Check, Verdict};
+//!
+//! struct Race;
+//!
+//! #[derive(Clone, Debug, Default, Hash, PartialEq)]
+//! struct State {
+//!     counter: u8,
+//!     read: [Option<u8>; 2],
+//!     is_done: [bool; 2],
+//! }
+//!
+//! impl Model for Race {
+//!     type State = State;
+//!     /// The thread that takes a step.
+//!     type Action = usize;
+//!
+//!     fn init_states(&self) -> Vec<State> {
+//!         vec![State::default()]
+//!     }
+//!
+//!     fn actions(&self, state: &State, threads: &mut Vec<usize>) {
+//!         threads.extend((0..2).filter(|thread| !state.is_done[*thread]));
+//!     }
+//!
+//!     fn next_state(&self, state: &State, thread: usize) -> Option<State> {
+//!         let mut next = state.clone();
+//!         match state.read[thread] {
+//!             None => next.read[thread] = Some(state.counter),
+//!             Some(value) => (next.counter, next.is_done[thread]) = (value + 1, true),
+//!         }
+//!         Some(next)
+//!     }
+//! }
+//!
+//! let checked = Check::new(Race)
+//!     .always("no_lost_update", |_, state| state.is_done != [true; 2] || state.counter == 2)
+//!     .explains(|_, state| format!("expected 2, but the counter is {}", state.counter))
+//!     .run();
+//! assert_eq!(checked.verdict("no_lost_update"), Verdict::Violated);
+//! assert_eq!(checked.steps("no_lost_update"), Some(4));
+//! println!("{checked}");
+//! ```
+//!
+//! # Where to start
+//!
+//! | to check | use |
+//! |---|---|
+//! | a CRDT, on every small history | [`crdt::Replicated`] and [`crdt::Convergence`] |
+//! | nodes that exchange messages, under crashes and losses | [`models::cluster::Replica`] |
+//! | safety and liveness of any state machine | [`Check`], on a [`stateright::Model`] |
+//! | algebraic laws of a merge function | [`models::laws`] |
+//! | the log of a real system against a model | `Check::observed_by`, and the module `conformance` |
+//! | recorded client operations for linearizability | the module `history` |
+//!
+//! `command` gives your models a command line with reports, random walks and a page in the browser. The modules `systems`
+//! and `adapters` hold six replicated systems that concord checks, and `models` holds their models. The manual is in the
+//! folder `docs/use`.
 //!
 //! # Features
 //!
@@ -73,6 +138,8 @@ mod manual {
     struct Logs;
     #[doc = include_str!("../docs/use/pullsync.md")]
     struct Pullsync;
+    #[doc = include_str!("../docs/use/tutorial.md")]
+    struct Tutorial;
     #[doc = include_str!("../README.md")]
     struct Readme;
 }
