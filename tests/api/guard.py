@@ -25,7 +25,11 @@ def cargo(*arguments: str, **environment: str) -> str:
 def build_programs() -> Programs:
     """Builds the command, and an example that stands for any user of `concord::command`."""
     output = cargo(
-        "build", "--bin=concord", "--example=observed", "--message-format=json-render-diagnostics"
+        "build",
+        "--locked",
+        "--bin=concord",
+        "--example=observed",
+        "--message-format=json-render-diagnostics",
     )
     messages = map(json.loads, output.splitlines())
     return {m["target"]["name"]: Path(m["executable"]) for m in messages if m.get("executable")}
