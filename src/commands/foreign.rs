@@ -81,8 +81,8 @@ impl NodeArgs {
             self.node_timeout,
             interrupt,
         )?);
-        let (models, note) = node.models()?;
-        note.into_iter().for_each(|note| console.note(note));
+        let (models, notes) = node.models()?;
+        notes.into_iter().for_each(|note| console.note(note));
         let audited = Arc::clone(&node);
         let registry = registry.with_models(models, self.flags(), move |limits| {
             let audit = audited.audit(limits)?;

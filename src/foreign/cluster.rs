@@ -10,7 +10,7 @@ use concord_checker::readable;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::json::Json;
+use crate::json::{Json, stable_hash};
 use crate::linearizability::Operations;
 use crate::protocol::{Event, Failure, Input};
 use crate::table::{NodeState, Step, Table, inputs};
@@ -23,6 +23,7 @@ const CRASH_POINT: &str = "crash_write";
 pub(crate) struct Nodes {
     pub(crate) table: &'static Table,
     pub(crate) count: u8,
+    pub(crate) is_fifo: bool,
     /// Whether a property reads [`Ghost::operations`]. Recording them enlarges the state space.
     pub(crate) records_operations: bool,
     /// Whether a property reads [`Ghost::has_unknown_outcome`].
@@ -240,6 +241,20 @@ impl Protocol for Nodes {
             _ => return,
         };
         self.handle(machine, input, effects);
+    }
+
+    /// `Order::Unordered` would merge equal messages in flight, and so lose one of two increments. Instead, each distinct
+    /// message gets an ordered stream of its own.
+    fn stream(&self, message: &Json) -> u64 {
+        if self.is_fifo {
+            0
+        } else {
+            stable_hash(message)
+        }
+    }
+
+    fn bounds(&self) -> Vec<(&'static str, Value)> {
+        vec![("order", if self.is_fifo { "fifo" } else { "any" }.into())]
     }
 
     fn ready(&self, machine: &Machine, _: &Json) -> bool {

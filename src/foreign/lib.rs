@@ -67,12 +67,12 @@ impl ForeignNode {
         Ok(ForeignNode { table, scenario })
     }
 
-    /// Returns the models of the scenario, and a note if the workload had to be guessed.
+    /// Returns the models of the scenario, and notes about features that the node lacks.
     ///
     /// # Errors
     ///
     /// If the program does not answer its start.
-    pub fn models(&self) -> Result<(Vec<Named>, Option<&'static str>), Error> {
+    pub fn models(&self) -> Result<(Vec<Named>, Vec<&'static str>), Error> {
         let (table, scenario) = (self.table, &self.scenario);
         let mut features = properties::Features::default();
         for node in 0..scenario.nodes() {
@@ -91,10 +91,14 @@ impl ForeignNode {
             let check = crdt::check(table, scenario, options, features.has_ops);
             models.push(model("node/crdt", check));
         }
-        let is_guessed = !features.has_ops && scenario.listed_calls().is_none();
-        let note =
-            "the node offers no `ops` and no scenario lists `calls`, so each call is the number 1";
-        Ok((models, is_guessed.then_some(note)))
+        let mut notes = Vec::new();
+        if !features.has_ops && scenario.listed_calls().is_none() {
+            notes.push("the node offers no `ops` and no scenario lists `calls`, so each call is the number 1");
+        }
+        if !features.has_view && scenario.converges {
+            notes.push("the node has no `view` at its start, so convergence is not checked");
+        }
+        Ok((models, notes))
     }
 
     /// Repeats the steps so far in a second process, within the timeout of `limits`.

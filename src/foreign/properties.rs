@@ -20,7 +20,7 @@ type State = cluster::State<Nodes>;
 #[derive(Default)]
 pub(crate) struct Features {
     pub(crate) has_ops: bool,
-    has_view: bool,
+    pub(crate) has_view: bool,
     invariants: BTreeSet<String>,
 }
 
@@ -127,15 +127,11 @@ fn model(table: &'static Table, scenario: &Scenario, features: &Features) -> Mod
     let bounds = ClusterBounds {
         replicas: count.into(),
         started: true,
-        order: if scenario.is_fifo() {
-            Order::Fifo
-        } else {
-            Order::Unordered
-        },
-        timers: if scenario.slow_timers {
-            Timers::AfterDelivery
-        } else {
-            Timers::AfterOwnDelivery
+        order: Order::Fifo,
+        timers: match (scenario.slow_timers, scenario.fast_timers) {
+            (true, _) => Timers::AfterDelivery,
+            (_, true) => Timers::Anytime,
+            _ => Timers::AfterOwnDelivery,
         },
         clients: clients.filter(|client| !client.calls.is_empty()).collect(),
         faults: scenario.faults(),
@@ -144,6 +140,7 @@ fn model(table: &'static Table, scenario: &Scenario, features: &Features) -> Mod
     let nodes = Nodes {
         table,
         count,
+        is_fifo: scenario.is_fifo(),
         records_operations: scenario.linearizable().is_some(),
         records_unknown_outcomes: scenario.expect.is_some(),
     };

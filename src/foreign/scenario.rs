@@ -29,6 +29,7 @@ pub struct Scenario {
     data_losses: u8,
     order: Order,
     pub(crate) slow_timers: bool,
+    pub(crate) fast_timers: bool,
     #[serde(deserialize_with = "crate::json::present")]
     pub(crate) expect: Option<Json>,
     pub(crate) converges: bool,
@@ -80,6 +81,7 @@ impl Default for Scenario {
             data_losses: 0,
             order: Order::Any,
             slow_timers: false,
+            fast_timers: false,
             expect: None,
             converges: true,
             linearizable: None,
@@ -144,6 +146,8 @@ impl Scenario {
             self.linearizable.is_some() == self.linearizable().is_some(),
             why,
         )?;
+        let why = "`slow_timers` and `fast_timers` exclude each other".to_owned();
+        ensure(!(self.slow_timers && self.fast_timers), why)?;
         let why = "`timeout` must be a positive number of seconds".to_owned();
         ensure(!self.timeout().is_zero(), why)?;
         let why = "`expect` and `linearizable` need `calls`; without them only `crdt` is checked";

@@ -122,6 +122,9 @@ fn properties_hold_or_state_their_values() {
         ("once", SMALL, "", 0, &[]),
         // The remaining crash would resend the state, but it need not happen.
         ("once", "calls = [[1], []]\nlosses = 1\ncrashes = 1", "", 1, &["converges is violated", "a reads 1, b reads 0"]),
+        ("operations-once", "calls = [[1, 1], [1]]\nexpect = 3", "", 0, &[]),
+        ("operations-once", "calls = [[1, 1], []]\nduplicates = 1", "", 1, &["a reads 2, b reads 3"]),
+        ("snapshot", "calls = [[1], []]\nfast_timers = true", "--max-states 500", 3, &[]),
         ("chooses", three, "", 0, &[]),
         ("chooses_first", "calls = [[1], []]", "", 0, &[]),
         ("chooses_first", "calls = [[1], []]", "--bound replicas=3", 1, &["b reads 1, c reads 0", "choose 0 at a"]),
@@ -130,7 +133,7 @@ fn properties_hold_or_state_their_values() {
         ("invariant", SMALL, "", 1, &["at_most_two is violated", "3 is too much (a reads"]),
         ("exception", SMALL, "", 1, &["no_exception is violated in 2 steps", "b raises an exception: KeyError: 'x'\n"]),
         ("assertion", SMALL, "", 1, &["an assertion fails at b: nobody writes to me"]),
-        ("register-forwards", register, "", 0, &[]),
+        ("register-forwards", register, "", 0, &["convergence is not checked"]),
         ("register-forwards", register, "--bound losses=1", 1, &["calls_return is violated", "at b never gets a reply"]),
         ("register-stale", register, "", 1, &["linearizable is violated in 2 steps"]),
         ("offers", crdt, "--bound replicas=3 --bound operations=2", 0, &[]),

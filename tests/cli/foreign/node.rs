@@ -20,6 +20,7 @@ pub(super) fn serve(variant: &str) -> ! {
                 json!({ "holds": !views.contains(&json!(3)), "why": "3 is too much" })
             }
             Some(("register", variant)) => register(&request, variant),
+            Some(("operations", _)) => operations(&request),
             _ => counter(&request, variant),
         };
         let has_received = inputs(&request)
@@ -133,6 +134,17 @@ fn counter(request: &Value, variant: &str) -> Value {
         _ => {}
     }
     answer
+}
+
+/// A counter of two nodes that sends each amount once, so equal messages can be in flight together.
+fn operations(request: &Value) -> Value {
+    let (mut sum, mut sends) = (request["state"].as_i64().unwrap_or(0), Vec::new());
+    for input in inputs(request) {
+        sum += input["body"].as_i64().unwrap();
+        let peer = u8::from(request["node"] == 0);
+        sends = Vec::from_iter((input["type"] == "call").then(|| json!([peer, input["body"]])));
+    }
+    json!({ "state": sum, "view": sum, "sends": sends })
 }
 
 /// A register at node 0, to which the others forward calls. With `stale`, they answer reads from a copy.
