@@ -220,6 +220,11 @@ pub struct Check {
     #[arg(skip)]
     #[serde(skip)]
     flags: String,
+
+    /// Whether the models are those of `--node`. A checkpoint records only this, never the command.
+    #[arg(skip)]
+    #[serde(default)]
+    has_node: bool,
 }
 
 /// The level of detail of human output.
@@ -252,6 +257,14 @@ impl Check {
         );
         self.program.clone_from(&registry.program);
         self.flags.clone_from(&registry.flags);
+        let had_node = std::mem::replace(&mut self.has_node, !self.flags.is_empty());
+        ensure!(
+            !self.is_resumed || had_node == self.has_node,
+            match had_node {
+                true => "this checkpoint is of a node: pass its --node and --scenario again",
+                false => "this checkpoint is not of a node: remove --node",
+            }
+        );
         let mut registry = registry.clone();
         if self.may_stop {
             registry.named = registry.named.into_iter().map(Named::may_stop).collect();

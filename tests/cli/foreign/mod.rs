@@ -272,6 +272,16 @@ fn a_saved_counterexample_needs_the_command_again() {
 }
 
 #[test]
+fn a_checkpoint_needs_the_command_again() {
+    let project = Project::new(SMALL);
+    assert_ran(&project.check("snapshot", "--checkpoint run"), 0, &[]);
+    assert_ran(&project.run("resume run", None), 2, &["pass its --node"]);
+    let resume = |variant| project.run("resume run --scenario scenario", Some(variant));
+    assert_ran(&resume("snapshot"), 0, &["1 holds"]);
+    assert_ran(&resume("by_value"), 2, &[]);
+}
+
+#[test]
 #[rustfmt::skip]
 fn a_scenario_is_read_as_saved_or_refused_with_the_cause() {
     let utf16 = Vec::from_iter(format!("\u{feff}{}", SMALL.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes));
