@@ -1,4 +1,4 @@
-//! Any [`stateright::Model`], checked with one expression.
+//! Checks any [`stateright::Model`] in one expression.
 //!
 //! ```
 //! use concord_checker::check::Check;

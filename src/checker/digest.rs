@@ -5,10 +5,10 @@ use std::fmt::{Debug, Write as _};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-/// Sixteen hex digits that stand for a state: the first 64 bits of the SHA-256 of its JSON form with
-/// sorted keys and without spaces. They depend on nothing but the state, so they stay the same
-/// across platforms and versions. A state without a JSON form, such as one with a map whose keys are
-/// no strings, is digested by its `Debug` form instead.
+/// Returns a state's digest in 16 hex digits: the first 64 bits of the SHA-256 of its compact JSON with sorted keys.
+///
+/// The digest is stable across platforms and versions. A state that has no JSON form, such as one with non-string map
+/// keys, is digested by its `Debug` text instead.
 pub fn digest<S: Serialize + Debug>(state: &S) -> String {
     let text = match serde_json::to_value(state) {
         Ok(mut value) => {
@@ -21,7 +21,7 @@ pub fn digest<S: Serialize + Debug>(state: &S) -> String {
     first_digits(&Sha256::digest(text.as_bytes()))
 }
 
-/// The first sixteen hex digits of a hash.
+/// Returns the first 16 hex digits of a hash.
 pub(crate) fn first_digits(hash: &[u8]) -> String {
     hash.iter().take(8).fold(String::new(), |mut hex, byte| {
         write!(hex, "{byte:02x}").expect("a string can be written to");

@@ -1,4 +1,4 @@
-//! What can happen to a cluster, and what can happen next.
+//! The actions of a cluster, and which of them are enabled in a state.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -22,24 +22,24 @@ pub type Action<P> = ActionOf<
     <P as Protocol>::Tick,
 >;
 
-/// An action. It says by value what happens, so that a stored one can be executed again.
+/// An action of a cluster. It contains its arguments by value, so a saved action can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ActionOf<C, M, Q, T> {
-    /// A stopped node starts on its disk.
+    /// A stopped node starts from its disk.
     Start { node: u8 },
     /// A client makes its next call.
     Call {
         client: u8,
-        /// What it asks.
+        /// The client's request.
         call: C,
     },
     /// A message arrives.
     Deliver { to: u8, from: u8, message: M },
     /// A message arrives and stays in flight.
     Duplicate { to: u8, from: u8, message: M },
-    /// A message is lost. Where order is kept only the next one of a link: losing a later one can
-    /// as well wait until its turn.
+    /// A message is lost. In an ordered network, only the next message of a link can be lost, because losing a later
+    /// one can wait until its turn.
     Lose { to: u8, from: u8, message: M },
     /// A message arrives damaged.
     Damage {
@@ -47,35 +47,35 @@ pub enum ActionOf<C, M, Q, T> {
         from: u8,
         /// The message as it was sent.
         message: M,
-        /// What arrives instead.
+        /// The message as it arrives.
         damaged: M,
     },
     /// A peer answers an outstanding query.
     Answer {
         node: u8,
         query: Q,
-        /// Who answers: of all that can, the first. Answers are the same whoever gives them.
+        /// The first peer that can answer. All such peers return the same answer.
         from: u8,
     },
     /// A peer answers an outstanding query, and the answer is damaged.
     CorruptAnswer { node: u8, query: Q, from: u8 },
-    /// A query ends without answer, nobody being able to give one.
+    /// A query ends without an answer because no peer can answer it.
     GiveUp { node: u8, query: Q },
-    /// A query ends without answer, though a peer could give one.
+    /// A query ends without an answer although a peer could answer it.
     FailQuery { node: u8, query: Q },
-    /// An awaited publication is handed to the network, and its node learns so.
+    /// A pending publication is handed to the network, and its node is notified.
     Publish { node: u8, ticket: u32 },
-    /// An awaited publication fails, and its node learns so.
+    /// A pending publication fails, and its node is notified.
     FailPublish { node: u8, ticket: u32 },
     /// A timer fires.
     Tick { node: u8, tick: T },
-    /// A node crashes at rest.
+    /// A node crashes between steps.
     Crash {
         node: u8,
-        /// How many of its unsynced writes survive: the oldest, since a disk keeps their order.
+        /// The number of unsynced writes that survive. The disk preserves order, so these are the oldest.
         kept: u8,
     },
-    /// A node crashes in the midst of a step.
+    /// A node crashes during a step.
     ///
     /// Three reserved points stand for the faults that [`Cluster::with_backups`] and its neighbours enable:
     ///
@@ -86,32 +86,31 @@ pub enum ActionOf<C, M, Q, T> {
     /// | `cut_link` | `Crash` | the link from node number `effects` to that node fails |
     CrashDuring {
         action: Box<Self>,
-        /// How many of its effects are carried out.
+        /// The number of the step's effects that are executed before the crash.
         effects: u8,
-        /// How many of the writes then unsynced survive, the oldest.
+        /// The number of unsynced writes that survive the crash, oldest first.
         kept: u8,
-        /// The crash point: names the last write of the step that reached the disk.
+        /// The crash point, named after the step's last write that reached the disk.
         point: Cow<'static, str>,
     },
-    /// The disk of a stopped node is wiped, or set back where there are backups
-    /// ([`Protocol::has_backups`]).
+    /// The disk of a stopped node is wiped, or restored from a backup ([`Protocol::has_backups`]).
     LoseData { node: u8 },
-    /// A node stops in order.
+    /// A node shuts down gracefully.
     Close { node: u8 },
-    /// A node is cut off from all others.
+    /// A node is isolated from all others.
     Partition { node: u8 },
-    /// A node that was cut off is connected again.
+    /// An isolated node is reconnected.
     Heal { node: u8 },
 }
 
-/// Name of a node in text: a, b, c and so on.
+/// Returns a node's display name: a, b, c and so on.
 #[must_use]
 pub fn letter(node: u8) -> char {
     char::from(b'a' + node)
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// Appends every action that is possible in `state`, in a fixed order.
+    /// Appends every action that is enabled in `state`, in a fixed order.
     pub(super) fn enabled(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         let first = actions.len();
         self.all_actions(state, actions);
@@ -152,7 +151,7 @@ impl<P: Protocol> Cluster<P> {
         self.own_actions(state, node, actions);
     }
 
-    /// The queries of a node, and whether each ever times out.
+    /// Returns a node's outstanding queries, each with whether it may time out.
     pub(super) fn outstanding(&self, state: &State<P>, node: u8) -> Vec<(P::Query, bool)> {
         let Some(machine) = state.machine(usize::from(node)) else {
             return Vec::new();
@@ -165,7 +164,7 @@ impl<P: Protocol> Cluster<P> {
         outstanding.collect()
     }
 
-    /// What happens to a node but for its queries, and what it does of itself.
+    /// Appends a node's own actions and faults, except those that end its queries.
     pub(super) fn own_actions(&self, state: &State<P>, node: u8, actions: &mut Vec<Action<P>>) {
         let host = &state.hosts[usize::from(node)];
         let open = state.node_faults();
@@ -210,7 +209,7 @@ impl<P: Protocol> Cluster<P> {
         self.outage_actions(state, node, actions);
     }
 
-    /// Whether `tick`, for which `node` is ready, may fire now.
+    /// Returns whether the bounds let `tick`, for which `node` is ready, fire now.
     pub(super) fn fires(&self, state: &State<P>, node: u8, tick: &P::Tick) -> bool {
         if !self.protocol.is_timer(tick) {
             return true;
@@ -222,7 +221,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Of two nodes one is enough: both are cut off whichever is isolated.
+    /// Returns whether a node may be isolated. With two nodes only the first may, as isolating either is equivalent.
     fn may_isolate(&self, state: &State<P>, node: u8) -> bool {
         match state.hosts.len() {
             0 | 1 => false,
@@ -231,7 +230,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// How an outstanding query may end.
+    /// Appends the actions that end an outstanding query.
     pub(super) fn query_actions(
         &self,
         state: &State<P>,
@@ -258,7 +257,7 @@ impl<P: Protocol> Cluster<P> {
         actions.push(ActionOf::Answer { node, query, from });
     }
 
-    /// The calls that clients may make.
+    /// Appends the enabled client calls.
     pub(super) fn call_actions(&self, state: &State<P>, actions: &mut Vec<Action<P>>) {
         let clients = state.clients();
         for (client, (program, at)) in self.bounds.clients.iter().zip(clients).enumerate() {
@@ -276,7 +275,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// What may become of the messages to a node. If pairs of nodes deliver in turn, it is that of `pair`.
+    /// Appends the deliveries and faults of the messages to a node. With [`Links::InTurn`], it is the turn of `pair`.
     pub(super) fn arrivals(
         &self,
         state: &State<P>,
@@ -335,7 +334,7 @@ impl<P: Protocol> Cluster<P> {
         open
     }
 
-    /// Crashes in the midst of the steps among `actions[first..]`.
+    /// Appends the crashes during the steps in `actions[first..]`.
     pub(super) fn crashes_during(
         &self,
         state: &State<P>,
@@ -354,7 +353,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// The node that an action changes, if it changes one.
+    /// Returns the node that an action changes, if any.
     pub(super) fn actor(&self, action: &Action<P>) -> Option<usize> {
         match action {
             ActionOf::Call { client, .. } => Some(self.node_of(*client)),
@@ -377,7 +376,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// The kind of an action.
+    /// Returns the name of an action's kind.
     pub(super) fn kind(&self, action: &Action<P>) -> &'static str {
         match action {
             ActionOf::Start { .. } => "start",
@@ -407,7 +406,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// One line for people.
+    /// Returns a one-line description of an action.
     pub(super) fn text(&self, action: &Action<P>) -> String {
         let kind = self.kind(action);
         let protocol = &self.protocol;
@@ -474,7 +473,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Identifies the obligation that an action discharges, together with its kind.
+    /// Returns the key that, together with the action's kind, identifies its fairness constraint.
     pub(super) fn instance(&self, action: &Action<P>, keys: &Identifier) -> u64 {
         match action {
             ActionOf::Start { node }
@@ -504,7 +503,7 @@ impl<P: Protocol> Cluster<P> {
 }
 
 impl Interruption {
-    /// The crash that cuts the step of `action` short here.
+    /// Returns the crash that interrupts the step of `action` at this point.
     pub(super) fn of<C, M, Q, T>(&self, action: ActionOf<C, M, Q, T>) -> ActionOf<C, M, Q, T> {
         ActionOf::CrashDuring {
             action: Box::new(action),
@@ -515,7 +514,7 @@ impl Interruption {
     }
 }
 
-/// The budget that an action draws on, if it is a fault.
+/// Returns the budget that an action spends, if it is a fault.
 pub(super) fn budget<'a, C, M, Q, T>(
     action: &ActionOf<C, M, Q, T>,
     left: &'a mut Faults,

@@ -1,4 +1,4 @@
-//! How large a cluster, which clients, and how many faults.
+//! The bounds of a cluster: its size, its clients and its fault budgets.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -13,108 +13,108 @@ use crate::model::{Bound, Bounds};
 pub struct ClusterBounds<P: Protocol> {
     /// Number of nodes, at most 8.
     pub replicas: usize,
-    /// Whether all nodes run in the initial state, with every effect of their start carried out and
-    /// synced. Otherwise all are stopped on empty disks.
+    /// Whether all nodes are running in the initial state, with the effects of their start executed and synced.
+    /// Otherwise all are stopped and have empty disks.
     pub started: bool,
-    /// In which order messages arrive.
+    /// The order in which messages arrive.
     pub order: Order,
-    /// Which pairs of nodes deliver.
+    /// Whether the deliveries of different pairs of nodes interleave.
     pub links: Links,
-    /// When timers fire.
+    /// The condition under which timers may fire.
     pub timers: Timers,
-    /// When publications end.
+    /// Whether a publication completes in a separate action.
     pub publications: Publications,
     /// Whether queries are ever answered.
     pub exchange: bool,
     pub clients: Vec<ClientProgram<P>>,
     /// The fault budgets.
     pub faults: Faults,
-    /// Kinds of action that the author knows cannot occur under these bounds. They are not
-    /// declared; builds with debug assertions check that they do not occur.
+    /// The action kinds that cannot occur under these bounds. The model does not declare them, and builds with debug
+    /// assertions check that they never occur.
     pub never: &'static [&'static str],
 }
 
-/// One client: it calls its node, awaits each reply, then makes the next call.
+/// The workload of one client, which makes its calls in order and waits for each reply.
 pub struct ClientProgram<P: Protocol> {
-    /// The node it calls.
+    /// The node that the client calls.
     pub node: usize,
-    /// Its calls in order, at most 255.
+    /// The client's calls in order, at most 255.
     pub calls: Vec<P::Call>,
 }
 
-/// In which order messages arrive.
+/// The order in which messages arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Order {
-    /// In any order, and two identical messages in flight are one.
+    /// Messages arrive in any order, and identical messages in flight are merged into one.
     #[default]
     Unordered,
-    /// Each stream of a link ([`Protocol::stream`]) delivers in the order of sending, and identical messages
-    /// stay two. A protocol that repeats itself by a timer has no finite space under this order.
+    /// Each stream of a link ([`Protocol::stream`]) delivers in the order of sending, and identical messages are not
+    /// merged. A protocol that resends on a timer has an infinite state space under this order.
     Fifo,
 }
 
-/// Which pairs of nodes deliver.
+/// Whether the deliveries of different pairs of nodes interleave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Links {
-    /// All at any time.
+    /// Any pair of nodes may deliver at any time.
     #[default]
     Concurrent,
-    /// Of the pairs with something to deliver, the first: lowest node first. What is lost are
-    /// interleavings of deliveries of different pairs; all else still comes between any two.
+    /// Only the first pair with a message to deliver may do so, lowest node first. This omits the interleavings of
+    /// deliveries of different pairs; any other action can still occur between two deliveries.
     InTurn,
 }
 
-/// When timers fire.
+/// The condition under which timers may fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Timers {
-    /// At any time.
+    /// A timer may fire at any time.
     #[default]
     Anytime,
-    /// Only while no message of their node is in flight. Bounds what a repeating timer leaves behind:
-    /// older messages meet newer ones by duplication and by publications only.
+    /// A timer fires only while no message from its node is in flight. This bounds the messages of a periodic timer:
+    /// older messages meet newer ones only through duplication and publications.
     AfterOwnDelivery,
-    /// Only while no message at all is in flight: periods are long against delays.
+    /// A timer fires only while no message is in flight, as if periods were much longer than network delays.
     AfterDelivery,
 }
 
-/// When publications end.
+/// Whether a publication completes in a separate action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub enum Publications {
-    /// By an action of their own, which may be a failure.
+    /// A publication completes or fails in a separate action.
     #[default]
     Awaited,
-    /// Within the step that begins them, always well. What is lost by this is only that other steps
-    /// of the node come between, since the message itself may still be delayed at will.
+    /// A publication always succeeds, within the step that starts it. This omits only the node's other steps between
+    /// start and completion, since the message can still be delayed arbitrarily.
     AtOnce,
 }
 
-/// How often each fault may strike. In a state: how often it still may.
+/// The fault budgets: the maximum number of faults of each kind. In a state, the number that remain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
 pub struct Faults {
-    /// Crashes of nodes.
+    /// The maximum number of node crashes.
     pub crashes: u8,
-    /// Wiped disks of stopped nodes.
+    /// The maximum number of times that a stopped node loses its disk.
     pub data_losses: u8,
-    /// Orderly stops.
+    /// The maximum number of graceful shutdowns.
     pub closes: u8,
-    /// Lost messages.
+    /// The maximum number of lost messages.
     pub losses: u8,
-    /// Messages that arrive damaged.
+    /// The maximum number of messages that arrive damaged.
     pub damages: u8,
-    /// Messages delivered that stay in flight.
+    /// The maximum number of deliveries that leave the message in flight.
     pub duplicates: u8,
-    /// Isolations of one node from all others.
+    /// The maximum number of times that a node is isolated from all others.
     pub partitions: u8,
-    /// Queries that fail though a peer could answer.
+    /// The maximum number of queries that fail although a peer could answer.
     pub failed_queries: u8,
-    /// Queries whose answer is damaged.
+    /// The maximum number of queries whose answer is damaged.
     pub corrupt_answers: u8,
-    /// Publications that fail.
+    /// The maximum number of failed publications.
     pub failed_publications: u8,
 }
 
 impl<P: Protocol> ClusterBounds<P> {
-    /// The numbers that can be changed by name. More calls repeat those of each client in turn.
+    /// Returns the bounds that can be set by name. Raising `calls` repeats each client's calls in turn.
     pub(super) fn changeable<'a>(
         &'a mut self,
         protocol: &'a P,
@@ -169,7 +169,7 @@ impl<P: Protocol> ClusterBounds<P> {
     }
 }
 
-/// Gives clients so many calls together: they take turns, and each begins its own anew after the last.
+/// Distributes `calls` calls over the clients in round-robin order. A client repeats its program when it runs out.
 fn set_calls<P: Protocol>(
     clients: &mut [ClientProgram<P>],
     calls: u64,
@@ -209,7 +209,7 @@ pub(super) fn node_of<P: Protocol>(programs: &[ClientProgram<P>], client: usize)
 }
 
 impl<P: Protocol> ClientProgram<P> {
-    /// Clients by their nodes and calls.
+    /// Creates one client program for each pair of a node and its calls.
     pub fn of(programs: &[(usize, &[P::Call])]) -> Vec<Self> {
         let programs = programs.iter().map(|(node, calls)| Self {
             node: *node,
@@ -234,7 +234,7 @@ structural!(ClusterBounds {
 structural!(ClientProgram { node, calls });
 
 impl<P: Protocol> Default for ClusterBounds<P> {
-    /// Two stopped nodes that exchange, without clients and faults.
+    /// Returns bounds with two stopped nodes that answer queries, no clients and no faults.
     fn default() -> Self {
         Self {
             replicas: 2,
@@ -252,7 +252,7 @@ impl<P: Protocol> Default for ClusterBounds<P> {
 }
 
 impl Faults {
-    /// Every budget under its printed name.
+    /// Returns each budget with its name in reports.
     #[must_use]
     pub const fn named(&self) -> [(&'static str, u8); 10] {
         [
@@ -269,7 +269,7 @@ impl Faults {
         ]
     }
 
-    /// One of each fault of which any is left.
+    /// Returns these budgets, each capped at 1.
     pub(super) fn open(&self) -> Self {
         self.with(self, |left, _| Some(left.min(1)))
             .expect("each budget has a smaller one")
@@ -287,7 +287,7 @@ impl Faults {
             .unwrap_or(*self)
     }
 
-    /// The faults that strike messages alone.
+    /// Returns only the budgets of message faults.
     pub(super) fn of_messages(&self) -> Self {
         Self {
             losses: self.losses,
@@ -297,7 +297,7 @@ impl Faults {
         }
     }
 
-    /// The other faults.
+    /// Returns only the budgets of node, query and publication faults.
     pub(super) fn of_nodes(&self) -> Self {
         Self {
             losses: 0,
@@ -307,7 +307,7 @@ impl Faults {
         }
     }
 
-    /// What is left once `cost` is spent, none if a budget does not suffice.
+    /// Returns the budgets that remain after spending `cost`, or `None` if one is exceeded.
     pub(super) fn less(&self, cost: &Self) -> Option<Self> {
         self.with(cost, u8::checked_sub)
     }
@@ -327,7 +327,7 @@ impl Faults {
         })
     }
 
-    /// What was spent of these budgets when `left` is left.
+    /// Returns the amounts spent from these budgets, given the remaining budgets `left`.
     #[must_use]
     pub const fn spent(&self, left: &Self) -> Self {
         Self {
@@ -346,7 +346,7 @@ impl Faults {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// The bounds as they are printed.
+    /// Returns the bounds as reports list them.
     pub(super) fn printed_bounds(&self) -> Bounds {
         let bounds = &self.bounds;
         let calls: usize = bounds.clients.iter().map(|c| c.calls.len()).sum();
@@ -390,14 +390,14 @@ impl<P: Protocol> Cluster<P> {
         printed
     }
 
-    /// The crash points that the bounds make possible.
+    /// Returns the crash points that are possible under the bounds.
     pub fn declared_crash_points(&self) -> Vec<&'static str> {
         let possible =
             |point: &&&str| self.bounds.faults.crashes > 0 && !self.bounds.never.contains(point);
         self.crash_points.iter().filter(possible).copied().collect()
     }
 
-    /// The kinds of action that the bounds make possible.
+    /// Returns the action kinds that are possible under the bounds.
     pub(super) fn declared_kinds(&self) -> Vec<&'static str> {
         let ClusterBounds {
             replicas, faults, ..

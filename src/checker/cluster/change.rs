@@ -1,7 +1,7 @@
-//! What an action changes, part by part.
+//! The changes that an action makes to each part of a state.
 //!
-//! Each part of the next state follows from the same part of the last one and from what happened. So
-//! a change can be applied to a whole state, or be looked up for each part alone.
+//! Each part of the next state depends only on its previous value and the change. A change can therefore be applied to
+//! a whole state, or be memoized per part.
 
 use std::sync::Arc;
 
@@ -10,57 +10,57 @@ use super::network::{Network, Packet};
 use super::protocol::{Protocol, call_of, token};
 use super::state::{Counts, Host};
 
-/// What an action changes; history apart, which is told of it.
+/// The changes that an action makes, except to the history variables, which observe them.
 pub(super) struct Change<P: Protocol> {
-    /// The node that changes, and what it becomes.
+    /// The changed node and its new state.
     pub(super) host: Option<(usize, Host<P>)>,
     pub(super) traffic: Traffic<P::Message>,
     pub(super) tally: Tally,
 }
 
-/// What changes in the network.
+/// A change to the network.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Traffic<M> {
-    /// What leaves it.
+    /// The packet that is removed.
     pub(super) taken: Option<Packet<M>>,
-    /// What enters it, in the order of sending.
+    /// The packets that are added, in the order of sending.
     pub(super) sent: Vec<Packet<M>>,
-    /// A node, and the senders whose packets to it are dropped, one bit each.
+    /// A node, and the bit mask of the senders whose packets to it are dropped.
     pub(super) silenced: Option<(u8, u8)>,
 }
 
-/// What changes in the counts.
+/// A change to the [`Counts`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Tally {
-    /// What is drawn from each budget.
+    /// The amount spent from each fault budget.
     pub(super) cost: Faults,
     /// The client that makes its next call.
     pub(super) calls: Option<u8>,
-    /// Tokens of calls that are answered.
+    /// The tokens of the calls that get a reply.
     pub(super) replies: Vec<u32>,
-    /// The node that does not run afterwards: its clients give up.
+    /// The node that is stopped afterwards. Its clients abandon their calls.
     pub(super) stopped: Option<u8>,
-    /// Nodes that are cut off and connected again, one bit each.
+    /// The bit mask of the nodes that become isolated; `heals` has those that are reconnected.
     pub(super) isolates: u8,
     pub(super) heals: u8,
     pub(super) strikes: Strikes,
 }
 
-/// What becomes of the notes where crashes struck.
+/// A change to the record of crash points, [`State::struck`](super::State::struck).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) enum Strikes {
     #[default]
     Kept,
-    /// A node starts.
+    /// A node starts, which clears the record.
     Forgotten,
-    /// A crash struck there, in the midst of a step.
+    /// A crash at this crash point interrupts a step.
     During(u32),
-    /// A crash struck a node at rest. It counts if the node `is_busy` or a client of it waits.
+    /// A node crashes between steps. The crash is recorded if the node `is_busy` or one of its clients is waiting.
     AtRest { is_busy: bool, bit: u32 },
 }
 
 impl Strikes {
-    /// Whether a crash struck.
+    /// Returns whether the change is a crash.
     pub(super) fn is_crash(self) -> bool {
         matches!(self, Strikes::During(_) | Strikes::AtRest { .. })
     }
@@ -77,7 +77,7 @@ impl<M> Default for Traffic<M> {
 }
 
 impl<M: Clone + Ord> Traffic<M> {
-    /// Carries the changes out.
+    /// Applies the change to a network.
     pub(super) fn apply(
         &self,
         network: &mut Arc<Network<M>>,
@@ -100,7 +100,7 @@ impl<M: Clone + Ord> Traffic<M> {
         }
     }
 
-    /// The changes of what is in flight to one node, none if there are none.
+    /// Returns the change to one node's inbox, or `None` if the inbox is unchanged.
     pub(super) fn to(&self, node: u8) -> Option<Self> {
         let is_to = |packet: &&Packet<M>| packet.to == node;
         let traffic = Traffic {
@@ -113,8 +113,7 @@ impl<M: Clone + Ord> Traffic<M> {
 }
 
 impl Tally {
-    /// Carries the changes out and gives the tokens of the calls that were given up. None if a budget
-    /// does not suffice.
+    /// Applies the change and returns the tokens of the abandoned calls, or `None` if a budget is exceeded.
     pub(super) fn apply<P: Protocol>(
         &self,
         programs: &[ClientProgram<P>],
@@ -159,7 +158,7 @@ impl Tally {
         Some(abandoned)
     }
 
-    /// Whether anything changes.
+    /// Returns whether the change is empty.
     pub(super) fn is_none(&self) -> bool {
         *self == Tally::default()
     }

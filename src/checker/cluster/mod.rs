@@ -1,18 +1,18 @@
-//! One model for every message-passing system: nodes, a network, one disk per node, fault budgets.
+//! A generic model of message-passing systems: nodes, a network, one disk per node, and fault budgets.
 //!
-//! The nodes are the cores themselves, behind [`Protocol`]; nothing here knows a system.
+//! The nodes run the system's real state machines through [`Protocol`]. This module depends on no specific system.
 //!
-//! - **Steps are atomic**, except that a crash may come after each durable write of a step, and
-//!   before each sync that follows something sent.
-//! - **Disk**: writes reach it in order. A crash keeps the synced ones and any prefix of the others;
+//! - **Steps are atomic**, except that a crash may occur after each durable write of a step, and before each sync that
+//!   follows a send.
+//! - **Disk**: writes reach it in order. A crash keeps the synced writes and any prefix of the others;
 //!   [`ActionOf::LoseData`] wipes it.
-//! - **Network**: unordered, or in order per link or per stream of it ([`Order`]). Loss, damage,
-//!   duplication and isolation of a node are faults. A message to a node that is stopped, cut off or not ready stays in flight.
-//! - **Queries** are answered at once by the first peer in reach that can. One that nobody can
-//!   answer may be given up; any other failure is a fault.
-//! - **Clients** make one call at a time, and give up on a call when its node stops.
-//! - **Faults** have budgets, printed with the bounds; starting a node and ending an isolation are
-//!   always possible.
+//! - **Network**: unordered, or FIFO per link or per stream ([`Order`]). Loss, damage, duplication and the isolation of
+//!   a node are faults. A message to a node that is stopped, isolated or not ready stays in flight.
+//! - **Queries** are answered immediately by the first reachable peer that has an answer. A query that no peer can
+//!   answer may time out; any other failure is a fault.
+//! - **Clients** make one call at a time, and abandon a call when its node stops.
+//! - **Faults** have budgets, which are reported with the bounds. Starting a node and healing a partition need no
+//!   budget.
 //! - **Lasting faults** are enabled by [`Cluster::with_backups`], [`Cluster::with_deaths`],
 //!   [`Cluster::with_one_way_links`] and [`Cluster::with_restarts`].
 
@@ -53,7 +53,7 @@ pub use protocol::{Cause, Effect, Event, Protocol, Seen, call_of, changing, toke
 pub use replica::{Outbox, Replica, Replicas, replicas};
 pub use state::{Client, Counts, Host, Running, State};
 
-/// Earlier name of the part of a [`State`] that held its history.
+/// The earlier name of the part of a [`State`] that held its history variables.
 #[deprecated(note = "history is a field of `State`")]
 pub type Past<P> = State<P>;
 
@@ -65,13 +65,13 @@ use shown::Audience;
 #[derive(Debug)]
 pub struct Cluster<P: Protocol> {
     pub protocol: P,
-    /// Size, workload and budgets.
+    /// The cluster's size, workload and fault budgets.
     pub bounds: ClusterBounds<P>,
-    /// What is claimed; what a claim depends on stands in the cluster that it is given.
+    /// The function that returns the cluster's properties. Predicates read their parameters from the cluster.
     pub claims: fn(&Self) -> Vec<Claim<Self>>,
     /// The protocol's crash points.
     crash_points: Vec<&'static str>,
-    /// The nodes that the search takes for interchangeable.
+    /// The nodes that symmetry reduction treats as interchangeable.
     listeners: Vec<u8>,
     outages: Outages,
     /// Nonzero if added calls repeat earlier ones unchanged, as in files of earlier releases.
@@ -79,7 +79,12 @@ pub struct Cluster<P: Protocol> {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// A cluster. Panics if the bounds exceed what a state can hold.
+    /// Creates a cluster.
+    ///
+    /// # Panics
+    ///
+    /// If there are more than 8 replicas, 31 crash points, 255 clients or 255 calls of one client, or if a client's
+    /// node does not exist.
     #[must_use]
     pub fn new(
         protocol: P,

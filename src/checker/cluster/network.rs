@@ -13,19 +13,19 @@ use super::reads::{View, note};
 pub struct Packet<M> {
     pub to: u8,
     pub from: u8,
-    /// What it says.
+    /// The payload.
     pub message: M,
 }
 
 /// The messages in flight.
 ///
-/// Without an order this is a set: a message sent again while it is in flight adds nothing. A
-/// receiver that must bear repetition cannot tell the difference (the budget of duplicates covers
-/// it), and a node that repeats an announcement for ever still has finitely many states.
+/// An unordered network is a set: resending a message that is in flight adds nothing. A receiver that must tolerate
+/// duplicates cannot observe this (the duplicate budget covers it), and a node that repeats an announcement forever
+/// still has finitely many states.
 pub struct Network<M> {
-    /// Sorted by link; within a link by message or, where order is kept, by stream and age.
+    /// The packets, sorted by link, then by message or, in an ordered network, by stream and age.
     packets: Vec<Packet<M>>,
-    /// The number of nodes if reads are noted, else 0.
+    /// The number of nodes if reads are recorded, otherwise 0.
     watched: u8,
 }
 
@@ -50,7 +50,7 @@ impl<M: Clone> Clone for Network<M> {
 
 impl<M: Debug> Debug for Network<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The text must not depend on whether reads are noted, and saved digests include the field.
+        // The text must not depend on whether reads are recorded, and saved digests include the field.
         let mut network = f.debug_struct("Network");
         network.field("packets", &self.packets());
         network.field("watched", &0).finish()
@@ -78,20 +78,20 @@ impl<M: Hash> Hash for Network<M> {
 }
 
 impl<M> Network<M> {
-    /// All messages in flight.
+    /// Returns all messages in flight.
     #[must_use]
     pub fn packets(&self) -> &[Packet<M>] {
         (0..usize::from(self.watched)).for_each(|to| note(View::inbox(to)));
         &self.packets
     }
 
-    /// Whether nothing is in flight.
+    /// Returns whether no message is in flight.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.senders() == 0
     }
 
-    /// The nodes that sent what is in flight, one bit each.
+    /// Returns the bit mask of the nodes that have sent a message in flight.
     pub(super) fn senders(&self) -> u8 {
         if self.watched > 0 {
             note(View::SENDERS);
@@ -100,7 +100,7 @@ impl<M> Network<M> {
         packets.fold(0, |senders, packet| senders | 1 << packet.from)
     }
 
-    /// Gives each node the number at its place.
+    /// Renumbers each node `n` to `numbers[n]`.
     pub(super) fn rename(&mut self, numbers: [u8; 8]) {
         for packet in &mut self.packets {
             [packet.to, packet.from] =
@@ -115,7 +115,7 @@ impl<M> Network<M> {
         }
     }
 
-    /// What is in flight to a node.
+    /// Returns the packets in flight to a node.
     pub(super) fn to(&self, node: u8) -> &[Packet<M>] {
         self.note_inbox(node);
         let first = self.packets.partition_point(|packet| packet.to < node);
@@ -125,7 +125,7 @@ impl<M> Network<M> {
 }
 
 impl<M: Clone> Network<M> {
-    /// What is in flight to a node, alone.
+    /// Returns a network with only the packets to this node.
     pub(super) fn inbox(&self, node: u8) -> Self {
         Network {
             packets: self.to(node).to_vec(),
@@ -133,7 +133,7 @@ impl<M: Clone> Network<M> {
         }
     }
 
-    /// What is in flight to all nodes, from what is to each; its reads are noted.
+    /// Joins the nodes' inboxes into a network that records its reads.
     pub(super) fn watched<'a>(inboxes: impl ExactSizeIterator<Item = &'a Self>) -> Self
     where
         M: 'a,
@@ -148,7 +148,7 @@ impl<M: Clone> Network<M> {
 }
 
 impl<M: Ord> Network<M> {
-    /// Where a new packet belongs, none if it adds nothing.
+    /// Returns the index at which to insert a packet, or `None` if inserting it would add nothing.
     pub(super) fn place(
         &self,
         order: Order,
@@ -163,12 +163,12 @@ impl<M: Ord> Network<M> {
         }
     }
 
-    /// Puts a packet where [`Network::place`] said.
+    /// Inserts a packet at the index returned by [`Network::place`].
     pub(super) fn insert(&mut self, place: usize, packet: Packet<M>) {
         self.packets.insert(place, packet);
     }
 
-    /// Where the next packet like this one stands, if it is in flight and its turn has come.
+    /// Returns the index of a matching packet, if one is in flight and the order allows its delivery.
     pub(super) fn find(
         &self,
         order: Order,
@@ -200,17 +200,17 @@ impl<M: Ord> Network<M> {
         Some(first + offset)
     }
 
-    /// Takes out the packet at `place`.
+    /// Removes the packet at index `place`.
     pub(super) fn remove(&mut self, place: usize) {
         self.packets.remove(place);
     }
 
-    /// Drops the packets to a node from `senders`, one bit each.
+    /// Drops the packets to a node from the nodes in the bit mask `senders`.
     pub(super) fn silence(&mut self, to: u8, senders: u8) {
         (self.packets).retain(|packet| packet.to != to || senders >> packet.from & 1 == 0);
     }
 
-    /// The packets to a node whose turn has come.
+    /// Returns the packets to a node that the order allows to be delivered next.
     pub(super) fn next(
         &self,
         node: u8,

@@ -18,7 +18,7 @@ pub(super) const BACK_UP: &str = "back_up";
 pub(super) const DIE: &str = "die";
 pub(super) const CUT_LINK: &str = "cut_link";
 
-/// The budgets.
+/// The budgets of the lasting faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Outages {
     pub(super) backups: u8,

@@ -1,4 +1,4 @@
-//! Predicates that claims of any system share. Their form is that of [`Predicate`].
+//! Predicates for the properties of any cluster. Most have the signature of a [`Predicate`].
 //!
 //! [`Predicate`]: crate::checker::Predicate
 
@@ -10,7 +10,7 @@ use super::protocol::Protocol;
 use super::state::{Host, State};
 
 impl<P: Protocol> Cluster<P> {
-    /// Every node runs, except the dead.
+    /// Returns whether every node is running or permanently dead.
     pub fn all_running(&self, state: &State<P>) -> bool {
         state
             .hosts
@@ -18,17 +18,17 @@ impl<P: Protocol> Cluster<P> {
             .all(|host| host.runs() || host.outages().is_dead)
     }
 
-    /// No node is cut off.
+    /// Returns whether no node is isolated.
     pub fn all_connected(&self, state: &State<P>) -> bool {
         state.isolated() == 0
     }
 
-    /// No message is in flight.
+    /// Returns whether no message is in flight.
     pub fn nothing_in_flight(&self, state: &State<P>) -> bool {
         state.network.is_empty()
     }
 
-    /// No message is in flight, and no running node awaits an answer or a publication.
+    /// Returns whether no message is in flight, and no running node is waiting for an answer or a publication.
     pub fn quiet(&self, state: &State<P>) -> bool {
         self.nothing_in_flight(state)
             && state.machines().all(|(_, machine)| {
@@ -37,12 +37,12 @@ impl<P: Protocol> Cluster<P> {
             })
     }
 
-    /// Nothing written may still be lost by a crash.
+    /// Returns whether all writes are synced, so that a crash loses none.
     pub fn all_synced(&self, state: &State<P>) -> bool {
         state.hosts.iter().all(|host| host.unsynced().is_empty())
     }
 
-    /// Every client made all its calls and awaits none, or its node is dead.
+    /// Returns whether every client has finished all its calls, unless its node is dead.
     pub fn clients_done(&self, state: &State<P>) -> bool {
         let at = state.clients();
         let mut clients = self.bounds.clients.iter().zip(at);
@@ -52,7 +52,7 @@ impl<P: Protocol> Cluster<P> {
         })
     }
 
-    /// What each live node shows: its machine's image, or its disk while it is stopped.
+    /// Returns the disk image of each live node: its machine's image, or its durable disk while it is stopped.
     pub fn images<'a>(&'a self, state: &'a State<P>) -> impl Iterator<Item = &'a P::Disk> {
         let live = (0..state.hosts.len()).filter(|node| !self.is_dead(state, *node));
         live.map(|node| &state.hosts[node])
@@ -62,30 +62,30 @@ impl<P: Protocol> Cluster<P> {
             })
     }
 
-    /// Some client awaits a reply.
+    /// Returns whether any client is waiting for a reply.
     pub fn some_client_waits(&self, state: &State<P>) -> bool {
         state.clients().iter().any(|client| client.waiting)
     }
 
-    /// Some fault struck.
+    /// Returns whether any fault has occurred.
     pub fn some_fault(&self, state: &State<P>) -> bool {
         let is_cut = |host: &Arc<Host<P>>| host.outages().cut_from != 0;
         *state.left() != self.bounds.faults
             || (self.outages.one_way_links > 0 && state.hosts.iter().any(is_cut))
     }
 
-    /// The faults that struck.
+    /// Returns the number of faults of each kind that have occurred.
     pub fn spent(&self, state: &State<P>) -> Faults {
         self.bounds.faults.spent(state.left())
     }
 
-    /// The crash point `name`, or `crash` at rest, struck while the node had work in hand: in the
-    /// midst of a step, or with a call, a query, a publication or an unsynced write pending.
+    /// Returns whether a node with pending work crashed at the crash point `name` (`crash` for a crash between steps).
+    /// Pending work is an unfinished step, call, query or publication, or an unsynced write.
     pub fn struck(&self, state: &State<P>, name: &str) -> bool {
         state.struck() & self.struck_bit(name) != 0
     }
 
-    /// The bit of [`State::struck`] for a crash point.
+    /// Returns the bit of [`State::struck`] for a crash point.
     pub(super) fn struck_bit(&self, name: &str) -> u32 {
         let index = self.crash_points.iter().position(|point| *point == name);
         index.map_or(1 << 31, |index| 1 << index)

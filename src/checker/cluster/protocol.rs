@@ -1,4 +1,4 @@
-//! What a system tells the cluster model about itself.
+//! The interface between a system and the cluster model.
 
 use std::fmt::{self, Debug};
 use std::hash::Hash;
@@ -12,13 +12,13 @@ use super::bounds::Faults;
 use super::state::Host;
 use crate::readable;
 
-/// A system that runs on a cluster: its core, its durable image, and what its drivers may do to it.
+/// A system that runs on a cluster: its state machine, its disk image, and the events that it handles.
 ///
-/// An implementation only translates. It hands events to the core and effects back, and defines no
-/// message, state or transition of its own.
+/// An implementation is only an adapter. It passes events to the system's state machine and returns the effects, and
+/// defines no message, state or transition of its own.
 ///
-/// [`Replica`](super::Replica) is enough for a protocol of calls, messages and one timer. Here is one that keeps
-/// the highest number that it hears of, with everything that this trait asks for:
+/// [`Replica`](super::Replica) is enough for a protocol with only calls, messages and one timer. This example
+/// implements every required method, for nodes that keep the highest number that they receive:
 ///
 /// ```
 /// use concord_checker::Check;
@@ -32,7 +32,7 @@ use crate::readable;
 ///
 /// type Effects = Vec<Effect<Highest>>;
 ///
-/// /// Durable before anybody hears of it.
+/// /// Persists the number before any message or reply is sent.
 /// fn raise(highest: &mut u8, number: u8, effects: &mut Effects) {
 ///     if number > *highest {
 ///         *highest = number;
@@ -151,31 +151,31 @@ use crate::readable;
 /// }
 /// ```
 pub trait Protocol: Debug + Send + Sync + Sized + 'static {
-    /// The running core itself.
+    /// The state machine of a running node.
     type Machine: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
-    /// The durable image.
+    /// The contents of a node's disk.
     type Disk: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
-    /// One atomic write to the durable image.
+    /// One atomic write to the disk.
     type Write: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
     /// A message between nodes.
     type Message: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// What a client asks of its node.
+    /// A client's request to its node.
     type Call: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// What a node answers its client.
+    /// A node's reply to its client.
     type Reply: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
-    /// A request that any peer may answer who can, such as a fetch by content address.
+    /// A request that any peer with the data may answer, such as a fetch by content address.
     type Query: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// What answers a query.
+    /// The answer to a query.
     type Answer: Clone + Debug;
     /// A timer that may fire.
     type Tick: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// History that properties need and no node has.
+    /// The history variables: ghost state that properties need and no node stores.
     type Ghost: Clone + Eq + Hash + Debug + Default + Serialize + Send + Sync;
 
-    /// The image of a node that was never started.
+    /// Returns the disk of a node that was never started.
     fn blank(&self, node: usize) -> Self::Disk;
 
-    /// Starts a node on what its disk holds. `life` says how often it was started before.
+    /// Starts a node from its disk. `life` is the number of times that it was started before.
     fn start(
         &self,
         node: usize,
@@ -184,23 +184,23 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         effects: &mut Vec<Effect<Self>>,
     ) -> Self::Machine;
 
-    /// The durable image as the machine believes it: with all its writes applied, synced or not.
+    /// Returns the machine's own image of its disk, with all its writes applied, synced or not.
     ///
-    /// It must equal the image on disk with every write applied that the machine emitted; builds
-    /// with debug assertions check this at each step.
+    /// The image must equal the disk after every write that the machine emitted. Builds with debug assertions check
+    /// this at each step.
     fn disk<'a>(&self, machine: &'a Self::Machine) -> &'a Self::Disk;
 
-    /// Whether a lost disk comes back from a backup: as what it held when its node was last started, which is
-    /// nothing if that was for the first time. Otherwise it comes back empty.
-    /// [`Cluster::with_backups`](super::Cluster::with_backups) takes backups at any instant instead.
+    /// Returns whether a lost disk is restored to its contents at the node's last start, instead of being wiped. After
+    /// the first start, these contents are empty. [`Cluster::with_backups`](super::Cluster::with_backups) takes backups
+    /// at any instant instead.
     fn has_backups(&self) -> bool {
         false
     }
 
-    /// Applies one write to an image.
+    /// Applies one write to a disk image.
     fn apply(&self, disk: &mut Self::Disk, write: &Self::Write);
 
-    /// Hands one event to a running core. Effects are carried out in their order.
+    /// Passes one event to a running machine. The effects are executed in order.
     fn step(
         &self,
         machine: &mut Self::Machine,
@@ -220,12 +220,12 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         call.clone()
     }
 
-    /// Whether the machine takes in `message` now; if not, it stays in flight.
+    /// Returns whether the machine can receive `message` now. If not, the message stays in flight.
     fn ready(&self, _machine: &Self::Machine, _message: &Self::Message) -> bool {
         true
     }
 
-    /// Which stream of its link a message travels on, if order is kept: streams overtake each other.
+    /// Returns the stream of its link that a message travels on. An ordered network keeps order only within a stream.
     fn stream(&self, message: &Self::Message) -> u64 {
         #[expect(
             deprecated,
@@ -234,82 +234,82 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.lane(message)
     }
 
-    /// Earlier name of [`Protocol::stream`].
+    /// The earlier name of [`Protocol::stream`].
     #[deprecated(note = "use `stream`")]
     fn lane(&self, _message: &Self::Message) -> u64 {
         0
     }
 
-    /// Whether `message` may get lost, if losses are among the faults.
+    /// Returns whether `message` may be lost, given a budget for losses.
     fn may_lose(&self, _message: &Self::Message) -> bool {
         true
     }
 
-    /// What may arrive in place of `message`, if damages are among the faults.
+    /// Returns the damaged messages that may arrive instead of `message`, given a budget for damages.
     fn damages(&self, _message: &Self::Message) -> Vec<Self::Message> {
         Vec::new()
     }
 
-    /// Name of the kind of action by which `damaged` arrives, for example `cut`.
+    /// Returns the kind of the action that delivers `damaged`, for example `cut`.
     fn damage_name(&self, _damaged: &Self::Message) -> &'static str {
         "damage"
     }
 
-    /// Every name that [`Protocol::damage_name`] gives.
+    /// Returns every name that [`Protocol::damage_name`] can return.
     fn damage_names(&self) -> Vec<&'static str> {
         Vec::new()
     }
 
-    /// Whether a client may make this call now.
+    /// Returns whether a client may make this call now.
     fn may_call(&self, _machine: &Self::Machine, _call: &Self::Call) -> bool {
         true
     }
 
-    /// Timers that may fire now.
+    /// Returns the timers that may fire now.
     fn ticks(&self, machine: &Self::Machine) -> Vec<Self::Tick>;
 
-    /// Whether a tick is a timer, which [`super::Timers`] bounds, and not a step that the node takes
-    /// of itself at any time.
+    /// Returns whether a tick is a timer, which [`super::Timers`] restricts, rather than an internal step that the node
+    /// may take at any time.
     fn is_timer(&self, _tick: &Self::Tick) -> bool {
         true
     }
 
-    /// Outstanding requests. Defaults to none.
+    /// Returns the machine's outstanding queries. Defaults to none.
     fn queries(&self, _machine: &Self::Machine) -> Vec<Self::Query> {
         Vec::new()
     }
 
-    /// Whether an outstanding request ever times out.
+    /// Returns whether an outstanding query may time out.
     fn may_give_up(&self, _machine: &Self::Machine, _query: &Self::Query) -> bool {
         true
     }
 
-    /// Broadcasts whose outcome the machine awaits, each with its ticket. Defaults to none.
+    /// Returns the broadcasts whose outcome the machine is waiting for, each with its ticket. Defaults to none.
     fn publications(&self, _machine: &Self::Machine) -> Vec<(u32, Self::Message)> {
         Vec::new()
     }
 
-    /// What this running machine answers when a peer asks it. Defaults to no answer.
+    /// Returns a running machine's answer to a peer's query. Defaults to no answer.
     fn answer(&self, _machine: &Self::Machine, _query: &Self::Query) -> Option<Self::Answer> {
         None
     }
 
-    /// A damaged form of `answer`, if damage is to be considered.
+    /// Returns a damaged form of `answer`, or `None` if such damage is not modeled.
     fn corrupt(&self, _answer: Self::Answer) -> Option<Self::Answer> {
         None
     }
 
-    /// Whether claims read history, clients and faults by the methods of a state alone, such as
-    /// [`State::ghost`](super::State::ghost), and never by its fields.
+    /// Returns whether properties read the history variables, clients and faults only through accessors such as
+    /// [`State::ghost`](super::State::ghost), and never through fields.
     ///
-    /// A claim is then judged anew only where something differs that it read; without this promise,
-    /// also wherever any of these differs.
+    /// If so, a property is re-evaluated only when a part that it read differs. Otherwise it is also re-evaluated
+    /// whenever the history variables, clients or faults differ.
     fn claims_note_reads(&self) -> bool {
         false
     }
 
-    /// Whether there may be any number of nodes without a client, which under these faults are interchangeable: no
-    /// message, disk, history or other node names one, and steps and claims treat them alike.
+    /// Returns whether any number of nodes without a client may exist, and are interchangeable under these faults. No
+    /// message, disk, history variable or other node may name one, and steps and properties must treat them alike.
     fn has_anonymous_listeners(&self, _faults: &Faults) -> bool {
         false
     }
@@ -319,36 +319,36 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         self.has_anonymous_listeners(&Faults::default())
     }
 
-    /// Gives the machine of an interchangeable node the name of another, if it knows its name.
+    /// Changes the node number stored in an interchangeable node's machine, if it stores one.
     fn rename(&self, _machine: &mut Self::Machine, _node: usize) {}
 
-    /// Notes history: called once for each transition of a node.
+    /// Updates the history variables. Called once for each transition of a node.
     fn observe(&self, ghost: &mut Self::Ghost, seen: &Seen<'_, Self>);
 
-    /// Whether history is to look at all nodes after a transition, judged by what one of them did: its
-    /// cause, whether it crashed, and the effects that were carried out.
+    /// Returns whether to call [`Protocol::survey`] after a node's transition, given its cause, whether the node
+    /// crashed, and the executed effects.
     fn surveys(&self, _cause: &Cause<Self>, _crashed: bool, _effects: &[Effect<Self>]) -> bool {
         false
     }
 
-    /// Notes history that follows from the nodes as they are, whatever happened: called after
-    /// [`Protocol::observe`] where [`Protocol::surveys`] says so. What stands here and not in `observe`
-    /// is looked up for all transitions that lead to the same nodes.
+    /// Updates the history variables that depend only on the nodes' current states. Called after [`Protocol::observe`]
+    /// if [`Protocol::surveys`] returns `true`. Unlike `observe`, it is memoized across all transitions that lead to
+    /// the same node states.
     fn survey(&self, _ghost: &mut Self::Ghost, _hosts: &[Arc<Host<Self>>]) {}
 
-    /// Names the crash point after this write, for example `crash_merge`.
+    /// Returns the name of the crash point after this write, for example `crash_merge`.
     fn write_name(&self, write: &Self::Write) -> &'static str;
 
-    /// Name of the kind of action by which a client calls, for example `increment`.
+    /// Returns the action kind of a client's call, for example `increment`.
     fn call_name(&self, call: &Self::Call) -> &'static str;
 
-    /// Name of the kind of action by which this timer fires, for example `reannounce`.
+    /// Returns the action kind of a timer, for example `reannounce`.
     fn tick_name(&self, tick: &Self::Tick) -> &'static str;
 
-    /// Every name that [`Protocol::write_name`] gives, at most 31.
+    /// Returns every name that [`Protocol::write_name`] can return, at most 31.
     fn crash_points(&self) -> Vec<&'static str>;
 
-    /// Every name that [`Protocol::tick_name`] gives.
+    /// Returns every name that [`Protocol::tick_name`] can return.
     fn tick_names(&self) -> Vec<&'static str>;
 
     /// Returns whether a kind of action may never occur, without a warning. Reports then omit it.
@@ -356,38 +356,38 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Whether any machine ever asks a query; decides which kinds of action are declared.
+    /// Returns whether any machine ever makes a query. This determines which action kinds are declared.
     fn has_queries(&self) -> bool {
         true
     }
 
-    /// Whether any machine ever awaits a publication; decides which kinds of action are declared.
+    /// Returns whether any machine ever waits for a publication. This determines which action kinds are declared.
     fn has_publications(&self) -> bool {
         true
     }
 
-    /// What else bounds a model of this protocol, by the names that are printed.
+    /// Returns the protocol's additional bounds, each with its name in reports.
     fn bounds(&self) -> Vec<(&'static str, Value)> {
         Vec::new()
     }
 
-    /// Heap bytes of a machine.
+    /// Returns the size of a machine's heap allocations in bytes.
     #[deprecated(note = "the checker asks the system what the process has")]
     fn heap_bytes(&self, _machine: &Self::Machine) -> usize {
         0
     }
 
-    /// What a disk holds, for people, as a [`readable`] value.
+    /// Returns a disk's contents as a [`readable`] value.
     fn readable_disk(&self, disk: &Self::Disk) -> Value {
         changing(disk)
     }
 
-    /// What a running machine knows beside its disk, likewise.
+    /// Returns a running machine's volatile state as a [`readable`] value.
     fn readable_memory(&self, machine: &Self::Machine) -> Value {
         changing(machine)
     }
 
-    /// History, likewise.
+    /// Returns the history variables as a [`readable`] value.
     fn readable_history(&self, history: &Self::Ghost) -> Value {
         changing(history)
     }
@@ -418,7 +418,8 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// What logs and test cases have of a node, by all that it has written. If none, they have what people are shown.
+    /// Returns a node's state in logs and test cases, given its disk with all writes applied. With `None`, they use the
+    /// readable form.
     fn logged(&self, _disk: &Self::Disk) -> Option<Value> {
         None
     }
@@ -428,27 +429,27 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         &[]
     }
 
-    /// A message for people.
+    /// Formats a message for display.
     fn message_text(&self, message: &Self::Message) -> String {
         format!("{message:?}")
     }
 
-    /// A query for people.
+    /// Formats a query for display.
     fn query_text(&self, query: &Self::Query) -> String {
         format!("{query:?}")
     }
 
-    /// A ticket for people.
+    /// Formats a publication's ticket for display.
     fn ticket_text(&self, ticket: u32) -> String {
         format!("#{ticket}")
     }
 
-    /// A call for people.
+    /// Formats a call for display.
     fn call_text(&self, call: &Self::Call) -> String {
         format!("{call:?}")
     }
 
-    /// A timer for people.
+    /// Formats a timer for display.
     fn tick_text(&self, tick: &Self::Tick) -> String {
         self.tick_name(tick).to_owned()
     }
@@ -467,20 +468,20 @@ pub fn changing(value: &impl Debug) -> Value {
         "layout",
     ];
     let mut changing = readable::flagged(readable::without(readable::of(value), &FIXED));
-    // Where it stands says what it is.
+    // The value's position already identifies its type.
     if let Some(parts) = changing.as_object_mut() {
         parts.remove("is");
     }
     readable::unnamed(changing)
 }
 
-/// What happens to a running node.
+/// An input to a running node.
 pub enum Event<P: Protocol> {
     /// A client calls; the reply carries the same token.
     Call {
-        /// Identifies client and call, see [`token`].
+        /// The identifier of the client and the call; see [`token`].
         token: u32,
-        /// What is asked.
+        /// The client's request.
         call: P::Call,
     },
     /// A message arrives.
@@ -488,24 +489,24 @@ pub enum Event<P: Protocol> {
     /// An outstanding query ends.
     Answered {
         query: P::Query,
-        /// Its answer, none if it failed.
+        /// The answer, or `None` if the query failed.
         answer: Option<P::Answer>,
     },
-    /// An awaited publication ends.
+    /// A pending publication completes or fails.
     Published {
         ticket: u32,
-        /// Whether it was handed to the network.
+        /// Whether the publication was handed to the network.
         ok: bool,
     },
     /// A timer fires.
     Tick(P::Tick),
-    /// The node is asked to stop in order; afterwards it does not run.
+    /// The node is asked to shut down gracefully, and is stopped after this step.
     Close,
 }
 
-/// What a step of a node does outside the node.
+/// An output of a node's step: a disk operation, a message or a reply.
 pub enum Effect<P: Protocol> {
-    /// Writes, atomically; a crash may lose it until the next [`Effect::Sync`].
+    /// Writes to the disk atomically. A crash may lose the write until the next [`Effect::Sync`].
     Write(P::Write),
     /// Makes every write so far durable.
     Sync,
@@ -513,7 +514,7 @@ pub enum Effect<P: Protocol> {
     Send { to: usize, message: P::Message },
     /// Sends to every other node.
     Broadcast(P::Message),
-    /// Answers a client.
+    /// Replies to a client.
     Reply {
         /// Token of the call.
         token: u32,
@@ -521,51 +522,51 @@ pub enum Effect<P: Protocol> {
     },
 }
 
-/// Why a node changed.
+/// The cause of a node's transition.
 pub enum Cause<P: Protocol> {
-    /// It was started.
+    /// The node was started.
     Start,
-    /// An event reached it.
+    /// The node handled an event.
     Event(Event<P>),
-    /// It crashed at rest.
+    /// The node crashed between steps.
     Crash,
-    /// Its disk was wiped, or set back, while it was stopped.
+    /// The stopped node's disk was wiped or restored from a backup.
     DataLoss,
 }
 
-/// One transition of one node, as the ghost sees it.
+/// One transition of one node, as passed to [`Protocol::observe`].
 pub struct Seen<'a, P: Protocol> {
     pub node: usize,
-    /// Which of its lives this is, counted from 0 (the number that [`Protocol::start`] was given).
+    /// The node's incarnation, counted from 0, as passed to [`Protocol::start`].
     pub life: u8,
-    /// Why it changed.
+    /// The cause of the transition.
     pub cause: &'a Cause<P>,
-    /// Whether it crashed, at rest or in the midst of handling `cause`.
+    /// Whether the node crashed, between steps or while handling `cause`.
     pub crashed: bool,
-    /// The machine before, none if the node was stopped.
+    /// The machine before the transition, or `None` if the node was stopped.
     pub before: Option<&'a P::Machine>,
-    /// The machine after, none if the node is stopped now.
+    /// The machine after the transition, or `None` if the node is now stopped.
     pub after: Option<&'a P::Machine>,
-    /// The effects that were carried out: after a crash those before it. A write among them may
-    /// have been lost all the same; `disk` tells.
+    /// The effects that were executed, up to the crash if there was one. A crash may still lose a write among them; see
+    /// `disk`.
     pub effects: &'a [Effect<P>],
-    /// What was durable on its disk before.
+    /// The durable disk contents before the transition.
     pub disk_before: &'a P::Disk,
-    /// What is durable on its disk now.
+    /// The durable disk contents after the transition.
     pub disk: &'a P::Disk,
-    /// Tokens of the calls whose clients give up because the node stopped.
+    /// The tokens of the calls that clients abandon because the node stopped.
     pub abandoned: &'a [u32],
     /// All nodes after the transition.
     pub hosts: &'a [Arc<Host<P>>],
 }
 
-/// The token of call number `index` of client number `client`.
+/// Returns the token of call number `index` of client number `client`.
 #[must_use]
 pub const fn token(client: usize, index: usize) -> u32 {
     ((client << 8) | index) as u32
 }
 
-/// Client and index of a token.
+/// Returns the client and the call index that a [`token`] encodes.
 #[must_use]
 pub const fn call_of(token: u32) -> (usize, usize) {
     ((token >> 8) as usize, (token & 0xff) as usize)

@@ -1,81 +1,81 @@
-//! Which parts of a state are read while something is computed from it.
+//! Records which parts of a state a computation reads.
 //!
-//! Where steps are looked up, a result stands for all states that agree in what was read. So the methods of a
-//! state note every read. Hosts and networks do so only while they are *watched*, as they must know their place.
+//! A memoized result is valid for all states that agree on the parts that were read, so a state's accessors record
+//! every read. Hosts and networks do so only while they are *watched*, because they must know their node numbers.
 
 use std::cell::{Cell, RefCell};
 
 use crate::search::defects::{Defect, has};
 
-/// A part of a state, or something that follows from a part and has fewer values.
+/// A part of a state, or a value derived from a part that has fewer possible values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct View(u8);
 
-/// Most nodes of a cluster.
+/// The maximum number of nodes in a cluster.
 pub(super) const MAX_NODES: usize = 8;
 
 const N: u8 = MAX_NODES as u8;
 
 impl View {
-    /// History.
+    /// The history variables.
     pub(super) const GHOST: View = View(0);
-    /// All that is counted: clients, budgets, what is isolated, and where crashes struck.
+    /// All counts: client progress, fault budgets, isolated nodes and the crash points that were hit.
     pub(super) const COUNTS: View = View(1);
-    /// What is left of each budget.
+    /// The remaining fault budgets.
     pub(super) const LEFT: View = View(2);
-    /// Which faults may still strike nodes, queries and publications.
+    /// The kinds of node, query and publication fault that still have a budget.
     pub(super) const NODE_FAULTS: View = View(3);
     /// The isolated nodes.
     pub(super) const ISOLATED: View = View(4);
-    /// How far each client is.
+    /// The progress of each client.
     pub(super) const CLIENTS: View = View(5);
-    /// Where crashes struck.
+    /// The crash points that were hit.
     pub(super) const STRUCK: View = View(6);
-    /// Which nodes have sent what is in flight.
+    /// The senders of the messages in flight.
     pub(super) const SENDERS: View = View(7);
-    /// The first pair of nodes that has something to deliver.
+    /// The first pair of nodes that has a message to deliver.
     pub(super) const NEXT_PAIR: View = View(8);
-    /// Which faults may still strike messages.
+    /// The kinds of message fault that still have a budget.
     pub(super) const MESSAGE_FAULTS: View = View(9);
 
-    /// A node, with its disk.
+    /// Returns the view of a node and its disk.
     pub(super) const fn host(node: usize) -> View {
         View(10 + node as u8)
     }
 
-    /// What is in flight to a node.
+    /// Returns the view of the messages in flight to a node.
     pub(super) const fn inbox(node: usize) -> View {
         View(10 + N + node as u8)
     }
 
-    /// What is durable on the disk of a node.
+    /// Returns the view of a node's durable disk contents.
     pub(super) const fn disk(node: usize) -> View {
         View(10 + 2 * N + node as u8)
     }
 
-    /// Whether a node runs, and its outages.
+    /// Returns the view of whether a node is running, and of its outages.
     pub(super) const fn runs(node: usize) -> View {
         View(10 + 3 * N + node as u8)
     }
 
-    /// Which nodes have sent what is in flight to a node.
+    /// Returns the view of the senders of the messages in flight to a node.
     pub(super) const fn senders(node: usize) -> View {
         View(10 + 4 * N + node as u8)
     }
 
-    /// From which nodes a node could take something in.
+    /// Returns the view of the senders from which a node can receive a message now.
     pub(super) const fn takes(node: usize) -> View {
         View(10 + 5 * N + node as u8)
     }
 
     pub(super) const COUNT: usize = 10 + 6 * MAX_NODES;
 
-    /// The place of this view among all.
+    /// Returns the index of this view.
     pub(super) const fn number(self) -> u8 {
         self.0
     }
 
-    /// Another view from which this one follows.
+    /// Returns the view that this one is derived from, if any.
     fn source(self) -> Option<View> {
         match self {
             View::LEFT
@@ -99,7 +99,7 @@ impl View {
 }
 
 impl View {
-    /// Whether nothing new can be read in this view once those with these bits were read.
+    /// Returns whether the views in the bit mask `read` determine this view.
     fn follows_from(self, read: u64) -> bool {
         let is_read = |view: View| read >> view.0 & 1 == 1;
         is_read(self) || self.source().is_some_and(is_read)
@@ -113,7 +113,7 @@ thread_local! {
     static ORDER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Notes that a view of a watched state is read.
+/// Records a read of a view of a watched state.
 pub(super) fn note(view: View) {
     if view == View::host(1) && has(Defect::ForgottenRead) {
         return;
@@ -126,7 +126,7 @@ pub(super) fn note(view: View) {
     ORDER.with_borrow_mut(|order| order.push(view.0));
 }
 
-/// Does `work`, and gives the views that it read, in the order in which it read them first.
+/// Runs `work`, and returns its result and the views that it read, in order of first read.
 pub(super) fn reads_of<R>(work: impl FnOnce() -> R) -> (R, Vec<u8>) {
     NOTED.set(0);
     ORDER.with_borrow_mut(Vec::clear);
@@ -134,15 +134,15 @@ pub(super) fn reads_of<R>(work: impl FnOnce() -> R) -> (R, Vec<u8>) {
     (result, ORDER.with_borrow(Vec::clone))
 }
 
-/// Does a part of the work of [`reads_of`], and gives the parts that this alone read, one bit each:
-/// `of` tells those of a view.
+/// Runs `work` within [`reads_of`], and returns its result and the bit mask of the parts that it read. `of` maps a view
+/// to its parts.
 pub(super) fn parts_read_by<R>(of: impl Fn(u8) -> u64, work: impl FnOnce() -> R) -> (R, u64) {
     let before = NOTED.replace(0);
     let result = work();
     let noted = NOTED.replace(before | NOTED.get());
     let views = (0..64).filter(|view| noted >> view & 1 == 1);
     let parts = views.fold(0, |parts, view| parts | of(view));
-    // What was read before is noted once more by now.
+    // Views that were read before `work` may now be recorded twice.
     ORDER.with_borrow_mut(|order| {
         let mut seen = 0_u64;
         order.retain(|view| {

@@ -1,4 +1,4 @@
-//! Protocols of calls, messages and one timer, without all that [`Protocol`] asks for beyond these.
+//! A simpler alternative to [`Protocol`], for protocols with only calls, messages and one timer.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -11,48 +11,48 @@ use super::Cluster;
 use super::bounds::{ClusterBounds, Faults};
 use super::protocol::{Effect, Event, Protocol, Seen};
 
-/// A node of a protocol in its plainest form. It takes calls of clients and messages of other nodes.
+/// A node that handles client calls, messages from other nodes, and one timer.
 ///
-/// What a node is after a step is durable before anybody hears of the step, but a crash may come between the
-/// two. [`replicas`] makes a cluster of such nodes, with every fault of [`Faults`].
+/// Its state is persisted before its messages and replies are sent, and a crash may occur between the two. [`replicas`]
+/// builds a cluster of such nodes, which supports every fault in [`Faults`].
 pub trait Replica: Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static {
-    /// What a client asks of its node. It is told when that is done.
+    /// A client's request to its node. The client is notified when the call completes.
     type Call: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// What nodes tell each other.
+    /// A message between nodes.
     type Message: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync;
 
-    /// What the timer does, as actions name it; none if there is no timer.
+    /// The name of the timer's action, or `None` if there is no timer.
     const TIMER: Option<&'static str> = None;
 
     /// Whether nodes without a client are interchangeable, which allows symmetry reduction. Set it only if no replica
     /// or message depends on the number of such a node, and properties treat these nodes alike.
     const SYMMETRIC: bool = false;
 
-    /// A node that was never started.
+    /// Creates the initial state of a node.
     fn new(node: usize) -> Self;
 
-    /// A client calls.
+    /// Handles a client's call.
     fn call(&mut self, call: Self::Call, outbox: &mut Outbox<Self::Message>);
 
-    /// A message arrives.
+    /// Handles a message from another node.
     fn receive(&mut self, from: usize, message: Self::Message, outbox: &mut Outbox<Self::Message>);
 
-    /// Whether the timer may fire now.
+    /// Returns whether the timer may fire now.
     fn awaits_timer(&self) -> bool {
         true
     }
 
-    /// The timer fires.
+    /// Handles the timer's expiry.
     fn timer(&mut self, _outbox: &mut Outbox<Self::Message>) {}
 
-    /// Forgets what a node does not keep on its disk, whenever it starts.
+    /// Clears the node's volatile state. Called whenever the node starts.
     fn restart(&mut self) {}
 }
 
 /// The messages that a node sends in one step.
 #[derive(Debug)]
 pub struct Outbox<M> {
-    /// Each with its receiver, or for all others.
+    /// Each message with its receiver, or with `None` for a broadcast.
     messages: Vec<(Option<usize>, M)>,
 }
 
@@ -72,13 +72,13 @@ impl<M> Outbox<M> {
 #[derive(Clone, Copy, Debug)]
 pub struct Replicas<R>(PhantomData<fn() -> R>);
 
-/// A cluster of such nodes. Its claims are those of a [`Check`](crate::check::Check).
+/// Creates a cluster of [`Replica`]s. Add its properties with a [`Check`](crate::check::Check).
 #[must_use]
 pub fn replicas<R: Replica>(bounds: ClusterBounds<Replicas<R>>) -> Cluster<Replicas<R>> {
     Cluster::new(Replicas(PhantomData), bounds, |_| Vec::new())
 }
 
-/// The one crash point: the node wrote what it is now, and sent nothing yet.
+/// The only crash point: the node has persisted its new state, but has sent nothing yet.
 const CRASH: &str = "crash_write";
 
 /// Makes a changed node durable.

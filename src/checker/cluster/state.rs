@@ -15,10 +15,9 @@ use super::protocol::{Effect, Protocol};
 use super::reads::{View, note};
 use super::structural::structural;
 
-/// One state of a cluster. Its parts are shared between states: a transition copies only the node
-/// that acts.
+/// One state of a cluster. States share their parts: a transition copies only the node that acts.
 ///
-/// Each field can also be read by a method of its name. Those note the read: see
+/// The accessor methods record the read for memoization, which direct field access does not; see
 /// [`Protocol::claims_note_reads`].
 #[derive(Serialize)]
 #[serde(bound = "")]
@@ -26,34 +25,34 @@ pub struct State<P: Protocol> {
     pub hosts: Vec<Arc<Host<P>>>,
     /// The messages in flight.
     pub network: Arc<Network<P::Message>>,
-    /// How far each client is.
+    /// The progress of each client.
     pub clients: Vec<Client>,
-    /// The faults that may still strike.
+    /// The remaining fault budgets.
     pub left: Faults,
-    /// The isolated nodes, one bit each.
+    /// The bit mask of the isolated nodes.
     pub isolated: u8,
-    /// The crash points that struck, since a node was last started, while the node had work in
-    /// hand: one bit each, in the order of [`Protocol::crash_points`]; the highest bit is a crash at
-    /// rest. Forgotten at the next start, lest it double every later state.
+    /// The bit mask of the crash points at which a node with pending work crashed, in the order of
+    /// [`Protocol::crash_points`]. The highest bit is a crash between steps. Starting a node clears the mask, which
+    /// would otherwise double all later states.
     pub struck: u32,
-    /// History for the properties.
+    /// The history variables, which only properties read.
     pub ghost: Arc<P::Ghost>,
 }
 
-/// The clients and faults of a [`State`], whose fields these are.
+/// The fields of a [`State`] that track clients and faults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Counts {
-    /// [`State::clients`]
+    /// The progress of each client.
     pub clients: Vec<Client>,
-    /// [`State::left`]
+    /// The remaining fault budgets.
     pub left: Faults,
-    /// [`State::isolated`]
+    /// The bit mask of the isolated nodes.
     pub isolated: u8,
-    /// [`State::struck`]
+    /// The bit mask of the crash points that were hit; see [`State::struck`].
     pub struck: u32,
 }
 
-/// How far a client is.
+/// A client's progress through its program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Serialize)]
 pub struct Client {
     /// Number of calls made.
@@ -62,35 +61,34 @@ pub struct Client {
     pub waiting: bool,
 }
 
-/// One node: what runs on it and what its disk holds.
+/// One node: its running machine and its disk.
 ///
-/// `machine` and `lives` are its fields, one step behind it.
+/// It dereferences to [`Running`], which has the fields `machine` and `lives`.
 pub struct Host<P: Protocol> {
     running: Running<P>,
-    /// The disk where it differs from the machine's own image: when the node is stopped, or when
-    /// something is not synced.
+    /// The disk, if the machine's own image does not represent it: the node is stopped or has unsynced writes.
     stored: Option<Box<Stored<P>>>,
     /// The image that a data loss restores.
     backup: Option<Arc<P::Disk>>,
     outages: HostOutages,
-    /// The node, counted from 1, whose reads are noted; 0 if none are.
+    /// The node's number plus 1 if its reads are recorded, otherwise 0.
     watched: u8,
 }
 
-/// What runs on a node.
+/// The running machine of a node, and its number of incarnations.
 pub struct Running<P: Protocol> {
-    /// The core, if it runs.
+    /// The node's state machine, or `None` while the node is stopped.
     pub machine: Option<P::Machine>,
-    /// How often it was started.
+    /// The number of times that the node was started.
     pub lives: u8,
 }
 
 #[derive(Serialize)]
 #[serde(bound = "")]
 struct Stored<P: Protocol> {
-    /// What survives any crash.
+    /// The disk contents that survive any crash.
     synced: P::Disk,
-    /// Written later, in order; empty when stopped.
+    /// The writes since the last sync, in order. Empty while the node is stopped.
     unsynced: Vec<P::Write>,
 }
 
@@ -149,7 +147,7 @@ impl<P: Protocol> Hash for Host<P> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (**self).hash(hasher);
         self.stored.hash(hasher);
-        // Where there are none, hosts hash as they do without this field.
+        // Without backups and outages, a host hashes as if it did not have these fields.
         if let Some(backup) = &self.backup {
             backup.hash(hasher);
         }
@@ -178,47 +176,47 @@ impl<P: Protocol> Serialize for Host<P> {
 }
 
 impl<P: Protocol> State<P> {
-    /// History for the properties.
+    /// Returns the history variables.
     #[must_use]
     pub fn ghost(&self) -> &P::Ghost {
         note(View::GHOST);
         &self.ghost
     }
 
-    /// How far each client is.
+    /// Returns the progress of each client.
     #[must_use]
     pub fn clients(&self) -> &[Client] {
         note(View::CLIENTS);
         &self.clients
     }
 
-    /// The faults that may still strike.
+    /// Returns the remaining fault budgets.
     #[must_use]
     pub fn left(&self) -> &Faults {
         note(View::LEFT);
         &self.left
     }
 
-    /// The isolated nodes, one bit each.
+    /// Returns the bit mask of the isolated nodes.
     #[must_use]
     pub fn isolated(&self) -> u8 {
         note(View::ISOLATED);
         self.isolated
     }
 
-    /// The crash points that struck, one bit each.
+    /// Returns the bit mask of the crash points that were hit since a node was last started.
     #[must_use]
     pub fn struck(&self) -> u32 {
         note(View::STRUCK);
         self.struck
     }
 
-    /// Clients and faults; that they are read is not noted.
+    /// Returns the client and fault counts without recording the read.
     pub(super) fn counts(&self) -> Counts {
         self.counts_with(self.clients.clone())
     }
 
-    /// The same, for clients that the caller has at hand.
+    /// As [`Self::counts`], but with the given clients.
     pub(super) fn counts_with(&self, clients: Vec<Client>) -> Counts {
         Counts {
             clients,
@@ -237,50 +235,50 @@ impl<P: Protocol> State<P> {
         } = counts;
     }
 
-    /// Which faults may still strike nodes, queries and publications: one of each that may.
+    /// Returns the remaining budgets for faults of nodes, queries and publications, each capped at 1.
     pub(super) fn node_faults(&self) -> Faults {
         note(View::NODE_FAULTS);
         self.left.open().of_nodes()
     }
 
-    /// Which faults may still strike messages: one of each that may.
+    /// Returns the remaining budgets for message faults, each capped at 1.
     pub(super) fn message_faults(&self) -> Faults {
         note(View::MESSAGE_FAULTS);
         self.left.open().of_messages()
     }
 
-    /// The machine of `node`, if it runs.
+    /// Returns the machine of `node`, or `None` if the node is stopped.
     #[must_use]
     pub fn machine(&self, node: usize) -> Option<&P::Machine> {
         self.hosts[node].machine.as_ref()
     }
 
-    /// The running machines with their nodes.
+    /// Returns the running machines with their node numbers.
     pub fn machines(&self) -> impl Iterator<Item = (usize, &P::Machine)> {
         let hosts = self.hosts.iter().enumerate();
         hosts.filter_map(|(node, host)| Some((node, host.machine.as_ref()?)))
     }
 
-    /// Whether messages pass between two nodes; a node always reaches itself.
+    /// Returns whether no partition separates two nodes. A node always reaches itself.
     #[must_use]
     pub fn connected(&self, a: usize, b: usize) -> bool {
         a == b || self.isolated() & (1 << a | 1 << b) == 0
     }
 }
 
-/// How a step ends.
+/// The condition of a node after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// The node runs on.
+    /// The node keeps running.
     Runs,
-    /// It stopped in order; everything written reaches the disk.
+    /// The node shut down gracefully, so all its writes reach the disk.
     Closed,
-    /// It crashed; this many of the unsynced writes survive.
+    /// The node crashed, and this many of its unsynced writes survive.
     Crashed(usize),
 }
 
 impl<P: Protocol> Host<P> {
-    /// A node that was never started.
+    /// Creates a node that was never started.
     pub(super) fn blank(protocol: &P, node: usize) -> Self {
         let stored = Stored {
             synced: protocol.blank(node),
@@ -299,7 +297,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// The same host, whose reads are noted as those of `node`.
+    /// Makes this host record its reads as reads of `node`.
     pub(super) fn watched(mut self, node: usize) -> Self {
         self.watched = node as u8 + 1;
         self
@@ -315,7 +313,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// Whether the node runs.
+    /// Returns whether the node is running.
     pub(super) fn runs(&self) -> bool {
         self.note(View::runs);
         self.running.machine.is_some()
@@ -339,7 +337,7 @@ impl<P: Protocol> Host<P> {
         Self { backup, ..self }
     }
 
-    /// What is durable: survives any crash.
+    /// Returns the durable disk contents, which survive any crash.
     #[must_use]
     pub fn durable<'a>(&'a self, protocol: &P) -> &'a P::Disk {
         self.note(View::disk);
@@ -350,24 +348,24 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// The disk where it differs from the machine's own image, for people.
+    /// Returns the disk for display, if the machine's own image does not represent it.
     pub(super) fn stored(&self) -> &impl Debug {
         &self.stored
     }
 
-    /// What the disk of a stopped node holds.
+    /// Returns the disk contents of a stopped node.
     pub(super) fn stored_disk(&self) -> Option<&P::Disk> {
         self.stored.as_ref().map(|stored| &stored.synced)
     }
 
-    /// The writes that a crash may lose, oldest first.
+    /// Returns the writes that a crash may lose, oldest first.
     #[must_use]
     pub fn unsynced(&self) -> &[P::Write] {
         self.note(View::host);
         self.stored.as_ref().map_or(&[], |s| &s.unsynced)
     }
 
-    /// The image with every write applied.
+    /// Returns the disk image with all writes applied, synced or not.
     pub(super) fn written(&self, protocol: &P) -> P::Disk {
         self.image(protocol, &[], self.unsynced().len())
     }
@@ -382,12 +380,12 @@ impl<P: Protocol> Host<P> {
         disk
     }
 
-    /// Which life runs, or ran last, counted from 0.
+    /// Returns the index, from 0, of the current or last incarnation.
     pub(super) fn life(&self) -> u8 {
         self.lives.saturating_sub(1)
     }
 
-    /// A copy on an empty disk, or on what the backup holds.
+    /// Returns a copy of the host whose disk is empty or restored from its backup.
     pub(super) fn wiped(&self, protocol: &P, node: usize) -> Self {
         let stored = Stored {
             synced: self.backup_or_blank(protocol, node),
@@ -400,7 +398,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// What a lost disk comes back as.
+    /// Returns the disk contents after a data loss: the backup, or else an empty disk.
     pub(super) fn backup_or_blank(&self, protocol: &P, node: usize) -> P::Disk {
         self.note(View::host);
         match &self.backup {
@@ -409,7 +407,7 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// The node after a step left `machine` and carried out `effects`.
+    /// Returns the host after a step that resulted in `machine` and executed `effects`.
     pub(super) fn after(
         &self,
         protocol: &P,
@@ -451,18 +449,18 @@ impl<P: Protocol> Host<P> {
     }
 }
 
-/// The writes on their way to a disk: those unsynced before a step and those of the step.
+/// The pending writes of a disk: those that were unsynced before a step, and those of the step.
 pub(super) struct Writes<'a, P: Protocol> {
-    /// Oldest first.
+    /// The writes, oldest first.
     pub(super) all: Vec<&'a P::Write>,
-    /// How many of them were unsynced before the step.
+    /// The number of writes that were unsynced before the step.
     pub(super) earlier: usize,
-    /// How many of them are synced now.
+    /// The number of writes that are now synced.
     pub(super) synced: usize,
 }
 
 impl<'a, P: Protocol> Writes<'a, P> {
-    /// The writes of `host` once `effects` were carried out.
+    /// Returns the pending writes of `host` after `effects`.
     pub(super) fn of(host: &'a Host<P>, effects: &'a [Effect<P>]) -> Self {
         let mut all: Vec<&P::Write> = host.unsynced().iter().collect();
         let earlier = all.len();
@@ -481,13 +479,13 @@ impl<'a, P: Protocol> Writes<'a, P> {
         }
     }
 
-    /// How many a crash may lose.
+    /// Returns the number of writes that a crash may lose.
     pub(super) fn unsynced(&self) -> usize {
         self.all.len() - self.synced
     }
 
-    /// Name of the crash that leaves `kept` unsynced writes: after the last write of the step that
-    /// reached the disk, `crash` if none did.
+    /// Returns the name of the crash that keeps `kept` unsynced writes. It is named after the step's last write that
+    /// reached the disk, or `crash` if none did.
     pub(super) fn point(&self, protocol: &P, kept: usize) -> &'static str {
         match self.synced + kept {
             survive if survive > self.earlier => protocol.write_name(self.all[survive - 1]),

@@ -1,7 +1,7 @@
 //! Structural traits for structs that are generic over a protocol.
 
-/// Implements `Clone`, `Eq`, `Hash` and, unless it says otherwise, `Debug` field by field. Deriving them would ask the
-/// same of the protocol, of which no value stands in the struct.
+/// Implements `Clone`, `Eq`, `Hash` and optionally `Debug` field by field. Deriving them would require these traits of
+/// the protocol type, although the struct contains no value of it.
 macro_rules! structural {
     ($name:ident { $($field:ident),+ $(,)? }) => {
         structural!($name { $($field),+ } without Debug);

@@ -1,6 +1,6 @@
-//! Listeners, the nodes without a client, as interchangeable.
+//! Symmetry reduction over listeners, the nodes without a client.
 //!
-//! Nodes with clients are not: their names are in what they write, and decide its order.
+//! Nodes with clients are not interchangeable: their numbers appear in their writes, and determine the writes' order.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use crate::model::NO_SYMMETRY;
 use crate::search::fingerprint::hash;
 
 impl<P: Protocol> Cluster<P> {
-    /// The listeners, or why they are not interchangeable.
+    /// Returns the listeners, or the reason why they are not interchangeable.
     pub(super) fn interchangeable(&self) -> Result<Vec<u8>, String> {
         let bounds = &self.bounds;
-        // Turns and cut links go by the numbers of nodes.
+        // Delivery turns and cut links depend on node numbers.
         let is_numbered = bounds.links == Links::InTurn || self.outages.one_way_links > 0;
         if !self.protocol.has_anonymous_listeners(&bounds.faults) || is_numbered {
             return Err(NO_SYMMETRY.to_owned());
@@ -36,8 +36,9 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// The state in which listeners are sorted by what they have, send and await, and all have the name of the first.
-    /// Those that differ only in what they send each other keep their order, which costs states and no verdict.
+    /// Returns the state's representative: listeners are sorted by their state and their outgoing and incoming
+    /// messages, and renamed to the first listener. Listeners that differ only in messages to each other keep their
+    /// order, which adds states but changes no verdict.
     pub(super) fn sorted(&self, state: &State<P>) -> State<P> {
         let name = self.listeners[0];
         let anonymous = |node: u8| {

@@ -1,4 +1,4 @@
-//! What an action does.
+//! The transition function of a cluster.
 
 use std::sync::Arc;
 
@@ -11,49 +11,49 @@ use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
 use super::state::{Client, End, Host, State, Writes};
 
-/// A step of a node, not yet carried out.
+/// A node's step whose effects have not been executed yet.
 pub(super) struct Step<P: Protocol> {
     pub(super) node: usize,
-    /// What it reacts to.
+    /// The cause of the step.
     pub(super) cause: Cause<P>,
-    /// What it becomes.
+    /// The machine after the step.
     machine: P::Machine,
-    /// What is to be done, in order.
+    /// The effects to execute, in order.
     pub(super) effects: Vec<Effect<P>>,
 }
 
 /// The calls, timeouts and deliveries that may happen.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Workload {
-    /// The next call of each client's program, and what [`Timers`](super::Timers) and [`Links`] allow.
+    /// The next call of each client's program, and the actions that [`Timers`](super::Timers) and [`Links`] allow.
     Programs,
-    /// Any of them, because a log says that it happened.
+    /// Any call, timeout or delivery, because a log line records it.
     Any,
 }
 
-/// Where a step is cut short by a crash.
+/// The point at which a crash interrupts a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Interruption {
-    /// Effects that are carried out.
+    /// The number of effects that are executed before the crash.
     pub(super) effects: usize,
-    /// Of the writes then unsynced, those that survive: the oldest.
+    /// The number of unsynced writes that survive, oldest first.
     pub(super) kept: usize,
     /// Name of the crash point.
     pub(super) point: &'static str,
 }
 
-/// How a change is told to history.
+/// The details of a transition that the history variables observe.
 pub(super) struct Told<'a, P: Protocol> {
     pub(super) cause: &'a Cause<P>,
     pub(super) crashed: bool,
-    /// The effects that were carried out.
+    /// The effects that were executed.
     pub(super) effects: &'a [Effect<P>],
-    /// Tokens of the calls that were given up.
+    /// The tokens of the abandoned calls.
     pub(super) abandoned: &'a [u32],
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// The initial state.
+    /// Returns the initial state.
     pub(super) fn initial(&self) -> State<P> {
         let blank = |node| Arc::new(Host::blank(&self.protocol, node));
         let mut state = State {
@@ -78,7 +78,7 @@ impl<P: Protocol> Cluster<P> {
         state
     }
 
-    /// The state after `action`, none if it is not possible in `last`.
+    /// Returns the state after `action`, or `None` if the action is not enabled in `last`.
     pub(super) fn execute(&self, last: &State<P>, action: &Action<P>) -> Option<State<P>> {
         self.execute_in(last, action, Workload::Programs)
     }
@@ -165,7 +165,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// Whether something that no node does is possible; its budget is not asked about.
+    /// Returns whether a network fault or a heal is enabled, ignoring its budget.
     fn may_befall(&self, state: &State<P>, action: &Action<P>) -> bool {
         match action {
             ActionOf::Lose { to, from, message } => {
@@ -186,7 +186,7 @@ impl<P: Protocol> Cluster<P> {
         }
     }
 
-    /// What something that no node does changes: a loss, an isolation, or the end of one.
+    /// Returns the change made by a message loss, a partition or a heal.
     pub(super) fn outside(&self, action: &Action<P>) -> Change<P> {
         let mut change = Change {
             host: None,
@@ -207,7 +207,7 @@ impl<P: Protocol> Cluster<P> {
         change
     }
 
-    /// What a crash of a node at rest or the loss of a disk changes, none if it is not possible.
+    /// Returns the change made by a crash between steps or by a data loss, or `None` if the action is not enabled.
     pub(super) fn at_rest(&self, host: &Host<P>, action: &Action<P>) -> Option<Change<P>> {
         if let Some(outage) = self.outage(action) {
             return self.outage_change(host, &outage);
@@ -245,7 +245,7 @@ impl<P: Protocol> Cluster<P> {
         })
     }
 
-    /// Whether a node has something begun and not ended, whatever its clients wait for.
+    /// Returns whether a node has an unsynced write, a query or a publication pending. Client calls do not count.
     fn has_begun(&self, host: &Host<P>) -> bool {
         !host.unsynced().is_empty()
             || host.machine.as_ref().is_some_and(|machine| {
@@ -254,7 +254,7 @@ impl<P: Protocol> Cluster<P> {
             })
     }
 
-    /// What a step changes that ends well.
+    /// Returns the change made by an uninterrupted step.
     pub(super) fn whole(&self, host: &Host<P>, action: &Action<P>, step: &Step<P>) -> Change<P> {
         let end = match action {
             ActionOf::Close { .. } => End::Closed,
@@ -298,11 +298,10 @@ impl<P: Protocol> Cluster<P> {
         self.outages.backups > 0 && interruption.point == BACK_UP
     }
 
-    /// Where a step may be cut short.
+    /// Returns the points at which a crash may interrupt a step.
     ///
-    /// After each of its writes, with everything written so far on the disk; and just before a sync:
-    /// what was sent before it is out, what was to be synced is lost. Any other cut does no more harm
-    /// than a crash at rest before or after the step.
+    /// One follows each write, with all writes so far on the disk. One precedes a sync: earlier messages are sent, but
+    /// the unsynced writes are lost. Any other point does no more harm than a crash before or after the step.
     pub(super) fn interruptions(&self, host: &Host<P>, step: &Step<P>) -> Vec<Interruption> {
         let mut interruptions = Vec::new();
         let mut sent = false;
@@ -405,7 +404,7 @@ impl<P: Protocol> Cluster<P> {
         others.map(move |to| packet(to, from, message))
     }
 
-    /// Carries a change out, and tells history of it. None if a budget does not suffice.
+    /// Applies a change and updates the history variables. Returns `None` if a budget is exceeded.
     fn apply(
         &self,
         last: &State<P>,
@@ -443,7 +442,7 @@ impl<P: Protocol> Cluster<P> {
         Some(state)
     }
 
-    /// Carries out what changes in the network, or in a part of it.
+    /// Applies a network change to the whole network or to one inbox.
     pub(super) fn carry(
         &self,
         last: &State<P>,
@@ -455,7 +454,7 @@ impl<P: Protocol> Cluster<P> {
         traffic.apply(network, self.bounds.order, stream, is_dropped);
     }
 
-    /// History after a change of `node`, which was `before` and is now among `hosts`.
+    /// Returns the history variables after `node` changed from `before` to its state in `hosts`.
     pub(super) fn remember(
         &self,
         ghost: &P::Ghost,
@@ -483,7 +482,7 @@ impl<P: Protocol> Cluster<P> {
         ghost
     }
 
-    /// The step that `action` makes a node take, none if it is not possible or no step of a node.
+    /// Returns the node's step for `action`, or `None` if the action is not enabled or is not a node's step.
     pub(super) fn step_of(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
         self.step_in(state, action, Workload::Programs)
     }

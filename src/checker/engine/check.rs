@@ -74,8 +74,8 @@ impl<M: Model + 'static> Check<M> {
         }
     }
 
-    /// The name that reports and counterexamples have for the model; else it is that of its type. Checkpoints
-    /// and other processes must have it too.
+    /// Sets the model's name in reports and counterexamples. The default is the name of its type. A resumed checkpoint
+    /// and the other processes of a distributed search must use the same name.
     #[must_use]
     pub fn named(mut self, name: impl Into<String>) -> Self {
         self.definition.name = name.into();
@@ -95,7 +95,7 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// `p` holds in every reachable state.
+    /// Adds an invariant: `p` holds in every reachable state.
     #[must_use]
     pub fn always(
         self,
@@ -105,7 +105,7 @@ impl<M: Model + 'static> Check<M> {
         self.property(PropertyInfo::new(name, Kind::Always), p)
     }
 
-    /// `p` holds in some reachable state.
+    /// Adds a reachability property: `p` holds in some reachable state.
     #[must_use]
     pub fn sometimes(
         self,
@@ -115,7 +115,7 @@ impl<M: Model + 'static> Check<M> {
         self.property(PropertyInfo::new(name, Kind::Sometimes), p)
     }
 
-    /// `p` holds at some time on every fair path.
+    /// Adds a liveness property: on every fair path, `p` eventually holds (`<>p`).
     #[must_use]
     pub fn eventually(
         self,
@@ -125,7 +125,7 @@ impl<M: Model + 'static> Check<M> {
         self.property(PropertyInfo::new(name, Kind::Eventually), p)
     }
 
-    /// On every fair path there is a time from which on `p` holds: the system converges and stays so.
+    /// Adds a liveness property: on every fair path, `p` eventually holds forever (`<>[]p`).
     #[must_use]
     pub fn eventually_always(
         self,
@@ -137,7 +137,8 @@ impl<M: Model + 'static> Check<M> {
         self.property(property, p)
     }
 
-    /// `p` holds again and again on every fair path; where a path ends, it holds there.
+    /// Adds a liveness property: on every fair path, `p` holds infinitely often (`[]<>p`). On a finite path, it must
+    /// hold in the last state.
     #[must_use]
     pub fn always_eventually(
         self,
@@ -147,7 +148,7 @@ impl<M: Model + 'static> Check<M> {
         self.leads_to(name, |_, _| true, p)
     }
 
-    /// Whenever `from` holds, `to` holds then or later on every fair path.
+    /// Adds a liveness property: on every fair path, whenever `from` holds, `to` holds then or later (`from ~> to`).
     #[must_use]
     pub fn leads_to(
         mut self,
@@ -453,16 +454,16 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// A path may end in any state in which nothing fair is possible, as in TLA+. Without this it goes
-    /// on while anything is possible at all.
+    /// Allows stuttering, as in TLA+: a path may end in any state in which no fair action is enabled. By default, a
+    /// path continues while any action is enabled.
     #[must_use]
     pub fn may_stop(mut self) -> Self {
         self.options.may_stop = true;
         self
     }
 
-    /// What drawings of the state space say of a state, as `concord graph` makes them; otherwise how it differs
-    /// from the initial one.
+    /// Sets the label of a state in drawings of the state space, such as those of `concord graph`. The default label is
+    /// the difference from the initial state.
     #[must_use]
     pub fn label(
         mut self,
@@ -499,51 +500,52 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// How many threads search. The result does not depend on it.
+    /// Sets the number of search threads. The result does not depend on it.
     #[must_use]
     pub fn threads(mut self, threads: usize) -> Self {
         self.limits.threads = threads.max(1);
         self
     }
 
-    /// Most states to keep.
+    /// Sets the maximum number of states to store.
     #[must_use]
     pub fn max_states(mut self, states: usize) -> Self {
         self.limits.max_states = Some(states);
         self
     }
 
-    /// Most steps to go from an initial state.
+    /// Sets the maximum depth, in steps from an initial state.
     #[must_use]
     pub fn max_depth(mut self, steps: usize) -> Self {
         self.max_depth = Some(steps);
         self
     }
 
-    /// Most bytes that the process may have, the program itself included.
+    /// Sets the memory limit in bytes. It applies to the whole process, including the program's code.
     #[must_use]
     pub fn memory(mut self, bytes: usize) -> Self {
         self.limits.memory = Some(bytes);
         self
     }
 
-    /// Longest time to search.
+    /// Sets the maximum duration of the search.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.limits.timeout = Some(timeout);
         self
     }
 
-    /// Is told how far the search has come, about ten times a second.
+    /// Sets a callback that receives the search's progress about ten times a second.
     #[must_use]
     pub fn progress(mut self, tell: impl Fn(&Progress) + Send + Sync + 'static) -> Self {
         self.observer = Box::new(ProgressFn(tell));
         self
     }
 
-    /// The reachable states, initial ones first, and the steps between them, for algorithms of [`petgraph`]. Of
-    /// the limits, [`Check::max_states`] applies: of more states, the nearest are given. States need not be
-    /// `PartialEq` here, so only `Hash` tells them apart.
+    /// Returns the graph of reachable states and transitions, for use with [`petgraph`]. Initial states come first.
+    ///
+    /// The only limit that applies is [`Check::max_states`], which keeps the nearest states. States need not be
+    /// `PartialEq` here, so they are distinguished by `Hash` alone.
     ///
     /// ```
     /// use concord_checker::check::Check;
@@ -689,7 +691,7 @@ impl<M: Searchable> Check<M> {
     }
 }
 
-/// Everything that a model claims by itself.
+/// Converts a model to a check of its own properties, as [`Check::new`] does.
 impl<M: Model + 'static> From<M> for Check<M> {
     fn from(model: M) -> Self {
         Check::new(model)

@@ -15,10 +15,10 @@ use crate::search::lookahead::Speculation;
 use crate::search::memo::ReloadedRows;
 use crate::search::{bfs, disk, liveness};
 
-/// The part of a checkpoint for the search that replaces a memoized one. Their fingerprints differ.
+/// The checkpoint subdirectory of the search that replaces a memoized one, whose fingerprints are different.
 const UNMEMOIZED: &str = "unmemoized";
 
-/// The answers to the liveness properties in order, and the space.
+/// The liveness results, in property order, and the explored state space.
 type Searched = Result<(Vec<Answer>, Explored), SearchError>;
 
 /// Explores the space on a backend, memoized if possible.

@@ -8,7 +8,7 @@ use crate::search::assurance::Assurance;
 use crate::search::backend::SearchError;
 use crate::search::limits::{Notice, Observer, Stop};
 
-/// What a run gave.
+/// The result of a run: its report, its counterexamples, and the limit that ended it.
 #[derive(Clone, Debug)]
 pub struct Outcome {
     pub run: Run,
@@ -18,13 +18,12 @@ pub struct Outcome {
     pub stop: Option<Stop>,
 }
 
-/// The run to make.
+/// The model and variant that a run checks.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
     /// Name of the model, `system/model`.
     pub model: &'a str,
-    /// The variant that the model is, with the names of the properties it must violate; none for the
-    /// correct model.
+    /// The variant's name and the properties that it must violate, or `None` for the correct model.
     pub variant: Option<(&'a str, &'a [&'a str])>,
 }
 
@@ -138,7 +137,7 @@ impl Findings {
         self.run.complete = false;
     }
 
-    /// Builds the report. Reasons that it has no place for go to the observer.
+    /// Builds the report. Reasons that the report has no field for are passed to the observer.
     pub(crate) fn outcome(
         mut self,
         model: &Description<'_>,
@@ -186,7 +185,7 @@ impl Findings {
         if let Some(assurance) = &self.assurance {
             observer.finished(assurance);
         }
-        // A kind with a count of zero fails the run, which only a model that declares its kinds asks for.
+        // A kind with a count of zero fails the run, which is wanted only if the model declares its kinds.
         self.run
             .actions
             .retain(|_, count| *count > 0 || model.schema().is_strict);

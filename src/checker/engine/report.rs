@@ -1,4 +1,4 @@
-//! What runs found: `concord.check/1`.
+//! The report of a check, in the JSON format `concord.check/1`.
 
 use std::collections::BTreeMap;
 
@@ -7,43 +7,43 @@ use serde::{Deserialize, Serialize};
 use crate::counterexample::format::CORRECT;
 use crate::model::{Bounds, FairKinds, Kind, Verdict};
 
-/// The judgement of a run, and of all runs together.
+/// The overall result of one run, or of all runs in a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Judgement {
-    /// A correct model did what it claims, or a variant was caught.
+    /// A correct model satisfies its properties, or a variant was caught.
     Pass,
-    /// A claim of a correct model is violated, one of its actions never fired, or a variant escaped.
+    /// A correct model violates a property or never takes one of its actions, or a variant was not caught.
     Fail,
-    /// A limit ended the run before either was known.
+    /// A limit ended the run before it passed or failed.
     Inconclusive,
 }
 
-/// Where a counterexample is.
+/// The length and location of a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reference {
     pub length: usize,
-    /// The file it was saved in, if it was.
+    /// The file that the counterexample was saved to, if any.
     pub file: Option<String>,
 }
 
 /// The verdict on one property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PropertyVerdict {
-    /// Name of the claim.
+    /// The property's name.
     pub name: String,
     pub kind: Kind,
-    /// The fairness it was judged under, if it is about liveness.
+    /// The fairness assumptions of a liveness property.
     pub fairness: Option<FairKinds>,
-    /// What is known.
+    /// The verdict that the run reached.
     pub verdict: Verdict,
-    /// What had to be found; a property of which nothing is expected never decides.
+    /// The verdict required for a pass. With `None`, the property does not affect the run's result.
     pub expected: Option<Verdict>,
-    /// The path that violates it.
+    /// The counterexample, if the property is violated.
     pub counterexample: Option<Reference>,
 }
 
-/// One model, checked.
+/// The report on one checked model.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Run {
     /// Name of the system.
@@ -54,37 +54,37 @@ pub struct Run {
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
-    /// How the space was searched.
+    /// The name of the search strategy.
     pub strategy: String,
-    /// Threads used.
+    /// The number of threads used.
     pub threads: usize,
-    /// Unique states.
+    /// The number of unique states.
     pub states: usize,
     /// Generated successors: enabled actions over all expanded states, initial states excluded.
     pub transitions: u64,
-    /// Steps on the longest of the shortest paths from an initial state to each state.
+    /// The maximum distance of a state from the initial states, in steps.
     pub depth: usize,
-    /// Whether the whole space was covered and every claim settled.
+    /// Whether the whole state space was explored and every property was decided.
     pub complete: bool,
-    /// Time taken.
+    /// The run's duration in seconds.
     pub seconds: f64,
     /// Unique states per second.
     pub states_per_second: u64,
-    /// Most bytes that the process had during the run.
+    /// The peak memory use of the process during the run, in bytes.
     pub peak_bytes: usize,
-    /// Transitions by kind of action, zeros included.
+    /// The number of transitions per action kind, including zeros.
     pub actions: BTreeMap<String, u64>,
-    /// The claims, in the order of the model.
+    /// The verdict on each property, in the model's order.
     pub properties: Vec<PropertyVerdict>,
 }
 
 impl Run {
-    /// Whether this is a run of a correct model.
+    /// Returns whether the run checked the correct model rather than a variant.
     pub fn is_correct(&self) -> bool {
         self.variant == CORRECT
     }
 
-    /// The model's name with the variant's: `counter/replicated@node_keyed`.
+    /// Returns the model's name, with the variant's if there is one: `counter/replicated@node_keyed`.
     pub fn name(&self) -> String {
         if self.is_correct() {
             self.model.clone()
@@ -93,7 +93,7 @@ impl Run {
         }
     }
 
-    /// Pass, fail, or inconclusive. A variant that passes was caught; one that fails has escaped.
+    /// Returns the run's overall result. A variant passes if it was caught, and fails if it was not.
     pub fn judgement(&self) -> Judgement {
         if !self.failures().is_empty() {
             return Judgement::Fail;
@@ -107,7 +107,7 @@ impl Run {
         }
     }
 
-    /// Why this run fails, one line each; empty if it does not.
+    /// Returns the reasons why the run fails, one line each, or an empty list if it does not fail.
     pub fn failures(&self) -> Vec<String> {
         let mut failures = Vec::new();
         if !self.is_correct() && self.properties.iter().all(|p| p.expected.is_none()) {
@@ -136,20 +136,20 @@ impl Run {
     }
 }
 
-/// All runs of one invocation.
+/// The report on all runs of one invocation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Report {
-    /// `concord.check/1`.
+    /// The format identifier, `concord.check/1`.
     pub schema: String,
-    /// Of all runs together.
+    /// The combined result of all runs.
     pub verdict: Judgement,
-    /// Time taken.
+    /// The total duration in seconds.
     pub seconds: f64,
     pub runs: Vec<Run>,
 }
 
 impl Report {
-    /// Judges `runs` together: one failure fails all, and else one doubt leaves all in doubt.
+    /// Combines `runs` into a report. It fails if any run fails, and otherwise is inconclusive if any run is.
     pub fn new(runs: Vec<Run>, seconds: f64) -> Self {
         let is_any = |judgement| runs.iter().any(|run| run.judgement() == judgement);
         let verdict = if is_any(Judgement::Fail) {
@@ -167,7 +167,7 @@ impl Report {
         }
     }
 
-    /// 0 passed, 1 failed, 3 inconclusive.
+    /// Returns the process exit code: 0 for a pass, 1 for a failure, 3 if inconclusive.
     pub fn exit_code(&self) -> u8 {
         match self.verdict {
             Judgement::Pass => 0,

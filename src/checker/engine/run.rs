@@ -24,7 +24,7 @@ use crate::search::pool::ThreadPool;
 const STARVES_CUT_ACTION: &str =
     "this path is fair only without a transition that leads beyond the boundary";
 
-/// Why a path that was found has no counterexample.
+/// The reason reported when a path cannot be replayed to produce its counterexample.
 pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
 
 const USE_ACTORS: &str =
@@ -38,7 +38,7 @@ pub(crate) struct Search<'a> {
     pub(crate) max_depth: Option<usize>,
     /// Whether the search of a variant ends once its expected violations are found.
     pub(crate) stops_early: bool,
-    /// Whether a search in memory that fails fast ends within the layer. Its counts then depend on the threads.
+    /// Whether an in-memory, fail-fast search ends in the middle of a layer. Its counts then depend on the threads.
     pub(crate) stops_at_once: bool,
     /// Whether reached `sometimes` properties get a path.
     pub(crate) wants_examples: bool,

@@ -1,4 +1,4 @@
-//! What a model means to the search, in sixteen hex digits.
+//! A digest of a model's state graph, in 16 hex digits.
 
 use sha2::{Digest as _, Sha256};
 

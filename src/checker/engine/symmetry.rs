@@ -14,13 +14,13 @@ use crate::search::limits::{Clock, Stop};
 
 /// Successors are compared for this many of the nearest states, and for at least as many on random walks.
 const SAMPLES: usize = 500;
-/// Random walks take one more step for so many states of the reduced space.
+/// The random walks get one additional step per this many states of the reduced space.
 const INTERVAL: usize = 64;
 /// The maximum number of states that one comparison expands, and the average once there were many comparisons.
 const MAX_EXPANSIONS: usize = 200;
 const MEAN_EXPANSIONS: usize = 8;
 
-/// Refuses the model if a sample shows that its symmetry may have hidden a state from this complete search.
+/// Rejects the model if a sample shows that its symmetry may have hidden a state from this complete search.
 pub(super) fn audit(
     model: &Description<'_>,
     explored: &Explored,
@@ -49,7 +49,7 @@ pub(super) fn audit(
 
 struct Audit<'a> {
     model: &'a Description<'a>,
-    /// The bits of the properties that no state of the reduced space settles. Other verdicts have a path as proof.
+    /// The bit mask of the properties that no state of the reduced space decides. Other verdicts have a path as proof.
     open: u64,
     clock: &'a Clock<'a>,
     /// The expansions that comparisons may still make.
@@ -99,7 +99,7 @@ impl Audit<'_> {
         ))
     }
 
-    /// Returns an open property that the state settles.
+    /// Returns an undecided property that the state decides.
     fn settled(&self, state: &State) -> Option<&'static str> {
         let bits = self.model.evaluate(state, self.open);
         let mut claims = self.model.compiled.claims.iter();

@@ -9,7 +9,7 @@ use crate::search::invalid::refuse;
 /// The property that a warning violates in a strict check.
 pub(super) const NO_WARNINGS: &str = "no_warnings";
 
-/// Refuses a model that cannot be checked.
+/// Rejects a model that cannot be checked.
 pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     let schema = model.schema();
     if let Some(why) = model.mistake() {

@@ -1,8 +1,8 @@
-//! A cluster as a model of parts: what each node does is computed once for all states in which the
-//! node, and what else it read, is the same.
+//! Memoizes a cluster: a node's step is computed once for all states that agree on the node and on the other parts that
+//! the step read.
 //!
-//! Everything is computed by the functions that execute a whole state, on a state that notes what they
-//! read. Nothing here says again what a cluster does.
+//! Results come from the ordinary transition functions, run on a state that records its reads. This module does not
+//! duplicate the cluster's semantics.
 
 mod parts;
 
@@ -26,60 +26,60 @@ use crate::search::memo::{
 };
 use parts::{Loaded, Parts};
 
-/// Knows what to compute for each question.
+/// Computes the missing entries of a cluster's memoization tables.
 pub(super) struct Memoized<'a, P: Protocol> {
     cluster: &'a Cluster<P>,
     wanted: Wanted<'a, Cluster<P>>,
-    /// The predicates that are asked for, one bit each.
+    /// The bit mask of the predicates to evaluate.
     open: u64,
-    /// Of each predicate, the parts that it was ever seen to read, one bit each.
+    /// For each predicate, the bit mask of the parts that it has read so far.
     read: Vec<u64>,
     parts: Parts<P>,
     loaded: Loaded<P>,
     asks: HashMap<Question, Rc<Asks<P>>>,
     questions: HashMap<KeyOf<P>, Question, FixedState>,
-    /// Moves by action, host, and calls made: nothing else matters to the step of a node, unless it
-    /// takes an answer.
+    /// The moves, keyed by action, host and number of calls made. A node's step depends on nothing else, unless it
+    /// receives a query's answer.
     moves: HashMap<(Action<P>, u32, u8), u32, FixedState>,
     events: Vec<Option<Rc<Event<P>>>>,
     survey: Question,
 }
 
-/// What a question is about.
+/// The computation that a memoized question stands for.
 enum Asks<P: Protocol> {
-    /// What happens to a node and what it does of itself: a list.
+    /// The list of a node's own actions and faults.
     Node(u8),
-    /// How a query ends: a list.
+    /// The list of the actions that end a query.
     Query(u8, P::Query, bool),
-    /// The step of a node that takes an answer: a list.
+    /// The list with the step in which a node receives a query's answer.
     Act(Action<P>),
-    /// The calls of clients: a list.
+    /// The list of the enabled client calls.
     Calls,
-    /// What becomes of the messages to a node: a list.
+    /// The list of the deliveries and faults of the messages to a node.
     Arrivals(u8),
-    /// Whether a crash or a backup may happen in the midst of a step.
+    /// Whether a crash or a backup may happen during a step.
     MayCrash,
-    /// The crashes in the midst of the step of a move: a list.
+    /// The list of the crashes during the step of a move.
     Crashes(u32),
-    /// What is in flight to a node after this.
+    /// A node's inbox after this network change.
     Inbox(u8, Traffic<P::Message>),
-    /// The counts after this.
+    /// The counts after this change.
     Counts(Tally),
-    /// History after this move.
+    /// The history variables after this move.
     Ghost(u32),
-    /// History after a look at all nodes.
+    /// The history variables after [`Protocol::survey`].
     Survey,
-    /// [`View::SENDERS`]
+    /// The value of [`View::SENDERS`].
     Senders,
-    /// [`View::takes`]
+    /// The value of [`View::takes`].
     Takes(u8),
-    /// [`View::NEXT_PAIR`], none as 0.
+    /// The value of [`View::NEXT_PAIR`], with 0 for no pair.
     NextPair,
     /// The values of these predicates.
     Holds(u64),
 }
 
-/// Questions that come up again.
+/// The key by which a recurring question is deduplicated.
 #[derive(PartialEq, Eq, Hash)]
 enum Key<A, Q, M> {
     Query(u8, Q, bool),
@@ -90,21 +90,21 @@ enum Key<A, Q, M> {
 
 type KeyOf<P> = Key<Action<P>, <P as Protocol>::Query, <P as Protocol>::Message>;
 
-/// What happened to a node, for history and for what comes of a crash meanwhile.
+/// A transition of one node, kept to compute the history variables and the crashes during the step.
 struct Event<P: Protocol> {
     action: Action<P>,
     node: usize,
     before: Arc<Host<P>>,
     after: Arc<Host<P>>,
-    /// None if the node did nothing itself.
+    /// The node's step, or `None` if the node took none.
     step: Option<Rc<Step<P>>>,
-    /// Effects that were carried out.
+    /// The number of effects that were executed.
     effects: usize,
     tally: Tally,
 }
 
 impl<'a, P: Protocol> Memoized<'a, P> {
-    /// Adds to `machine` what can be asked of every state.
+    /// Registers the questions that apply to every state with `machine`.
     pub(super) fn new(
         cluster: &'a Cluster<P>,
         wanted: Wanted<'a, Cluster<P>>,
@@ -154,7 +154,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         question
     }
 
-    /// The question that was asked with this key before, or a new one.
+    /// Returns the question with this key, creating it if necessary.
     fn ask_again(&mut self, key: KeyOf<P>, machine: &mut Machine) -> Question {
         if let Some(question) = self.questions.get(&key) {
             return *question;
@@ -176,14 +176,14 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         machine.tables.views[usize::from(view.number())] = Seen::Answer(question);
     }
 
-    /// Groups predicates by what they read.
+    /// Groups the predicates by the parts that they read.
     fn group(&mut self, machine: &mut Machine) {
         for (bits, question) in machine.group(&self.read, self.open) {
             self.asks.insert(question, Rc::new(Asks::Holds(bits)));
         }
     }
 
-    /// The answer to a question, learnt if need be.
+    /// Returns the answer to a question, computing it if it is not memoized.
     fn answer(&mut self, question: Question, row: &[u32], machine: &mut Machine) -> u32 {
         loop {
             match machine.tables.answer(question, &mut Asked::about(row)) {
@@ -193,7 +193,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
     }
 
-    /// The value of a view that is a question itself.
+    /// Returns the value of a view that is computed by a question.
     fn view(&mut self, view: View, row: &[u32], machine: &mut Machine) -> u32 {
         match machine.tables.views[usize::from(view.number())] {
             Seen::Answer(question) => self.answer(question, row, machine),
@@ -201,13 +201,13 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
     }
 
-    /// The pair of nodes whose turn it is to deliver.
+    /// Returns the pair of nodes whose turn it is to deliver.
     fn next_pair(&mut self, row: &[u32], machine: &mut Machine) -> Option<(u8, u8)> {
         let pair = self.view(View::NEXT_PAIR, row, machine).checked_sub(1)?;
         Some(((pair >> 8) as u8, pair as u8))
     }
 
-    /// The moves that actions are in the loaded state.
+    /// Converts actions of the loaded state to moves.
     fn entries(&mut self, actions: Vec<Action<P>>, machine: &mut Machine) -> Vec<Entry> {
         actions
             .into_iter()
@@ -220,7 +220,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let host = cluster
             .actor(&action)
             .map(|node| (node, self.loaded.row[node]));
-        // The token of a call tells how many were made.
+        // A call's token contains the number of earlier calls.
         let made = match &action {
             ActionOf::Call { client, .. } => self.loaded.state.clients[usize::from(*client)].made,
             _ => 0,
@@ -250,7 +250,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         added
     }
 
-    /// Adds a move: a `change` of the loaded state by an action, which `cause` is or cuts short.
+    /// Adds the move by which `action` makes `change` to the loaded state. `cause` is that action or the step that it
+    /// interrupts.
     fn add(
         &mut self,
         action: &Action<P>,
@@ -318,7 +319,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         let event = self.event(number);
         let step = event.step.as_ref().expect("only steps are cut short");
         let (cluster, state) = (self.cluster, &self.loaded.state);
-        // The move determines its own node, so a copy that notes no reads stands in for it.
+        // The move determines its own node, so a copy that records no reads replaces it.
         let before = Host::clone(&event.before).unwatched();
         let (interruptions, reads) = reads_of(|| cluster.open_interruptions(state, &before, step));
         let list = interruptions.into_iter().map(|interruption| {
@@ -342,7 +343,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         Rc::clone(event.expect("only what nodes do is asked about"))
     }
 
-    /// History after a move, and what was read to tell it.
+    /// Returns the interned history variables after a move, and the views that were read.
     fn ghost(&mut self, number: u32) -> (u32, Vec<u8>) {
         let event = self.event(number);
         let (cluster, node) = (self.cluster, event.node);
@@ -373,14 +374,14 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             };
             cluster.remember(state.ghost(), node, &event.before, &state.hosts, &told)
         });
-        // The move tells what its own node was and is.
+        // The move determines its own node's state before and after.
         let own = [View::host(node), View::disk(node), View::runs(node)];
         reads.retain(|read| own.iter().all(|view| view.number() != *read));
         self.loaded.state.hosts[node] = Arc::clone(&event.before);
         (self.number_ghost(ghost), reads)
     }
 
-    /// The number of a history that follows the loaded one, and mostly is the same.
+    /// Interns the successor of the loaded history variables, which is usually unchanged.
     fn number_ghost(&mut self, ghost: P::Ghost) -> u32 {
         let number = self.loaded.row[usize::from(self.parts.ghost())];
         if ghost == *self.parts.ghosts[number] {
@@ -389,8 +390,8 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         self.parts.number_ghost(Arc::new(ghost))
     }
 
-    /// The values of some predicates and what they read; none if they read something for the first
-    /// time: then they are grouped anew.
+    /// Returns the values of the predicates in `bits` and the views that they read. If one reads a part for the first
+    /// time, regroups the predicates and returns `None`.
     fn holds(&mut self, bits: u64, machine: &mut Machine) -> Option<(u64, Vec<u8>)> {
         let (cluster, state) = (self.cluster, &self.loaded.state);
         let mut values = 0;
@@ -498,7 +499,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 };
                 let state = &self.loaded.state;
                 let ((), mut reads) = reads_of(|| cluster.arrivals(state, pair, *to, &mut actions));
-                // Where nothing is in flight, only that was read, and nobody's turn matters.
+                // An empty inbox is the only view read, and then the turn does not matter.
                 if cluster.bounds.links == Links::InTurn && reads.len() > 1 {
                     reads.insert(1, View::NEXT_PAIR.number());
                 }
@@ -569,7 +570,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 None => return,
             },
         };
-        // What is itself a question must be known before it can be looked at.
+        // A view that is computed by a question must be answered before it is used as a key.
         for read in &reads {
             if let Seen::Answer(question) = machine.tables.views[usize::from(*read)] {
                 self.answer(question, row, machine);

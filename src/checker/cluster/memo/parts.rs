@@ -1,4 +1,4 @@
-//! The parts of the states of a cluster, by number.
+//! Interns the parts of cluster states.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use super::super::reads::{MAX_NODES, View};
 use super::super::state::{Client, Counts, Host, State};
 use crate::search::memo::{Contents, Decoder, Interner, Machine, View as Seen};
 
-/// All values that the parts of a state ever had, and what follows from each.
+/// The interned values of each part of a state, and the classes derived from them.
 ///
-/// A row has a part for each node, one for what is in flight to each, history, and counts.
+/// A row has one part per node, one per inbox, one for the history variables, and one for the counts.
 pub(super) struct Parts<P: Protocol> {
     nodes: usize,
     initial: State<P>,
-    /// By node: equality of machines leaves out what is constant at a node.
+    /// One interner per node, because machine equality ignores per-node constants.
     pub(super) hosts: Vec<Interner<Arc<Host<P>>>>,
     disks: Vec<Interner<P::Disk>>,
     pub(super) inboxes: Vec<Interner<Arc<Network<P::Message>>>>,
@@ -26,7 +26,7 @@ pub(super) struct Parts<P: Protocol> {
     clients: Interner<Vec<Client>>,
 }
 
-/// Classes of a host, of an inbox and of counts, in the tables of a machine.
+/// The indices of the classes of a host, an inbox and the counts in a machine's tables.
 const DISK: usize = 0;
 const RUNS: usize = MAX_NODES;
 const SENDERS: usize = 2 * MAX_NODES;
@@ -66,7 +66,7 @@ impl<P: Protocol> Parts<P> {
         }
         set(View::GHOST, Seen::Part(parts.ghost()));
         set(View::COUNTS, Seen::Part(parts.count()));
-        // What the bounds leave one value is no view.
+        // A value that is constant under these bounds needs no view.
         let mut class = |can_change, view, class| {
             if can_change {
                 set(view, Seen::Class(parts.count(), class as u8));
@@ -104,11 +104,11 @@ impl<P: Protocol> Parts<P> {
         self.ghost() + 1
     }
 
-    /// The parts that a view looks at, one bit each.
+    /// Returns the bit mask of the parts that a view reads.
     pub(super) fn of(&self, machine: &Machine, view: u8) -> u64 {
         match machine.tables.views[usize::from(view)] {
             Seen::Part(part) | Seen::Class(part, _) => 1 << part,
-            // Predicates see no other answer than who sent what is in flight.
+            // The only computed view that predicates read is the set of senders of in-flight messages.
             Seen::Answer(_) => (0..self.nodes).map(|node| 1 << self.inbox(node)).sum(),
             Seen::Nothing => 0,
         }
@@ -166,7 +166,7 @@ impl<P: Protocol> Parts<P> {
         number
     }
 
-    /// The row of a state.
+    /// Returns the row of interned parts for a state.
     pub(super) fn row(
         &mut self,
         protocol: &P,

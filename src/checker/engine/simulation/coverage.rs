@@ -1,4 +1,4 @@
-//! What the walks so far have visited.
+//! The states and actions that the random walks have covered so far.
 
 use foldhash::HashMap;
 
@@ -7,17 +7,17 @@ use super::random_walk::RandomWalk;
 use crate::search::fingerprint::Fingerprint;
 use crate::search::visited::Visited;
 
-/// No more are counted, so that memory does not grow with the walks.
+/// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;
 
 pub(super) struct Covered {
     walks: u64,
     states: Visited,
-    /// Steps by kind of action.
+    /// The number of steps per action kind.
     pub(super) actions: Vec<u64>,
     /// How often one kind of action followed another.
     pairs: HashMap<[u16; 2], u64>,
-    /// Steps of the longest walk.
+    /// The length of the longest walk.
     pub(super) longest: usize,
 }
 

@@ -1,7 +1,7 @@
-//! Random walks, for spaces that no search covers. They find violations of safety, and prove nothing.
+//! Random walks, for state spaces too large to search. They find safety violations, but prove nothing.
 //!
-//! Walks are made in batches. Each depends on the seed, its number and what earlier batches covered, so the result is the
-//! same for any number of threads.
+//! Walks run in batches. Each walk depends only on the seed, its index and the coverage of earlier batches, so the
+//! result is independent of the number of threads.
 
 mod coverage;
 mod random_walk;
@@ -22,46 +22,47 @@ use crate::search::pool::ThreadPool;
 use coverage::Covered;
 use random_walk::{Policy, RandomWalk};
 
-/// Steps that the walks of a batch may take together, about.
+/// The approximate maximum number of steps in one batch of walks.
 const BATCH: usize = 1 << 14;
 
-/// Which walks to make.
+/// The seed, number and length of a simulation's random walks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Walks {
     pub seed: u64,
-    /// How many, at most.
+    /// The maximum number of walks.
     pub count: u64,
-    /// Most steps of one.
+    /// The maximum number of steps per walk.
     pub depth: usize,
 }
 
 impl Walks {
-    /// So many walks of at most `depth` steps.
+    /// Creates the parameters for `count` walks of at most `depth` steps.
     #[must_use]
     pub fn new(seed: u64, count: u64, depth: usize) -> Self {
         Walks { seed, count, depth }
     }
 }
 
-/// What walks gave.
+/// The result of a simulation.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Simulated {
-    /// A run that is never complete. No step of a counterexample can be left out, unless a limit ended its shrinking.
+    /// The outcome, whose run is never complete. No single step can be removed from a counterexample, unless a limit
+    /// ended its shrinking.
     pub outcome: Outcome,
     pub coverage: Coverage,
 }
 
-/// What walks covered, beside the states and actions of their run.
+/// The coverage of a simulation, in addition to the state and action counts of its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Coverage {
-    /// Walks that were made.
+    /// The number of walks taken.
     pub walks: u64,
-    /// Different pairs of kinds of action that followed each other.
+    /// The number of distinct pairs of consecutive action kinds.
     pub pairs: usize,
-    /// Whether the run counts all states that were visited: it stops counting at ten million.
+    /// Whether the run's state count includes all visited states. Counting stops at ten million.
     pub counts_all_states: bool,
 }
 
@@ -83,7 +84,7 @@ pub(crate) fn simulate(
     })
 }
 
-/// Unwinds if the model has a mistake.
+/// Runs the walks. Unwinds if the model is invalid.
 fn make_walks(
     model: &Description<'_>,
     job: Job<'_>,

@@ -1,4 +1,4 @@
-//! One random walk, and how it chooses.
+//! One random walk, and its policy for choosing actions.
 
 use rand::distr::weighted::WeightedIndex;
 use rand::{RngExt as _, SeedableRng as _};
@@ -9,27 +9,27 @@ use crate::model::Description;
 use crate::search::frontier::StateSpace as _;
 use crate::search::limits::Clock;
 
-/// What a walk of a swarm draws for each kind of action: the first nearly leaves it out.
+/// The weights that a swarm walk picks from for each action kind. The first nearly disables the kind.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
 
-/// A walk that was made.
+/// A completed random walk.
 #[derive(Default)]
 pub(super) struct RandomWalk {
-    /// The number of its initial state, then that of each action among those of its state.
+    /// The index of the initial state, then the index of each action among the actions of its state.
     pub(super) choices: Vec<u32>,
-    /// Hashes, which only serve to count states.
+    /// The hashes of the visited states, used only for counting.
     pub(super) states: Vec<u64>,
     pub(super) kinds: Vec<u16>,
-    /// After how many steps it settled each claim.
+    /// For each property, the number of steps after which the walk decided it.
     pub(super) found: Vec<Option<u32>>,
 }
 
-/// How one walk chooses. Walks take turns in being uniform, of a swarm, guided, and both.
+/// The policy by which a walk chooses actions. Walks rotate through uniform, swarm, guided, and guided swarm.
 pub(super) struct Policy<'a> {
     random: ChaCha8Rng,
     /// Swarm testing: the walk has its own weight for each kind, so some walks have many crashes and no losses.
     mix: Option<Vec<(u16, f64)>>,
-    /// The walk prefers what has rarely followed its last step.
+    /// The coverage so far, if the walk is guided: it prefers action kinds that rarely followed its last step.
     guide: Option<&'a Covered>,
 }
 
@@ -64,7 +64,7 @@ impl<'a> Policy<'a> {
         weight
     }
 
-    /// Draws by these weights until `attempt` gives something, or all were drawn.
+    /// Draws indices by weight, without replacement, until `attempt` returns `Some` or none are left.
     fn draw<T>(
         &mut self,
         weights: &mut [f64],

@@ -7,11 +7,11 @@ use crate::counterexample::path::Path;
 use crate::model::Description;
 use crate::search::limits::Clock;
 
-/// Up to so many steps in a row are left out at every place, more of them block by block.
+/// Gaps of up to this many steps are tried at every position, longer gaps only block by block.
 const FEW: usize = 6;
 
-/// A path that violates the claim as these [choices](super::RandomWalk::choices) do, and that does so no longer without any
-/// one of its steps.
+/// Shrinks the walk with these [choices](super::RandomWalk::choices) to a path that violates the same property, and
+/// from which no single step can be removed.
 pub(crate) fn shrink(
     model: &Description<'_>,
     claim: usize,
@@ -37,7 +37,7 @@ pub(crate) fn shrink(
     }
 }
 
-/// The path up to its first violation if these steps are left out, and those that they made possible.
+/// Returns the path up to its first violation, without the steps in `gap` and the steps that they enabled.
 fn without(model: &Description<'_>, claim: usize, path: &Path, gap: Range<usize>) -> Option<Path> {
     let mut shorter = Path {
         states: path.states[..=gap.start].to_vec(),
