@@ -1,4 +1,4 @@
-//! Arguments with their types.
+//! Typed access to the arguments of a trace's steps.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,15 +11,15 @@ use super::Flaw;
 use super::line::kind;
 use super::number::{INEXACT, whole};
 
-/// The members of a step's `args`, of the header's `config`, or of an object within.
+/// A JSON object with typed accessors: a step's `args`, the header's `config`, or an object nested in them.
 #[derive(Clone, Debug)]
 pub struct Args<'a> {
-    /// How errors name the object: `args`, `args.append`, `args.mails[2]`.
+    /// The object's path in errors: `args`, `args.append`, `args.mails[2]`.
     path: Cow<'static, str>,
     members: &'a Map<String, Value>,
 }
 
-/// The members of an object that has none but those that are asked for.
+/// A reader that records the members that are read, so that [`Args::exactly`] can reject all others.
 #[derive(Debug)]
 pub struct Exact<'a, 'b> {
     args: &'b Args<'a>,
@@ -27,10 +27,10 @@ pub struct Exact<'a, 'b> {
 }
 
 impl<'a> Exact<'a, '_> {
-    /// The member `name`, as `read` reads it.
+    /// Reads the member `name` with `read`, and marks it as known.
     ///
     /// # Errors
-    /// Those of `read`.
+    /// If `read` fails.
     pub fn read<T>(
         &mut self,
         name: &'static str,
@@ -41,7 +41,7 @@ impl<'a> Exact<'a, '_> {
     }
 }
 
-/// The member `name` of `object`, which must be an object.
+/// Returns the member `name` of `object`, which must be an object.
 pub(crate) fn object<'a>(
     object: &'a Map<String, Value>,
     name: &str,
@@ -65,12 +65,12 @@ fn unexpected(field: String, found: &Value, wanted: &str) -> Flaw {
     Flaw::of(field, format!("{found}, expected {wanted}"))
 }
 
-/// A type of integer that arguments may have.
+/// An integer type that arguments can be read as.
 pub trait Integer: TryFrom<i128> + PartialOrd + fmt::Display {}
 
 impl<T: TryFrom<i128> + PartialOrd + fmt::Display> Integer for T {}
 
-/// The integer that a value is, if it is one of the range.
+/// Returns the value as an integer, if it is one within the range.
 fn within<T: Integer>(value: &Value, range: &RangeInclusive<T>) -> Option<T> {
     let number = T::try_from(whole(value.as_number()?)?).ok()?;
     range.contains(&number).then_some(number)
@@ -81,18 +81,18 @@ fn integer_of<T: fmt::Display>(range: &RangeInclusive<T>) -> String {
 }
 
 impl<'a> Args<'a> {
-    /// The members of an object that errors name `path`.
+    /// Wraps an object's members. Errors refer to the object as `path`.
     pub fn new(path: impl Into<Cow<'static, str>>, members: &'a Map<String, Value>) -> Self {
         let path = path.into();
         Self { path, members }
     }
 
-    /// How errors name the member `name`.
+    /// Returns the path of the member `name`, as errors show it.
     pub fn field(&self, name: &str) -> String {
         format!("{}.{name}", self.path)
     }
 
-    /// A flaw of the member `name`.
+    /// Creates a parse error for the member `name`.
     pub fn flaw(&self, name: &str, message: impl Into<String>) -> Flaw {
         Flaw::of(self.field(name), message)
     }
@@ -102,10 +102,10 @@ impl<'a> Args<'a> {
         value.ok_or_else(|| self.flaw(name, format!("missing, expected {wanted}")))
     }
 
-    /// A required string.
+    /// Reads a required string.
     ///
     /// # Errors
-    /// If it is missing or no string.
+    /// If the member is missing or not a string.
     pub fn string(&self, name: &str) -> Result<&'a str, Flaw> {
         match self.get(name, "a string")? {
             Value::String(text) => Ok(text),
@@ -113,10 +113,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A required string or null.
+    /// Reads a required member that is a string or null.
     ///
     /// # Errors
-    /// If it is missing or neither.
+    /// If the member is missing or has another type.
     pub fn nullable_string(&self, name: &str) -> Result<Option<&'a str>, Flaw> {
         match self.get(name, "a string or null")? {
             Value::Null => Ok(None),
@@ -125,10 +125,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A string that may be left out or null.
+    /// Reads a string that may be absent or null.
     ///
     /// # Errors
-    /// If it is there and no string.
+    /// If the member has another type.
     pub fn optional_string(&self, name: &str) -> Result<Option<&'a str>, Flaw> {
         match self.members.get(name) {
             None => Ok(None),
@@ -136,18 +136,18 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A required integer from 0 to 2^64-1.
+    /// Reads a required integer from 0 to 2^64-1.
     ///
     /// # Errors
-    /// If it is missing or no such integer.
+    /// If the member is missing or not an integer in that range.
     pub fn u64(&self, name: &str) -> Result<u64, Flaw> {
         self.integer(name, 0..=u64::MAX)
     }
 
-    /// A required integer of a range, however it is written: `1`, `1.0` or `1e0`.
+    /// Reads a required integer within `range`. It may be written `1`, `1.0` or `1e0`.
     ///
     /// # Errors
-    /// If it is missing or no such integer.
+    /// If the member is missing or not an integer in the range.
     pub fn integer<T: Integer>(&self, name: &str, range: RangeInclusive<T>) -> Result<T, Flaw> {
         let wanted = integer_of(&range);
         let value = self.get(name, &wanted)?;
@@ -155,10 +155,10 @@ impl<'a> Args<'a> {
         number.ok_or_else(|| unexpected(self.field(name), value, &wanted))
     }
 
-    /// A required list of integers of a range.
+    /// Reads a required list of integers within `range`.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list, or an item is not an integer in the range.
     pub fn integers<T: Integer>(
         &self,
         name: &str,
@@ -170,10 +170,10 @@ impl<'a> Args<'a> {
         })
     }
 
-    /// What `read` reads, or null; it must be there.
+    /// Reads a required member with `read`, or returns `None` if it is null.
     ///
     /// # Errors
-    /// If it is missing, or neither.
+    /// If the member is missing, or `read` fails.
     pub fn nullable<T>(
         &self,
         name: &str,
@@ -185,10 +185,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// What `read` reads, or null; it may be left out.
+    /// Reads a member with `read`, or returns `None` if it is absent or null.
     ///
     /// # Errors
-    /// If it is there and neither.
+    /// If `read` fails.
     pub fn optional<T>(
         &self,
         name: &str,
@@ -200,10 +200,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// What `read` makes of the members, if there are no others.
+    /// Reads the object with `read`, and rejects any member that `read` did not read.
     ///
     /// # Errors
-    /// Those of `read`, else the first member that it did not read.
+    /// If `read` fails, or else for the first unknown member.
     pub fn exactly<T>(
         &self,
         read: impl FnOnce(&mut Exact<'a, '_>) -> Result<T, Flaw>,
@@ -219,20 +219,20 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A required boolean.
+    /// Reads a required boolean.
     ///
     /// # Errors
-    /// If it is missing or no boolean.
+    /// If the member is missing or not a boolean.
     pub fn bool(&self, name: &str) -> Result<bool, Flaw> {
         let value = self.get(name, "a boolean")?;
         let truth = value.as_bool();
         truth.ok_or_else(|| unexpected(self.field(name), value, "a boolean"))
     }
 
-    /// An integer of a range within 0 to 2^64-1 that may be left out or null.
+    /// Reads an unsigned integer within `range` that may be absent or null.
     ///
     /// # Errors
-    /// If it is there and no such integer.
+    /// If the member has any other value.
     pub fn optional_u64(
         &self,
         name: &str,
@@ -244,28 +244,26 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// All members, which are integers of a range, in byte order of their names. Errors name the
-    /// object.
+    /// Reads all members as integers within `range`, in byte order of their names.
     ///
     /// # Errors
-    /// If it holds something else.
+    /// If a member is not an integer in the range. The error names the object.
     pub fn all_integers(&self, range: RangeInclusive<i64>) -> Result<Vec<(&'a str, i64)>, Flaw> {
         self.all(&integer_of(&range), |value| within(value, &range))
     }
 
-    /// All members, which are strings, in byte order of their names. Errors name the object.
+    /// Reads all members as strings, in byte order of their names.
     ///
     /// # Errors
-    /// If it holds something else.
+    /// If a member is not a string. The error names the object.
     pub fn all_strings(&self) -> Result<Vec<(&'a str, &'a str)>, Flaw> {
         self.all("a string", Value::as_str)
     }
 
-    /// All members, which are objects, in byte order of their names. Errors name the object, those
-    /// of what is within, too.
+    /// Reads all members as objects, in byte order of their names.
     ///
     /// # Errors
-    /// If it holds something else.
+    /// If a member is not an object. This error and those of the returned objects name the outer object.
     pub fn all_objects(&self) -> Result<Vec<(&'a str, Self)>, Flaw> {
         self.all("an object", |value| {
             Some(Self::new(self.path.clone(), value.as_object()?))
@@ -287,20 +285,20 @@ impl<'a> Args<'a> {
         members.collect()
     }
 
-    /// A required object.
+    /// Reads a required object.
     ///
     /// # Errors
-    /// If it is missing or no object.
+    /// If the member is missing or not an object.
     pub fn object(&self, name: &str) -> Result<Self, Flaw> {
         let path = self.field(name);
         let members = object(self.members, name, &path)?;
         Ok(Self::new(path, members))
     }
 
-    /// An object that may be left out or null.
+    /// Reads an object that may be absent or null.
     ///
     /// # Errors
-    /// If it is there and no object.
+    /// If the member has another type.
     pub fn optional_object(&self, name: &str) -> Result<Option<Self>, Flaw> {
         match self.members.get(name) {
             None | Some(Value::Null) => Ok(None),
@@ -308,10 +306,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A required list of objects, which errors name by their place, from 0.
+    /// Reads a required list of objects. Errors refer to each object by its index, from 0.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list of objects.
     pub fn objects(&self, name: &str) -> Result<Vec<Self>, Flaw> {
         let objects = self.list(name, "a list of objects", "objects", Value::as_object)?;
         let objects = objects.into_iter().enumerate();
@@ -320,18 +318,18 @@ impl<'a> Args<'a> {
             .collect())
     }
 
-    /// A required list of strings.
+    /// Reads a required list of strings.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list of strings.
     pub fn strings(&self, name: &str) -> Result<Vec<&'a str>, Flaw> {
         self.list(name, "a list of strings", "strings", Value::as_str)
     }
 
-    /// A required list of pairs of integers from -2^63 to 2^63-1, each a list of two.
+    /// Reads a required list of pairs of integers from -2^63 to 2^63-1. Each pair is a list of two items.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list of such pairs.
     pub fn integer_pairs(&self, name: &str) -> Result<Vec<(i64, i64)>, Flaw> {
         let items = "pairs of integers from -9223372036854775808 to 9223372036854775807";
         let wanted = "a list of pairs of integers";
@@ -366,10 +364,10 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A list of strings that may be left out or null.
+    /// Reads a list of strings, or returns an empty list if the member is absent or null.
     ///
     /// # Errors
-    /// If it is there and no list of strings.
+    /// If the member has any other value.
     pub fn optional_strings(&self, name: &str) -> Result<Vec<&'a str>, Flaw> {
         match self.members.get(name) {
             None | Some(Value::Null) => Ok(Vec::new()),
@@ -377,35 +375,35 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// A required byte string: lower-case hex of even length.
+    /// Reads a required byte string, written as an even number of lower-case hex digits.
     ///
     /// # Errors
-    /// If it is missing or no such string.
+    /// If the member is missing or not such a string.
     pub fn hex(&self, name: &str) -> Result<Vec<u8>, Flaw> {
         self.decode(name, self.string(name)?)
     }
 
-    /// A required list of byte strings.
+    /// Reads a required list of byte strings in hex.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list of such strings.
     pub fn hexes(&self, name: &str) -> Result<Vec<Vec<u8>>, Flaw> {
         let texts = self.strings(name)?.into_iter();
         texts.map(|text| self.decode(name, text)).collect()
     }
 
-    /// A required byte string of `N` bytes.
+    /// Reads a required byte string of `N` bytes in hex.
     ///
     /// # Errors
-    /// If it is missing or no such string.
+    /// If the member is missing or not such a string.
     pub fn array<const N: usize>(&self, name: &str) -> Result<[u8; N], Flaw> {
         self.sized(name, self.string(name)?)
     }
 
-    /// A required list of byte strings of `N` bytes each.
+    /// Reads a required list of byte strings in hex, of `N` bytes each.
     ///
     /// # Errors
-    /// If it is missing, no list, or holds something else.
+    /// If the member is missing or not a list of such strings.
     pub fn arrays<const N: usize>(&self, name: &str) -> Result<Vec<[u8; N]>, Flaw> {
         let texts = self.strings(name)?.into_iter();
         texts.map(|text| self.sized(name, text)).collect()
@@ -426,10 +424,10 @@ impl<'a> Args<'a> {
         })
     }
 
-    /// A required string out of a fixed choice.
+    /// Reads a required string, and returns the value that `choices` maps it to.
     ///
     /// # Errors
-    /// If it is missing or not among `choices`.
+    /// If the member is missing or not among `choices`.
     pub fn choice<T: Copy>(&self, name: &str, choices: &[(&str, T)]) -> Result<T, Flaw> {
         let text = self.string(name)?;
         choices
@@ -443,10 +441,10 @@ impl<'a> Args<'a> {
             })
     }
 
-    /// A string out of a fixed choice, which may be left out or null.
+    /// As [`Args::choice`], but the member may be absent or null.
     ///
     /// # Errors
-    /// If it is there and not among `choices`.
+    /// If the member has a value that is not among `choices`.
     pub fn optional_choice<T: Copy>(
         &self,
         name: &str,
@@ -458,7 +456,7 @@ impl<'a> Args<'a> {
         }
     }
 
-    /// The flaw of a step whose operation is not in the vocabulary.
+    /// Returns the parse error for a step whose operation is not in the vocabulary.
     pub fn unknown_op(op: &str) -> Flaw {
         Flaw::of("op", format!("\"{op}\" is not an operation of this system"))
     }

@@ -1,12 +1,11 @@
-//! Traces recorded elsewhere, replayed on a core (`concord/1`).
+//! Replays recorded traces (format `concord/1`) on a system's state machine.
 //!
-//! A trace is JSON Lines: a header, then one step per line with its operation, arguments and result.
-//! [`replay`] reads it twice: the first pass checks the form of the whole file, the second performs
-//! the steps and compares every result. Memory does not grow with the length of the file beyond what
-//! the core itself keeps and the names that the vocabulary must remember.
+//! A trace is JSON Lines: a header, then one step per line with its operation, arguments and result. [`replay`] reads
+//! it twice: the first pass validates the whole file, and the second performs the steps and compares every result.
+//! Memory use is independent of the file's length, except for the system's own state and the names that the vocabulary
+//! stores.
 //!
-//! Logs are read as people bring them (`text`, `lines`): in UTF-16 or packed, with any line ends, and cut short by
-//! the end of their writer.
+//! Input may be UTF-16 or gzip, have any line endings, and be truncated by a killed writer.
 
 mod args;
 mod line;
@@ -38,45 +37,44 @@ pub use text::{read_text, read_torn_text};
 
 use line::{Objects, Parsed};
 
-/// What a system's traces may say: checks configuration and steps, and gives them types.
+/// A parser for one system's traces. It validates the configuration and the steps, and converts them to typed values.
 pub trait Vocabulary: Sized {
-    /// Name of the system in the header.
+    /// The system's name in the trace header.
     const SYSTEM: &'static str;
     /// A step with its arguments.
     type Step;
 
-    /// Reads the header's `config`.
+    /// Parses the header's `config`.
     ///
     /// # Errors
-    /// The field at fault.
+    /// If a field is invalid. The error names the field.
     fn configure(config: &Args<'_>) -> Result<Self, Flaw>;
 
-    /// Reads one step. Called once per step, in order: names that a step gives are known to later
-    /// ones.
+    /// Parses one step. Called once per step, in order, so later steps can refer to names that earlier ones define.
     ///
     /// # Errors
-    /// The field at fault.
+    /// If a field is invalid. The error names the field.
     fn parse(&mut self, op: &str, args: &Args<'_>) -> Result<Self::Step, Flaw>;
 }
 
-/// Performs the steps of a trace on a core.
+/// Performs the steps of a trace on a system's state machine.
 pub trait Interpreter {
-    /// What it understands.
+    /// The parser for this interpreter's steps.
     type Vocabulary: Vocabulary;
 
-    /// Performs one step and says what it gave.
+    /// Performs one step and returns its result.
     ///
     /// # Errors
-    /// What only running can show: a choice that is impossible, or a store that failed.
+    /// If the step is invalid in a way that only execution shows, such as an impossible choice, or if a store fails.
     fn perform(&mut self, step: <Self::Vocabulary as Vocabulary>::Step) -> Result<Answer, Flaw>;
 }
 
 /// The result of one step.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
-    /// It returned this value.
+    /// The step returned this value.
     Returns(Value),
-    /// It failed with this code.
+    /// The step failed with this error code.
     Fails(&'static str),
 }
 
@@ -89,17 +87,17 @@ impl Answer {
     }
 }
 
-/// Why a line cannot be used.
+/// A parse error: the reason why a line of a trace is unusable.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Flaw {
-    /// The field at fault; none if the line is not a JSON object.
+    /// The invalid field, or `None` if the line is not a JSON object.
     pub field: Option<String>,
-    /// What was found and what was expected.
+    /// A description of the actual and the expected value.
     pub message: String,
 }
 
 impl Flaw {
-    /// A flaw of `field`.
+    /// Creates an error for `field`.
     pub fn of(field: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             field: Some(field.into()),
@@ -107,7 +105,7 @@ impl Flaw {
         }
     }
 
-    /// A flaw of the line as a whole.
+    /// Creates an error for the line as a whole.
     pub fn of_line(message: impl Into<String>) -> Self {
         Self {
             field: None,
@@ -115,12 +113,12 @@ impl Flaw {
         }
     }
 
-    /// That of a line in which the file ends, as the writer was killed or is still running.
+    /// Returns the error for a truncated last line, whose writer was killed or is still running.
     fn torn() -> Self {
         Self::of_line("the file ends within this line")
     }
 
-    /// Whether the file ends within the line, as killed and running writers leave it.
+    /// Returns whether the error is a truncated last line, as a killed or running writer leaves it.
     pub fn is_torn(&self) -> bool {
         *self == Self::torn()
     }
@@ -135,41 +133,41 @@ impl fmt::Display for Flaw {
     }
 }
 
-/// What came of one file.
+/// The outcome of replaying one trace.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Outcome {
-    /// Every result agreed.
+    /// Every result matches the trace.
     Conforms,
-    /// A result differed.
+    /// A result differs from the trace.
     Diverges(Divergence),
-    /// A line cannot be used, or the file cannot be read. Also where the file ends within a line, which
-    /// [`Replayed::is_incomplete`] tells.
+    /// A line is invalid or the file is unreadable. This includes a truncated last line; see
+    /// [`Replayed::is_incomplete`].
     Unusable {
-        /// Line, from 1.
+        /// The line number, from 1.
         line: u64,
-        /// What is wrong with it.
+        /// The parse error.
         flaw: Flaw,
     },
 }
 
-/// The first result that differed.
+/// The first step whose result differs from the trace.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Divergence {
-    /// Line, from 1.
+    /// The line number, from 1.
     pub line: u64,
     pub op: String,
-    /// What the trace says.
+    /// The result recorded in the trace.
     pub expected: Value,
-    /// What the core gave.
+    /// The result that the replay produced.
     pub actual: Value,
 }
 
 /// The verdict on one file.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Replayed {
-    /// Steps whose results agreed; 0 if the file is unusable, not so if it is only incomplete.
+    /// The number of steps whose results matched. It is 0 for an unusable file, unless the file is only truncated.
     pub steps: u64,
-    /// What came of it.
+    /// The outcome of the replay.
     pub outcome: Outcome,
 }
 
@@ -181,12 +179,13 @@ impl Replayed {
         }
     }
 
-    /// Whether all whole lines agree, but the file ends within one, as killed and running writers leave it.
+    /// Returns whether all complete lines match but the last line is truncated, as a killed or running writer leaves
+    /// it.
     pub fn is_incomplete(&self) -> bool {
         matches!(&self.outcome, Outcome::Unusable { flaw, .. } if *flaw == Flaw::torn())
     }
 
-    /// `conforms`, `diverges`, `unusable` or `incomplete`.
+    /// Returns the verdict's name: `conforms`, `diverges`, `unusable` or `incomplete`.
     pub fn verdict(&self) -> &'static str {
         match self.outcome {
             Outcome::Conforms => "conforms",
@@ -196,7 +195,7 @@ impl Replayed {
         }
     }
 
-    /// As `concord.replay/1`; `file` is the name as the user gave it.
+    /// Returns the report in the JSON format `concord.replay/1`. `file` is the file name as the user gave it.
     pub fn to_json(&self, system: &str, file: &str) -> Value {
         let mut document = Map::new();
         document.insert("schema".into(), "concord.replay/1".into());
@@ -207,7 +206,7 @@ impl Replayed {
         match &self.outcome {
             Outcome::Conforms => {}
             Outcome::Diverges(divergence) => {
-                // `expected` and `actual` are the names of the first format; who expected is said by the others.
+                // `expected` and `actual` are the original field names. The other fields name the source of each value.
                 let Divergence {
                     line,
                     op,
@@ -229,10 +228,10 @@ impl Replayed {
     }
 }
 
-/// Replays one trace. `build` makes the interpreter for the configuration of the header.
+/// Replays one trace. `build` creates the interpreter from the header's configuration.
 ///
 /// # Errors
-/// Only those of reading `source`; everything else is a verdict.
+/// Only if reading `source` fails. All other problems are part of the verdict.
 pub fn replay<T: Interpreter>(
     mut source: impl BufRead + Seek,
     build: impl FnOnce(&T::Vocabulary) -> Result<T, Flaw>,
@@ -245,7 +244,7 @@ pub fn replay<T: Interpreter>(
             while let Some(step) = pass.next()? {
                 match step {
                     Ok(_) => {}
-                    // The steps before it are judged.
+                    // The steps before the truncated line are still checked.
                     Err((_, flaw)) if flaw == Flaw::torn() => break,
                     Err((line, flaw)) => return Ok(Replayed::unusable(line, flaw)),
                 }
@@ -293,10 +292,10 @@ pub fn replay<T: Interpreter>(
     Ok(Replayed { steps, outcome })
 }
 
-/// A member of the `config` in the header of a trace, if the header can be read. `source` stays where it is.
+/// Returns a member of the `config` in a trace's header, if the header is readable. Restores the position of `source`.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// Only if reading `source` fails.
 pub fn configured(source: &mut (impl BufRead + Seek), member: &str) -> io::Result<Option<Value>> {
     let start = source.stream_position()?;
     let header = Objects::open(&mut *source)?.next()?;
@@ -305,10 +304,10 @@ pub fn configured(source: &mut (impl BufRead + Seek), member: &str) -> io::Resul
     Ok(object.and_then(|mut object| object.get_mut("config")?.as_object_mut()?.remove(member)))
 }
 
-/// A line that cannot be used, by number.
+/// A line number with its parse error.
 type Bad = (u64, Flaw);
 
-/// One reading of a trace from its first line.
+/// One pass over a trace from its first line.
 struct Pass<'a, V> {
     lines: Objects<'a>,
     vocabulary: V,

@@ -9,16 +9,16 @@ use super::syntax::Syntax;
 use super::text::Text;
 use super::{Flaw, Vocabulary};
 
-/// The version of the format that is understood.
+/// The supported version of the trace format.
 const VERSION: &str = "concord/1";
 
-/// Most levels of objects and lists within each other, that of the line included: a limit of `serde_json`.
+/// The maximum nesting depth of objects and lists, including the line's own object. This is a limit of `serde_json`.
 pub const MAX_DEPTH: usize = 127;
 
-/// What a blank line is, unless nothing but blank lines follows it.
+/// The error for a blank line, unless only blank lines follow it.
 const BLANK: &str = "blank line, expected a JSON object";
 
-/// The objects of a log, one a line.
+/// Reads the JSON objects of a log, one per line.
 pub(crate) struct Objects<'a> {
     lines: Lines<'a>,
     line: u64,
@@ -35,7 +35,7 @@ impl<'a> Objects<'a> {
         Ok(Self { lines, line: 0 })
     }
 
-    /// The next line; none at the end. Nothing is read after a line that cannot be used.
+    /// Returns the next line, or `None` at the end. Reading stops after an unusable line.
     pub(crate) fn next(&mut self) -> io::Result<Option<Parsed>> {
         if let Some(refusal) = self.lines.refusal() {
             let object = Err(Flaw::of_line(refusal));
@@ -47,7 +47,7 @@ impl<'a> Objects<'a> {
             let text = self.lines.line();
             let is_blank = text.trim_ascii().is_empty();
             if is_blank && end == End::File {
-                // Below steps, blank lines say nothing. Without any, something else is wrong with the file.
+                // Trailing blank lines are ignored, unless the file has nothing else.
                 blank = blank.filter(|line| *line == 1);
             } else {
                 self.line += 1;
@@ -75,16 +75,17 @@ impl<'a> Objects<'a> {
     }
 }
 
-/// The objects of any log, with the numbers of their lines. Blank lines are skipped, and none follows a flaw.
+/// An iterator over the JSON objects of a log, with their line numbers. It skips blank lines, and ends after a parse
+/// error.
 pub struct JsonLines<'a> {
     lines: Option<TextLines<'a>>,
 }
 
 impl<'a> JsonLines<'a> {
-    /// Reads it as traces are read, however it was saved.
+    /// Opens a log, with the same decoding and decompression as for traces.
     ///
     /// # Errors
-    /// Those of reading `source`.
+    /// If reading `source` fails.
     pub fn open(source: impl BufRead + 'a) -> io::Result<Self> {
         let lines = Lines::open(source)?;
         Ok(Self {
@@ -144,10 +145,10 @@ impl<'a> TextLines<'a> {
         self.number
     }
 
-    /// Returns the next line, or a flaw if it is too long or ends in zeros.
+    /// Returns the next line, or a parse error if it is too long or ends in zeros.
     ///
     /// # Errors
-    /// Those of reading the source.
+    /// If reading the source fails.
     pub fn read(&mut self) -> io::Result<Option<Result<TextLine<'_>, Flaw>>> {
         self.number += 1;
         if let Some(refusal) = self.lines.refusal() {
@@ -177,7 +178,7 @@ impl TextLine<'_> {
     /// Returns the object that the caller `parsed` from this line.
     ///
     /// # Errors
-    /// Why the line is not a JSON object.
+    /// If the line is not a JSON object.
     pub fn object(&self, parsed: serde_json::Result<Value>) -> Result<Map<String, Value>, Flaw> {
         object(parsed, self.text, None, self.is_last)
     }
@@ -190,7 +191,8 @@ fn too_long() -> Flaw {
     ))
 }
 
-/// Reads one line: the `first` has a name, and the file ends with it if it `is_last`.
+/// Parses one line. For the file's first line, `first` names the expected content. `is_last` means that the file ends
+/// without a line ending.
 fn parse(line: &[u8], first: Option<&str>, is_last: bool) -> Result<Map<String, Value>, Flaw> {
     object(serde_json::from_slice(line), line, first, is_last)
 }
@@ -214,7 +216,7 @@ fn object(
     }
 }
 
-/// Why a line is not JSON, with what to save instead if that is known.
+/// Returns the error for a line that is not JSON, with a suggested fix if one is known.
 fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last: bool) -> Flaw {
     let is_open = error.is_eof() && line.trim_ascii_start().starts_with(b"{");
     if is_open && is_last {
@@ -238,7 +240,7 @@ fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last
     if let Some(form) = first.and_then(|first| foreign(line, first)) {
         return Flaw::of_line(form);
     }
-    // The place that an error names is that within its line, which is always the first one here.
+    // The error's own position always says line 1, because only one line was parsed.
     let message = error.to_string();
     let message = message.split(" at line ").next().unwrap_or_default();
     let column = column(line, error.column());
@@ -250,7 +252,7 @@ fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last
     })
 }
 
-/// What a file is that begins with this line instead of what is `expected`, and what to save instead.
+/// Returns the error message for a file that begins with `line` instead of `expected`, with a suggested fix.
 fn foreign(line: &[u8], expected: &str) -> Option<String> {
     const PLAIN: &str = "save plain text with one JSON object per line";
     Some(match Syntax::guess(line) {
@@ -265,13 +267,13 @@ fn foreign(line: &[u8], expected: &str) -> Option<String> {
     })
 }
 
-/// The number of the character that ends at the byte `end` of a line.
+/// Returns the column, in characters, that ends at byte `end` of a line.
 fn column(line: &[u8], end: usize) -> usize {
     let before = &line[..end.min(line.len())];
     String::from_utf8_lossy(before).chars().count()
 }
 
-/// What a JSON value is, in words.
+/// Returns the name of a JSON value's type, for messages.
 #[must_use]
 pub fn kind(value: &Value) -> &'static str {
     match value {
@@ -284,7 +286,7 @@ pub fn kind(value: &Value) -> &'static str {
     }
 }
 
-/// Checks the header but for its configuration.
+/// Validates the header, except for its configuration.
 pub(crate) fn header<V: Vocabulary>(object: &Map<String, Value>) -> Result<(), Flaw> {
     exactly(object, "trace", VERSION)?;
     exactly(object, "system", V::SYSTEM)
@@ -309,7 +311,7 @@ pub(crate) fn op(object: &Map<String, Value>) -> Result<String, Flaw> {
     }
 }
 
-/// The result that the trace tells: exactly one of `returns` and `fails`.
+/// Removes and returns the recorded result, which must be exactly one of `returns` and `fails`.
 pub(crate) fn expected(object: &mut Map<String, Value>) -> Result<Value, Flaw> {
     match (object.remove("returns"), object.remove("fails")) {
         (Some(value), None) => Ok(json!({ "returns": value })),

@@ -1,4 +1,4 @@
-//! A log cut into lines: LF, CR and CRLF end them.
+//! Splits a log into lines that end in LF, CR or CRLF.
 
 use std::io::{self, BufRead, ErrorKind};
 use std::mem;
@@ -7,26 +7,26 @@ use memchr::memchr2;
 
 use super::text::Text;
 
-/// Most bytes of a line, in UTF-8 and without its end.
+/// The maximum length of a line in UTF-8 bytes, excluding the line ending.
 pub const LONGEST_LINE: usize = 64 << 20;
 
 pub(crate) struct Lines<'a> {
     text: Text<'a>,
     line: Vec<u8>,
-    /// Whether the last line ended in CR: an LF right behind it ends no other one.
+    /// Whether the last line ended in CR, so that a following LF belongs to the same line ending.
     after_return: bool,
 }
 
-/// What ended a line.
+/// The way in which a line ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum End {
-    /// Its line end.
+    /// A line ending.
     Line,
     /// The end of the file.
     File,
     /// Zeros up to the end of the file.
     Zeros,
-    /// Nothing: it is too long, and was not read to its end.
+    /// The line is too long, and was not read to its end.
     None,
 }
 
@@ -43,20 +43,20 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Why the file is no text, and what to save instead.
+    /// Returns the error message if the file's format is unsupported.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
         self.text.refusal
     }
 
-    /// The line that was read last, without its end. Of zeros between other bytes it keeps at least one.
+    /// Returns the last line read, without its ending. Of a run of zeros within the line, at least one is kept.
     pub(crate) fn line(&self) -> &[u8] {
         &self.line
     }
 
-    /// Reads the next line. Behind the last one there are empty ones that end with the file.
+    /// Reads the next line. After the last line, it reads empty lines that end with [`End::File`].
     pub(crate) fn read(&mut self) -> io::Result<End> {
         self.line.clear();
-        // Whether zeros follow what was read. They are not kept: a file may have gigabytes of them.
+        // Whether zeros follow the bytes read so far. They are not stored, since a file may have gigabytes of them.
         let mut has_zeros = false;
         while self.line.len() <= LONGEST_LINE {
             let bytes = match self.text.reader.fill_buf() {

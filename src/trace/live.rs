@@ -7,20 +7,20 @@ use memchr::memchr2;
 use super::lines::LONGEST_LINE;
 use super::text::Text;
 
-/// A log to be judged while it is written.
+/// A log that is checked while it is being written.
 ///
-/// [`replay`](super::replay()) reads a log twice, since it checks the form of all steps before the first is
-/// performed. This one ends behind its header when it is read first. Read again, it goes on with everything that
-/// `source` gives, so that each step is checked and judged as soon as it is there.
+/// [`replay`](super::replay()) reads a log twice, to validate all steps before performing the first. On the first pass,
+/// this reader ends after the header. On the second, it continues with the rest of `source`, so each step is validated
+/// and checked as soon as it arrives.
 pub struct Live<'a> {
     text: Text<'a>,
-    /// The first line, with its end.
+    /// The first line, including its line ending.
     header: Vec<u8>,
-    /// Up to where the header was read.
+    /// The read position within the header.
     at: usize,
-    /// Whether somebody came to the end behind the header.
+    /// Whether the first pass has reached the end of the header.
     was_read: bool,
-    /// Whether everything else follows.
+    /// Whether reading continues past the header.
     goes_on: bool,
 }
 
@@ -28,7 +28,7 @@ impl<'a> Live<'a> {
     /// Waits for the first line of `source`.
     ///
     /// # Errors
-    /// Those of reading it.
+    /// If reading `source` fails.
     pub fn new(source: impl BufRead + 'a) -> io::Result<Self> {
         let mut text = Text::open(source)?;
         let mut header = Vec::new();
@@ -83,7 +83,7 @@ impl Read for Live<'_> {
     }
 }
 
-/// Within the header only, and not once more than that was read.
+/// Seeks only within the header, and only until reading has passed it.
 impl Seek for Live<'_> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         let place = match to {

@@ -1,11 +1,11 @@
-//! Numbers as JSON writes them: a whole one is whole in every form.
+//! Compares JSON numbers by value, so that `1`, `1.0` and `1e0` are the same integer.
 
 use serde_json::{Number, Value};
 
-/// From here on, one floating-point number stands for several whole ones.
+/// The magnitude (2^53) from which one floating-point number represents several integers.
 pub(crate) const INEXACT: f64 = 9_007_199_254_740_992.0;
 
-/// The whole number that this is, be it written `1`, `1.0` or `1e0`.
+/// Returns the number as an integer if it is one, whether it is written `1`, `1.0` or `1e0`.
 pub(crate) fn whole(number: &Number) -> Option<i128> {
     if let Some(number) = number.as_u64() {
         return Some(number.into());
@@ -18,7 +18,7 @@ pub(crate) fn whole(number: &Number) -> Option<i128> {
     is_whole.then_some(number as i128)
 }
 
-/// Whether two JSON values say the same.
+/// Returns whether two JSON values are equal, with integers compared by value.
 pub(crate) fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) => {

@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 /// The syntax of a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Syntax {
-    /// JSON objects, or nothing.
+    /// JSON objects, or an empty file.
     Json,
     /// One JSON array.
     JsonArray,

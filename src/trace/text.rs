@@ -1,14 +1,14 @@
-//! The text of a log in UTF-8, however it was saved: with a byte-order mark, in UTF-16, or packed with gzip.
+//! Decodes a log to UTF-8. Handles byte-order marks, UTF-16 and gzip.
 
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_16BE, UTF_16LE};
 use flate2::bufread::MultiGzDecoder;
 
-/// Bytes that are decoded at a time.
+/// The number of bytes decoded at a time.
 const BLOCK: usize = 1 << 16;
 
-/// How files begin that are no text, with what they are.
+/// The magic numbers of unsupported file formats, each with its error message.
 const FOREIGN: &[(&[u8], &str)] = &[
     (
         b"PK\x03\x04",
@@ -31,15 +31,15 @@ const FOREIGN: &[(&[u8], &str)] = &[
     (b"\0\0\xfe\xff", "text in UTF-32: save it as UTF-8"),
 ];
 
-/// What a log says.
+/// The decoded text of a log.
 pub(crate) struct Text<'a> {
     pub(crate) reader: Box<dyn BufRead + 'a>,
-    /// Why it is no text that can be read, and what to save instead; `reader` then gives the file as it is.
+    /// The error message if the format is unsupported. `reader` then yields the undecoded file.
     pub(crate) refusal: Option<&'static str>,
 }
 
 impl<'a> Text<'a> {
-    /// Looks at how `source` begins.
+    /// Detects the encoding and compression of `source` from its first bytes.
     pub(crate) fn open(source: impl BufRead + 'a) -> io::Result<Self> {
         Self::within(Box::new(source), false)
     }
@@ -58,7 +58,7 @@ impl<'a> Text<'a> {
             [0xef, 0xbb, 0xbf, ..] => (None, 3),
             [0xff, 0xfe, ..] => (Some(UTF_16LE), 2),
             [0xfe, 0xff, ..] => (Some(UTF_16BE), 2),
-            // Without a mark: logs begin with ASCII characters.
+            // Without a byte-order mark, rely on logs beginning with ASCII characters.
             [1..=127, 0, 1..=255, 0] => (Some(UTF_16LE), 0),
             [0, 1..=127, 0, 1..=255] => (Some(UTF_16BE), 0),
             _ => (None, 0),
@@ -94,10 +94,10 @@ pub fn decode<'a>(source: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>
     Err(io::Error::new(ErrorKind::InvalidData, message))
 }
 
-/// The whole of a small file, read as logs are. Its lines end in LF.
+/// Reads a small file completely, decoding it like a log. Line endings are converted to LF.
 ///
 /// # Errors
-/// If it is no text, with what to save instead.
+/// If the file is truncated or not text. The message suggests a format to use instead.
 pub fn read_text(source: impl BufRead) -> io::Result<String> {
     match read_torn_text(source)? {
         (text, false) => Ok(text),
@@ -108,10 +108,11 @@ pub fn read_text(source: impl BufRead) -> io::Result<String> {
     }
 }
 
-/// The same of a file that may end in zeros or within a character, and whether it does.
+/// As [`read_text`], but accepts a truncated file, which ends in zeros or within a character. Also returns whether the
+/// file is truncated.
 ///
 /// # Errors
-/// Likewise.
+/// If the file is not text.
 pub fn read_torn_text(source: impl BufRead) -> io::Result<(String, bool)> {
     let invalid = |why| io::Error::new(ErrorKind::InvalidData, why);
     let mut bytes = Vec::new();
@@ -135,7 +136,7 @@ fn buffered<'a>(source: impl Read + 'a) -> Box<dyn BufRead + 'a> {
     Box::new(BufReader::with_capacity(BLOCK, source))
 }
 
-/// What a gzip file holds. If it is cut short, one zero follows: killed writers leave zeros in plain text, too.
+/// Decompresses a gzip file. A truncated file yields a final zero byte, like the plain text of a killed writer.
 struct Unpacked<R> {
     decoder: MultiGzDecoder<R>,
     is_cut: bool,
@@ -166,7 +167,7 @@ impl<R: BufRead> Read for Unpacked<R> {
     }
 }
 
-/// UTF-16 as UTF-8. Half a character at the end is left out, as a killed writer leaves one.
+/// Converts UTF-16 to UTF-8. Drops an incomplete final character, which a killed writer may leave.
 struct Utf16<R> {
     source: R,
     decoder: Decoder,
@@ -180,7 +181,7 @@ impl<R> Utf16<R> {
 }
 
 impl<R: BufRead> Read for Utf16<R> {
-    /// `buffer` has room for a character: it is that of [`buffered`].
+    /// `buffer` must have room for one character, which [`buffered`] guarantees.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let bytes = self.source.fill_buf()?;

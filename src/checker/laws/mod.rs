@@ -1,10 +1,9 @@
-//! Laws of replicated data, for the systems here and for replicated types of your own.
+//! Checks the algebraic laws of replicated data types, built in or your own.
 //!
-//! Each function takes values and plain functions, tries one law on them, and names the law and the
-//! values if it does not hold. Where the values come from is the caller's choice: a table, a
-//! property-testing library, a seeded generator.
+//! Each function checks one law on the given values, and reports the law and the values if it is violated. The values
+//! can come from a table, a property-testing library or a seeded generator.
 //!
-//! # A type of your own
+//! # Example
 //!
 //! ```
 //! use std::collections::BTreeSet;
@@ -38,12 +37,12 @@
 //! # Ok::<(), concord_checker::laws::Broken>(())
 //! ```
 //!
-//! A merge that forgets is caught, and the message says by what:
+//! The error for an incorrect merge shows the values:
 //!
 //! ```
 //! use concord_checker::laws::merges;
 //!
-//! // The last writer wins, and both replicas take themselves for the last.
+//! // The last writer wins, and each replica considers itself the last.
 //! let broken = merges(&[1, 2], |a, b| *a = *b).unwrap_err();
 //! assert_eq!(broken.law, "merge is commutative");
 //! assert_eq!(broken.to_string(), "not so: merge is commutative\n  a = 1\n  b = 2\n  a + b = 2\n  b + a = 1");
@@ -78,7 +77,7 @@ use merge::MergeLaws;
 pub use replicas::Replicas;
 pub use schedule::{complete_schedule, every_order, some_orders};
 
-/// Merging is commutative, associative and idempotent on every choice of `values`. O(values³).
+/// Checks that merging is commutative, associative and idempotent on all combinations of `values`. O(values³).
 ///
 /// # Errors
 /// Returns the first violation, or [refuses the input](self#refused-input).
@@ -89,7 +88,7 @@ pub fn merges<T: Clone + PartialEq + Debug>(
     Replicas::cloned(values).merges(merge)
 }
 
-/// `a + b` is `b + a`.
+/// Checks that `a + b == b + a`, where `+` is `merge`.
 ///
 /// # Errors
 /// Returns the first violation, or [refuses the input](self#refused-input).
@@ -101,7 +100,7 @@ pub fn commutative<T: Clone + PartialEq + Debug>(
     MergeLaws::new(&Replicas::cloned([a, b]), &merge)?.commutative(0, 1)
 }
 
-/// `(a + b) + c` is `a + (b + c)`.
+/// Checks that `(a + b) + c == a + (b + c)`, where `+` is `merge`.
 ///
 /// # Errors
 /// Returns the first violation, or [refuses the input](self#refused-input).
@@ -114,7 +113,7 @@ pub fn associative<T: Clone + PartialEq + Debug>(
     MergeLaws::new(&Replicas::cloned([a, b, c]), &merge)?.associative(0, 1, 2)
 }
 
-/// `a + a` is `a`.
+/// Checks that `a + a == a`, where `+` is `merge`.
 ///
 /// # Errors
 /// Returns the first violation, or [refuses the input](self#refused-input).
@@ -125,10 +124,10 @@ pub fn idempotent<T: Clone + PartialEq + Debug>(
     MergeLaws::new(&Replicas::cloned([a]), &merge)?.idempotent(0)
 }
 
-/// Merging loses nothing: `a + b` includes both `a` and `b`, for every choice of `values`. A merge that agrees
-/// on a wrong value, such as one that keeps what both have, obeys every other law. O(values²).
+/// Checks that merging loses nothing: `a + b` includes both `a` and `b`, for all pairs of `values`. A merge that
+/// converges on a wrong value, such as set intersection, satisfies every other law. O(values²).
 ///
-/// `includes(whole, part)` says whether `whole` has all that `part` has.
+/// `includes(whole, part)` returns whether `whole` contains everything in `part`.
 ///
 /// ```
 /// use std::collections::BTreeSet;
@@ -150,8 +149,8 @@ pub fn merge_keeps<T: Clone + PartialEq + Debug>(
     Replicas::cloned(values).merge_keeps(merge, includes)
 }
 
-/// Replicas that begin as `start` and to which the same updates are delivered end equal, whatever
-/// the order, the delay and the number of copies.
+/// Checks that replicas that begin as `start` and receive the same updates converge, regardless of order, delay and
+/// duplication.
 ///
 /// A schedule is the order of arrival, as indices into `updates`, modulo their number. It contains every index at
 /// least once; a repeated index is a duplicate.
@@ -173,10 +172,10 @@ where
     Replicas::cloned([start]).delivered(updates, schedules, deliver)
 }
 
-/// What was delivered is there in the end, by any schedule of [`delivered`]. Replicas that all drop the same
-/// update are equal, too.
+/// Checks that the final state includes every update, under each schedule. [`delivered`] alone passes if all replicas
+/// drop the same update.
 ///
-/// `includes(state, update)` says whether `state` shows `update`.
+/// `includes(state, update)` returns whether `state` reflects `update`.
 ///
 /// # Errors
 /// Returns the first violation, or [refuses the input](self#refused-input).
@@ -194,10 +193,10 @@ where
     Replicas::cloned([start]).delivery_keeps(updates, schedules, deliver, includes)
 }
 
-/// What is encoded decodes to itself.
+/// Checks that decoding an encoded value returns the original value.
 ///
 /// # Errors
-/// If it does not, or not at all.
+/// If decoding fails or returns a different value.
 pub fn round_trips<T, B, E>(
     value: &T,
     encode: impl Fn(&T) -> B,

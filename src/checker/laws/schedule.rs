@@ -6,12 +6,13 @@ use rand_chacha::ChaCha8Rng;
 
 use super::broken::{Broken, OMITTED, ensure};
 
-/// Every order of `updates` updates, once as it is and once followed by itself: late duplicates of
-/// everything. Twice the factorial of `updates`; [`some_orders`] is for more than a few.
+/// Returns two schedules for each permutation of `updates` updates: the permutation, and the permutation repeated,
+/// which delivers late duplicates. That is `2 * updates!` schedules, so use [`some_orders`] for more than a few
+/// updates.
 ///
 /// # Panics
 ///
-/// If these are more than can be counted: of 21 updates or more.
+/// If `updates` is 21 or more, where the number of permutations overflows.
 pub fn every_order(updates: usize) -> impl Iterator<Item = Vec<usize>> {
     let orders = (1..=updates as u64).try_fold(1_u64, u64::checked_mul);
     let orders = orders.unwrap_or_else(|| {
@@ -23,7 +24,8 @@ pub fn every_order(updates: usize) -> impl Iterator<Item = Vec<usize>> {
     })
 }
 
-/// The digits of `number` to the bases `updates`, `updates - 1`, … say which of those left is next.
+/// Returns the permutation with this index. The digits of `number` in the bases `updates`, `updates - 1`, … each select
+/// one of the remaining updates.
 fn nth_order(mut number: u64, updates: usize) -> Vec<usize> {
     let mut left = Vec::from_iter(0..updates);
     let mut order = Vec::with_capacity(updates);
@@ -35,8 +37,8 @@ fn nth_order(mut number: u64, updates: usize) -> Vec<usize> {
     order
 }
 
-/// Random orders of `updates` updates, each once as it is and once with duplicates of some in between: a
-/// sample for where [`every_order`] is too much. The same seed gives the same orders.
+/// Returns random permutations of `updates` updates, each once unchanged and once with duplicates inserted. Use it
+/// where [`every_order`] is too large. The result depends only on `updates` and `seed`.
 ///
 /// ```
 /// use concord_checker::laws::{delivered, some_orders};

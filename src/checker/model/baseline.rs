@@ -12,17 +12,17 @@ use super::{
     is_within,
 };
 
-/// What stateright's own search found of a model.
+/// The result of stateright's own search of a model, used as a baseline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Unique states.
+    /// The number of unique states.
     pub states: usize,
-    /// Generated states, the initial ones included.
+    /// The number of generated states, including the initial ones.
     pub generated: usize,
-    /// States on the longest of the shortest paths, the initial one included.
+    /// The number of states on the longest shortest path, including the initial state.
     pub depth: usize,
-    /// The verdict on each `always` and `sometimes`. Stateright's `eventually` misses violations on
-    /// cycles and joins, so liveness is not asked for.
+    /// The verdict on each `always` and `sometimes` property. Liveness is omitted, because stateright's `eventually`
+    /// misses violations on cycles and joins.
     pub verdicts: BTreeMap<&'static str, Verdict>,
 }
 

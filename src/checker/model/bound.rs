@@ -1,13 +1,13 @@
-//! Bounds that are changed by their name.
+//! Model bounds that can be set by name.
 
 use std::fmt::Display;
 
 use super::Checkable;
 
-/// Bounds of a model as they are printed: name to number (or name).
+/// A model's bounds as reports list them: a map from each name to a number or a string.
 pub type Bounds = serde_json::Map<String, serde_json::Value>;
 
-/// Bounds that are all numbers.
+/// Creates [`Bounds`] from pairs of a name and a number.
 pub fn bounds<N: Into<serde_json::Value>>(
     numbers: impl IntoIterator<Item = (&'static str, N)>,
 ) -> Bounds {
@@ -17,16 +17,16 @@ pub fn bounds<N: Into<serde_json::Value>>(
         .collect()
 }
 
-/// Sets one bound of a model to a number, or says why it cannot be that.
+/// A setter for one bound of a model. It may reject a value with a reason.
 pub struct Bound<'a>(Box<dyn FnOnce(u64) -> Result<(), String> + 'a>);
 
 impl<'a> Bound<'a> {
-    /// A bound that is set by a function.
+    /// Creates a bound from a setter function.
     pub fn by(set: impl FnOnce(u64) -> Result<(), String> + 'a) -> Self {
         Bound(Box::new(set))
     }
 
-    /// A bound that is a number of the model.
+    /// Creates a bound that sets a numeric field of the model.
     pub fn number<N: TryFrom<u64, Error: Display>>(slot: &'a mut N) -> Self {
         Bound::by(|number| {
             *slot = N::try_from(number).map_err(|error| error.to_string())?;
@@ -35,7 +35,7 @@ impl<'a> Bound<'a> {
     }
 }
 
-/// Sets a bound of a model, or says why that cannot be.
+/// Sets a model's bound by name, or returns the reason why it cannot be set.
 pub fn set_bound<M: Checkable>(model: &mut M, name: &str, to: u64) -> Result<(), String> {
     set_by_name(model.changeable(), name, to)
 }

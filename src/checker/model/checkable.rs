@@ -18,12 +18,12 @@ use crate::search::identifier::Identifier;
 /// Why a model without a symmetry refuses symmetry reduction.
 pub(crate) const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
 
-/// A [`Model`] that declares what stateright's `Property` cannot: liveness goals under fairness,
-/// the kinds of its actions, and its bounds. Check it with [`Check::declared`](crate::Check::declared).
+/// A [`Model`] that also declares liveness properties with fairness, its action kinds, and its bounds. Check it with
+/// [`Check::declared`](crate::Check::declared).
 ///
-/// An action is enabled where `next_state` gives a state within the boundary. A step to the same
-/// state is a step: it is enabled, it is taken, and it can be gone round for ever. A state without
-/// enabled actions is where a path ends for good. The claims of one model have at most 64 predicates.
+/// An action is enabled if `next_state` returns a state within the boundary. A self-loop is an ordinary step, and can
+/// repeat forever. A state without enabled actions is terminal: paths end there. The properties of one model can have
+/// at most 64 predicates.
 pub trait Checkable:
     Model<
         State: Clone + Eq + Hash + Debug + Serialize + Send + Sync,
@@ -33,17 +33,17 @@ pub trait Checkable:
     + Sized
     + 'static
 {
-    /// Every bound of this model, under the name that reports print.
+    /// Returns every bound of this model, under its name in reports.
     fn bounds(&self) -> Bounds;
 
-    /// Every kind of action that this model declares under its bounds, in the order of reports.
+    /// Returns the action kinds that this model declares under its bounds, in the order of reports.
     fn kinds(&self) -> Vec<&'static str>;
 
-    /// The kind of `action`, one of [`Checkable::kinds`].
+    /// Returns the kind of `action`, which must be one of [`Checkable::kinds`].
     fn kind_of(&self, action: &Self::Action) -> &'static str;
 
-    /// Whether some bounds of this model, not necessarily these, have actions of this kind. Fairness
-    /// may be owed to such a kind even where it cannot occur.
+    /// Returns whether the model has actions of this kind under any bounds. A property may assume fairness for such a
+    /// kind even if it cannot occur under the current bounds.
     fn knows(&self, kind: &str) -> bool {
         self.kinds().contains(&kind)
     }
@@ -53,8 +53,8 @@ pub trait Checkable:
         false
     }
 
-    /// Tells apart actions of one kind to which fairness is owed separately: delivering one
-    /// message does not discharge the obligation to deliver another.
+    /// Returns the key that distinguishes the fairness constraints within an action kind, so that delivering one
+    /// message does not satisfy fairness for another.
     ///
     /// By default, all actions of a kind are one instance, so taking any of them satisfies fairness.
     fn instance_of(&self, _action: &Self::Action) -> u64 {
@@ -67,18 +67,18 @@ pub trait Checkable:
         self.instance_of(action)
     }
 
-    /// Returns whether the system may end in this state, so that it is no deadlock if no action is enabled.
+    /// Returns whether the system may terminate in this state, which then does not count as a deadlock.
     fn may_terminate(&self, _state: &Self::State) -> bool {
         false
     }
 
-    /// One line for people, for example `deliver {B1} a->b`.
+    /// Returns a one-line description of an action, for example `deliver {B1} a->b`.
     fn describe(&self, action: &Self::Action) -> String;
 
-    /// What this model claims.
+    /// Returns the model's properties.
     fn claims(&self) -> Vec<Claim<Self>>;
 
-    /// A state for people, as a [`readable`] value: what steps changed is shown part by part.
+    /// Returns a state as a [`readable`] value, from which the changes of each step are computed.
     fn readable(&self, state: &Self::State) -> Value {
         readable::of(state)
     }
@@ -94,12 +94,13 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// A state as the lines of a log are compared with it. Equal states give the same.
+    /// Returns the form of a state that log lines are compared with. Equal states must return equal values.
     fn logged_state(&self, state: &Self::State) -> Value {
         self.readable(state)
     }
 
-    /// The kind and the arguments of an action, likewise: as a rule, its JSON form without the name of its variant.
+    /// Returns the kind and the arguments of an action, which log lines are compared with. By default, the arguments
+    /// are the action's JSON form without the variant name.
     fn logged_action(&self, action: &Self::Action) -> (String, Value) {
         let json = serde_json::to_value(action).expect(SERIALIZABLE);
         (self.kind_of(action).to_owned(), arguments(json))
@@ -132,28 +133,29 @@ pub trait Checkable:
         false
     }
 
-    /// Whether [`Checkable::logged_action`] may give this kind.
+    /// Returns whether [`Checkable::logged_action`] can return this kind.
     fn may_log(&self, kind: &str) -> bool {
         self.kinds().contains(&kind) || self.knows(kind)
     }
 
-    /// What a drawing of many states says of one; unless the model says something, how it differs from the
+    /// Returns a state's label in drawings of the state space. With `None`, the label is the difference from the
     /// initial state.
     fn label(&self, _state: &Self::State) -> Option<String> {
         None
     }
 
-    /// Who takes part, in the order of a sequence diagram. Others follow as they first act.
+    /// Returns the participants of a sequence diagram, in order. Others are appended when they first act.
     fn lanes(&self, _initial: &Self::State) -> Vec<Lane> {
         Vec::new()
     }
 
-    /// What a sequence diagram shows of an action; as a rule, what its fields such as `node` or `from` say.
+    /// Returns the sequence diagram's event for an action. By default, it is inferred from fields such as `node` or
+    /// `from`.
     fn mark(&self, action: &Self::Action) -> Option<Mark> {
         mark_of(&readable::of(action), str::to_owned)
     }
 
-    /// What a sequence diagram shows of each action of a path, whose states are one more.
+    /// Returns the sequence diagram's events for each action of a path. The path has one more state than actions.
     fn marks(&self, _states: &[Self::State], actions: &[Self::Action]) -> Vec<Vec<Mark>> {
         let marks = actions.iter().map(|action| self.mark(action));
         marks.map(Vec::from_iter).collect()
@@ -164,27 +166,27 @@ pub trait Checkable:
         Vec::new()
     }
 
-    /// The state that stands for this one and all that differ from it only in which of interchangeable nodes is which.
-    /// The search then expands one of them. Steps and claims must treat them alike, and no claim may be about liveness.
+    /// Returns the state's representative for symmetry reduction, which expands one state per equivalence class.
+    /// Transitions and properties must treat equivalent states alike, and liveness properties are not allowed.
     fn representative(&self, _state: &Self::State) -> Option<Self::State> {
         None
     }
 
-    /// Has [`Checkable::representative`] give representatives from now on.
+    /// Enables symmetry reduction, after which [`Checkable::representative`] returns representatives.
     ///
     /// # Errors
     ///
-    /// Why it has no interchangeable nodes.
+    /// If the model has no interchangeable nodes. The error is the reason.
     fn use_symmetry(&mut self) -> Result<(), String> {
         Err(NO_SYMMETRY.to_owned())
     }
 
-    /// The bounds that can be changed by their name.
+    /// Returns the bounds that can be set by name.
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         Vec::new()
     }
 
-    /// Whether the goal of the `eventually` at this index has to hold for good from some time on.
+    /// Returns whether the `eventually` property at this index must hold forever from some point on (`<>[]p`).
     #[doc(hidden)]
     fn is_for_good(&self, _claim: usize) -> bool {
         false
@@ -197,7 +199,7 @@ pub trait Checkable:
         None
     }
 
-    /// Heap bytes owned by `state`.
+    /// Returns the size of a state's heap allocations in bytes.
     #[deprecated(note = "the checker asks the system what the process has")]
     fn heap_bytes(&self, _state: &Self::State) -> usize {
         0
@@ -210,7 +212,7 @@ pub trait Checkable:
         self.actions(state, actions);
     }
 
-    /// Returns the single steps of an action that the reduction lists, or none if it is one itself.
+    /// Returns the individual steps of a reduced action, or an empty list if the action is a single step.
     #[doc(hidden)]
     fn split(&self, _action: &Self::Action) -> Vec<Self::Action> {
         Vec::new()

@@ -31,11 +31,12 @@ type Setter<M> = Box<dyn Fn(&mut M, u64) -> Result<(), String> + Send + Sync>;
 
 /// A state predicate.
 pub(crate) enum Condition<M: Model> {
-    /// Stated by the model itself.
+    /// A predicate that the model itself declares.
     Own(Predicate<M>),
-    /// Added through `Check`.
+    /// A predicate added through `Check`.
     Added(StateFn<M, bool>),
-    /// Added through `Check`, and handed only some components of the state. The model's memoizer defines their bits.
+    /// A predicate added through `Check` that reads only some components of the state. The model's memoizer defines
+    /// their bits.
     Partial(StateFn<M, bool>, u8),
 }
 

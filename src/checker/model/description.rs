@@ -1,4 +1,4 @@
-//! The one form in which the engine takes a model.
+//! A type-erased model with its options and compiled properties, as the engine uses it.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -23,7 +23,7 @@ use crate::search::signature::{Sampler, Signer};
 /// The name of the invariant that the model neither panics nor is nondeterministic.
 pub(crate) const COMPUTABLE: &str = "every step can be computed";
 
-/// Why a model with both is refused.
+/// The reason why a model with both symmetry reduction and liveness properties is rejected.
 pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with claims about liveness: among \
     representatives, a cycle does not tell whether one node is starved or all take turns. Check these claims without it";
 
@@ -41,7 +41,7 @@ pub(crate) enum Mode {
     Diagnosing,
 }
 
-/// Choices that leave the model's value unchanged.
+/// The options of a check that do not modify the model itself.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Options {
     pub(crate) mode: Mode,
@@ -57,7 +57,7 @@ pub(crate) struct Options {
     /// Whether the model's partial-order reduction applies, if it has one.
     pub(crate) is_search: bool,
     pub(crate) fails_fast: bool,
-    /// Whether a pass may do without the exact depth and without examples.
+    /// Whether a passing check may omit the exact depth and the examples.
     pub(crate) is_depth_first: bool,
     /// Whether a warning fails the check.
     pub(crate) denies_warnings: bool,

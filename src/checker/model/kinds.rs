@@ -14,7 +14,7 @@ use crate::search::notes::UNNAMED;
 /// The action kinds of a model, by index.
 pub(crate) struct Kinds {
     pub(crate) declared: Vec<&'static str>,
-    /// For each declared kind, whether a liveness property is fair to it.
+    /// For each declared kind, whether a liveness property assumes fairness for it.
     fair: Vec<bool>,
     /// For each possible inferred kind, whether the notes have its name. Empty if the model declares its kinds.
     named: Vec<AtomicBool>,

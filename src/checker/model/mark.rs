@@ -5,65 +5,65 @@ use serde_json::Value;
 
 use crate::readable;
 
-/// One who takes part: a node, a thread, a client.
+/// A participant in a sequence diagram, such as a node, a thread or a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lane {
     pub name: String,
-    /// Whether it runs in the initial state.
+    /// Whether the participant is running in the initial state.
     pub runs: bool,
 }
 
-/// Something that a sequence diagram shows.
+/// An event in a sequence diagram.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Mark {
     pub kind: MarkKind,
-    /// The lane where it happens.
+    /// The lane on which the event happens.
     pub lane: String,
-    /// The lane where it came from, of a message or an answer.
+    /// The sender's lane, for a message or an answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// What a message says.
+    /// The text of a message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// How many steps had been taken when a message was sent: 0 of what was under way from the start. None of what
-    /// arrives at once, or if nobody knows.
+    /// The number of steps taken when a message was sent: 0 if it was in flight initially, and `None` if it arrives
+    /// immediately or the number is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent: Option<usize>,
 }
 
-/// What a [`Mark`] stands for.
+/// The kind of event that a [`Mark`] shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum MarkKind {
     /// A message arrives.
     Message,
-    /// A message arrives and stays under way, to arrive again.
+    /// A message arrives and stays in flight, so it can arrive again.
     Repeated,
     /// A message is lost.
     Lost,
     /// A message arrives damaged.
     Damaged,
-    /// A question is answered at once.
+    /// A query is answered immediately.
     Answer,
-    /// Something is written to the disk.
+    /// The participant writes to its disk.
     Write,
-    /// It begins to run.
+    /// The participant starts.
     Start,
-    /// It stops in order.
+    /// The participant shuts down gracefully.
     Stop,
-    /// It stops in the midst of what it does.
+    /// The participant crashes.
     Crash,
-    /// Something goes wrong.
+    /// Another kind of fault occurs.
     Fault,
-    /// Something else happens on one lane; so does what only later releases tell apart.
+    /// Any other event on one lane. Kinds that later releases add are also read as this one.
     #[serde(other)]
     Local,
 }
 
 impl Mark {
-    /// Something that happens on one lane.
+    /// Creates an event on one lane.
     #[must_use]
     pub fn new(kind: MarkKind, lane: impl Into<String>) -> Self {
         Mark {
@@ -75,21 +75,21 @@ impl Mark {
         }
     }
 
-    /// Something that comes from another lane.
+    /// Sets the sender's lane.
     #[must_use]
     pub fn from(mut self, lane: impl Into<String>) -> Self {
         self.from = Some(lane.into());
         self
     }
 
-    /// What it says.
+    /// Sets the message's text.
     #[must_use]
     pub fn saying(mut self, text: impl Into<String>) -> Self {
         self.text = Some(text.into());
         self
     }
 
-    /// How many steps had been taken when it was sent.
+    /// Sets the number of steps that had been taken when the message was sent.
     #[must_use]
     pub fn sent(mut self, after: usize) -> Self {
         self.sent = Some(after);
@@ -97,7 +97,7 @@ impl Mark {
     }
 }
 
-/// What the fields of an action tell of who takes part: a message from one to another, or something on one lane.
+/// Infers an event from an action's field names: a message between two lanes, or an event on one lane.
 pub(crate) fn mark_of(action: &Value, name: impl Fn(&str) -> String) -> Option<Mark> {
     const FROM: [&str; 3] = ["src", "from", "sender"];
     const TO: [&str; 3] = ["dst", "to", "receiver"];

@@ -1,4 +1,4 @@
-//! States and actions as people and saved files see them. Without declarations, `Debug` text stands in.
+//! Formats states and actions for display and for saved files. The default is their `Debug` text.
 
 use std::rc::Rc;
 

@@ -5,21 +5,21 @@ use stateright::{Expectation, Model};
 
 use super::probe;
 
-/// A predicate on states. A plain function: what it needs to know stands in the model.
+/// A state predicate. It is a plain function, so it reads any parameters from the model.
 pub type Predicate<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// One named claim about a model.
+/// A named property of a model.
 pub struct Claim<M: Model> {
-    /// Snake-case name, unique in the model.
+    /// The property's name, in snake case and unique within the model.
     pub name: &'static str,
-    /// What is claimed.
+    /// The property's temporal operator and predicates.
     pub goal: Goal<M>,
-    /// Under which fairness; only liveness goals have any.
+    /// The fairness assumptions. Only liveness properties have any.
     pub fairness: Fairness,
 }
 
 impl<M: Model> Claim<M> {
-    /// `predicate` holds in every reachable state.
+    /// Creates an invariant: `predicate` holds in every reachable state.
     pub fn always(name: &'static str, predicate: Predicate<M>) -> Self {
         Claim {
             name,
@@ -28,7 +28,7 @@ impl<M: Model> Claim<M> {
         }
     }
 
-    /// `predicate` holds in some reachable state.
+    /// Creates a reachability property: `predicate` holds in some reachable state.
     pub fn sometimes(name: &'static str, predicate: Predicate<M>) -> Self {
         Claim {
             name,
@@ -37,7 +37,8 @@ impl<M: Model> Claim<M> {
         }
     }
 
-    /// Whenever `from` holds, `to` holds then or later on every path that is fair in this way.
+    /// Creates a liveness property: on every path that satisfies `fairness`, whenever `from` holds, `to` holds then or
+    /// later.
     pub fn leads_to(
         name: &'static str,
         from: Predicate<M>,
@@ -52,20 +53,20 @@ impl<M: Model> Claim<M> {
     }
 }
 
-/// What a [`Claim`] says of the state space.
+/// The temporal operator of a [`Claim`], with its predicates.
 pub enum Goal<M: Model> {
     /// The predicate holds in every reachable state.
     Always(Predicate<M>),
     /// The predicate holds in some reachable state.
     Sometimes(Predicate<M>),
-    /// On every fair path the predicate holds at some time.
+    /// On every fair path, the predicate eventually holds.
     Eventually(Predicate<M>),
-    /// Whenever the first holds, the second holds then or later on every fair path.
+    /// On every fair path, whenever the first predicate holds, the second holds then or later.
     LeadsTo(Predicate<M>, Predicate<M>),
 }
 
 impl<M: Model> Goal<M> {
-    /// Its kind.
+    /// Returns the property's kind.
     pub fn kind(&self) -> Kind {
         match self {
             Goal::Always(_) => Kind::Always,
@@ -75,14 +76,14 @@ impl<M: Model> Goal<M> {
         }
     }
 
-    /// Whether it is about infinite paths, and is judged under fairness.
+    /// Returns whether this is a liveness property, which is checked under fairness.
     pub fn is_liveness(&self) -> bool {
         self.kind().is_liveness()
     }
 }
 
-/// The claims that stateright's own search can judge: safety only, since its `eventually` overlooks
-/// cycles.
+/// Converts the safety properties to stateright's. Liveness properties are omitted, because stateright's `eventually`
+/// misses cycles.
 pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
     let of = |claim: &Claim<M>| {
         let (expectation, condition) = match claim.goal {
@@ -102,24 +103,24 @@ pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
     claims.iter().filter_map(of).collect()
 }
 
-/// Kinds of action to which fairness is owed, per instance.
+/// The action kinds for which fairness is assumed, separately for each instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Fairness {
-    /// Kinds whose every instance, once enabled for good, is taken.
+    /// The weakly fair kinds: an instance that stays enabled forever is eventually taken.
     pub weak: &'static [&'static str],
-    /// Kinds whose every instance, enabled again and again, is taken.
+    /// The strongly fair kinds: an instance that is enabled infinitely often is eventually taken.
     pub strong: &'static [&'static str],
 }
 
-/// The kind of a claim.
+/// The kind of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Holds in every reachable state.
+    /// The predicate holds in every reachable state.
     Always,
-    /// Holds in some reachable state.
+    /// The predicate holds in some reachable state.
     Sometimes,
-    /// Holds at some time on every fair path.
+    /// On every fair path, the predicate eventually holds.
     Eventually,
     /// One predicate is followed by another on every fair path.
     LeadsTo,
@@ -131,7 +132,7 @@ impl Kind {
         if self == Kind::LeadsTo { 2 } else { 1 }
     }
 
-    /// As in reports: `leads_to`.
+    /// Returns the kind's name in reports, such as `leads_to`.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Always => "always",
@@ -141,31 +142,31 @@ impl Kind {
         }
     }
 
-    /// Whether it is about infinite paths, and is judged under fairness.
+    /// Returns whether this is a kind of liveness property, which is checked under fairness.
     pub fn is_liveness(self) -> bool {
         matches!(self, Kind::Eventually | Kind::LeadsTo)
     }
 }
 
-/// The kinds of action to which a claim owes fairness, as reports print them.
+/// The fairness assumptions of a property, as reports list them.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct FairKinds {
-    /// Weakly fair.
+    /// The names of the weakly fair action kinds.
     pub weak: Vec<String>,
-    /// Strongly fair.
+    /// The names of the strongly fair action kinds.
     pub strong: Vec<String>,
 }
 
 /// The documentation of one property.
 #[derive(Clone, Copy, Debug)]
 pub struct Property {
-    /// Name of the claim.
+    /// The property's name.
     pub name: &'static str,
-    /// Id of the invariant in the spec, if it has one: `CTR-S3`.
+    /// The property's id in the specification, if any, such as `CTR-S3`.
     pub id: Option<&'static str>,
-    /// One sentence.
+    /// A one-sentence description of the property.
     pub statement: &'static str,
-    /// The `sometimes` that shows its interesting case is reached.
+    /// The `sometimes` property that shows that this property does not hold vacuously.
     pub witness: Option<&'static str>,
 }
 
@@ -209,18 +210,18 @@ impl PropertyInfo {
     }
 }
 
-/// What is known of a claim.
+/// The result of checking one property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Proved within the bounds.
+    /// The property holds within the bounds.
     Holds,
-    /// A path shows that it does not hold.
+    /// The property has a counterexample.
     Violated,
-    /// A state with it was found.
+    /// A state that satisfies the `sometimes` property was found.
     Reached,
-    /// The whole space has no such state.
+    /// No reachable state satisfies the `sometimes` property.
     Unreached,
-    /// The run ended before it was settled.
+    /// The run ended before the property was decided.
     Unknown,
 }

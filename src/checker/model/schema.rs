@@ -60,8 +60,8 @@ impl Schema {
         self.checks_deadlock = true;
     }
 
-    /// Keeps the properties that both the program and the command select, and notes a mistake in their names or number.
-    /// Returns for each predicate whether it stays.
+    /// Keeps the properties that both the program and the command select, and records an error in their names or
+    /// number. Returns for each predicate whether it is kept.
     pub(super) fn select(&mut self, by_program: &[String], by_command: &[String]) -> Vec<bool> {
         let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
         let mut seen = BTreeSet::from([COMPUTABLE]);

@@ -1,10 +1,10 @@
-//! A claim together with what people read about it.
+//! A property with its documentation.
 
 use stateright::Model;
 
 use super::{Claim, Property};
 
-/// A claim and its documentation, said in one place.
+/// A property with its documentation.
 ///
 /// ```
 /// # use concord_checker::checker::Claim;
@@ -25,13 +25,13 @@ use super::{Claim, Property};
 /// assert_eq!(claim.claim.name, "bounded");
 /// ```
 pub struct Stated<M: Model> {
-    /// What is claimed.
+    /// The property's name, predicates and fairness.
     pub claim: Claim<M>,
-    /// One sentence.
+    /// A one-sentence description of the property.
     pub statement: &'static str,
-    /// Id of the invariant in the spec, if it has one: `CTR-S3`.
+    /// The property's id in the specification, if any, such as `CTR-S3`.
     pub id: Option<&'static str>,
-    /// The `sometimes` that shows that its interesting case is reached.
+    /// The `sometimes` property that shows that this property does not hold vacuously.
     pub witness: Option<&'static str>,
     is_claimed: bool,
     explains: Option<fn(&M, &M::State) -> String>,
@@ -41,7 +41,7 @@ pub struct Stated<M: Model> {
 type PathExplainer<M> = fn(&M, &[<M as Model>::State], &[<M as Model>::Action]) -> String;
 
 impl<M: Model> Claim<M> {
-    /// Says in one sentence what is claimed.
+    /// Attaches a one-sentence description to the property.
     pub fn stated(self, statement: &'static str) -> Stated<M> {
         Stated {
             claim: self,
@@ -56,28 +56,28 @@ impl<M: Model> Claim<M> {
 }
 
 impl<M: Model> Stated<M> {
-    /// Names the invariant of the spec.
+    /// Sets the property's id in the specification.
     #[must_use]
     pub fn id(mut self, id: &'static str) -> Self {
         self.id = Some(id);
         self
     }
 
-    /// The claim has the name of the invariant.
+    /// Uses the property's name as its id in the specification.
     #[must_use]
     pub fn named_in_spec(self) -> Self {
         let name = self.claim.name;
         self.id(name)
     }
 
-    /// Names the `sometimes` that shows that the interesting case is reached.
+    /// Sets the `sometimes` property that shows that this property does not hold vacuously.
     #[must_use]
     pub fn witness(mut self, name: &'static str) -> Self {
         self.witness = Some(name);
         self
     }
 
-    /// Claims it only if this is so, for what the bounds of a model decide.
+    /// Enables the property only if `is_claimed` is true, for properties that depend on the model's bounds.
     #[must_use]
     pub fn when(mut self, is_claimed: bool) -> Self {
         self.is_claimed &= is_claimed;
@@ -124,7 +124,8 @@ impl<M: Model> Stated<M> {
     }
 }
 
-/// The claims alone, as [`Checkable::claims`](crate::checker::Checkable::claims) gives them.
+/// Returns the enabled properties without their documentation, for
+/// [`Checkable::claims`](crate::checker::Checkable::claims).
 pub fn claims<M: Model>(properties: Vec<Stated<M>>) -> Vec<Claim<M>> {
     let claimed = properties.into_iter().filter(|stated| stated.is_claimed);
     claimed.map(|stated| stated.claim).collect()

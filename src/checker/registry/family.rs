@@ -12,11 +12,11 @@ use crate::model::{Checkable, Stated};
 ///
 /// Prefer [`model_with`], which needs no name twice.
 pub struct Family<M: Checkable> {
-    /// Name as in `concord check counter/replicated`.
+    /// The model's name, as in `concord check counter/replicated`.
     pub name: &'static str,
-    /// Documentation of every claim of every variant.
+    /// The documentation of every property of the model and its variants.
     pub properties: Vec<Property>,
-    /// The variants.
+    /// The documentation of every variant.
     pub faults: Vec<Variant>,
     /// Builds the correct model (`None`) or a variant.
     pub build: fn(Option<&str>, Budget) -> M,
@@ -25,15 +25,15 @@ pub struct Family<M: Checkable> {
 /// Turns the correct model into a variant.
 type Make<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 
-/// A variant of a model of type `M`, and how it is made of the correct one.
+/// A variant of a model of type `M`, with the function that derives it from the correct model.
 pub struct VariantOf<M> {
     pub(super) variant: Variant,
     pub(super) make: Make<M>,
 }
 
 impl<M> VariantOf<M> {
-    /// A variant that stands for known defects, as [`Variant::upstream`], and what is changed in the correct
-    /// model within quick bounds.
+    /// Creates a variant that reproduces known defects, as [`Variant::upstream`] does. `make` modifies the correct
+    /// model of the quick budget.
     pub fn upstream(
         name: &'static str,
         ids: &'static [&'static str],
@@ -48,7 +48,7 @@ impl<M> VariantOf<M> {
         }
     }
 
-    /// A variant of our own, likewise.
+    /// Creates a variant with a seeded bug. `make` modifies the correct model of the quick budget.
     pub fn mutant(
         name: &'static str,
         violates: &'static [&'static str],
@@ -61,14 +61,14 @@ impl<M> VariantOf<M> {
         }
     }
 
-    /// The same variant where it violates other properties.
+    /// Replaces the properties that the variant must violate.
     #[must_use]
     pub fn violating(mut self, violates: &'static [&'static str]) -> Self {
         self.variant.violates = violates;
         self
     }
 
-    /// What is said of it.
+    /// Returns the variant's documentation.
     #[must_use]
     pub fn variant(&self) -> &Variant {
         &self.variant

@@ -1,4 +1,4 @@
-//! The registry as a document: `concord.list/1`.
+//! A listing of the registry, in the JSON format `concord.list/1`.
 
 use std::collections::BTreeMap;
 
@@ -12,46 +12,46 @@ use crate::search::invalid::refuse;
 /// Systems with their models, properties and variants.
 #[derive(Clone, Debug, Serialize)]
 pub struct Listing {
-    /// `concord.list/1`.
+    /// The format identifier, `concord.list/1`.
     pub schema: &'static str,
     pub systems: Vec<ListedSystem>,
 }
 
-/// One system.
+/// A system in a [`Listing`].
 #[derive(Clone, Debug, Serialize)]
 pub struct ListedSystem {
     pub name: &'static str,
     pub models: Vec<ListedModel>,
-    /// Defects that no variant stands for.
+    /// The specification's defects that no variant reproduces.
     pub not_expressible: &'static [NotExpressible],
 }
 
-/// One model.
+/// A model in a [`Listing`].
 #[derive(Clone, Debug, Serialize)]
 pub struct ListedModel {
-    /// Its name, `system/model`.
+    /// The model's name, `system/model`.
     pub name: &'static str,
-    /// Its bounds by budget.
+    /// The model's bounds for each budget.
     pub bounds: BTreeMap<&'static str, Bounds>,
     pub properties: Vec<ListedProperty>,
     pub faults: Vec<Variant>,
 }
 
-/// One property.
+/// A property in a [`Listing`].
 #[derive(Clone, Debug, Serialize)]
 pub struct ListedProperty {
-    /// Name of the claim.
+    /// The property's name.
     pub name: &'static str,
-    /// Id in the spec.
+    /// The property's id in the specification, if any.
     pub id: Option<&'static str>,
     pub kind: Kind,
-    /// The fairness it is judged under, if it is about liveness.
+    /// The fairness assumptions of a liveness property.
     pub fairness: Option<FairKinds>,
-    /// One sentence.
+    /// A one-sentence description of the property.
     pub statement: &'static str,
-    /// The variants that must violate it.
+    /// The variants that must violate the property.
     pub killed_by: Vec<&'static str>,
-    /// The `sometimes` that shows its interesting case is reached.
+    /// The `sometimes` property that shows that this property does not hold vacuously.
     pub witness: Option<&'static str>,
 }
 
@@ -72,7 +72,7 @@ impl Listing {
 }
 
 impl System {
-    /// This system as `concord list` shows it.
+    /// Returns this system's entry in `concord list`.
     pub fn list(&self) -> ListedSystem {
         self.list_with(DECLARED)
     }
@@ -102,7 +102,7 @@ fn list(subject: &dyn Subject) -> ListedModel {
     }
 }
 
-/// The claims of the correct model, then those that only variants have.
+/// Returns the properties of the correct model, then those that only variants have.
 fn all_claims(subject: &dyn Subject) -> Vec<Claimed> {
     let mut claims = subject.claims(None, Budget::Quick);
     for fault in subject.faults() {

@@ -1,4 +1,4 @@
-//! What the command, the reports and the tests know of every system.
+//! The registry of systems, models and variants, which the command, the reports and the tests use.
 
 mod baseline;
 mod family;
@@ -37,22 +37,22 @@ pub use family::{Family, VariantOf, family};
 pub use list::{ListedModel, ListedProperty, ListedSystem, Listing};
 pub use names::{Target, names, resolve, targets};
 
-/// How large a space to explore.
+/// The size of the state space to explore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Budget {
-    /// Bounds for every commit: seconds.
+    /// Small bounds that take seconds, for every commit.
     Quick,
-    /// Bounds for a release: minutes.
+    /// Large bounds that take minutes, for a release.
     Full,
 }
 
-/// What a check leaves out.
+/// A way to reduce the work of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reduction {
-    /// The claims about liveness.
+    /// Skips the liveness properties.
     SafetyOnly,
-    /// All but one of the states that differ only in which of interchangeable nodes is which.
+    /// Enables symmetry reduction.
     Symmetry,
 }
 
@@ -76,25 +76,26 @@ pub struct CheckOptions {
     pub wide_fingerprints: bool,
 }
 
-/// Why a model allows no [`Reduction`].
+/// The error for a model that supports no [`Reduction`] or [`CheckOptions`].
 const FIXED: &str = "this flag is unsupported here; configure the `Check` instead";
 
 /// One system with its models, and the defects that no model can express.
 pub struct System {
-    /// Name as in `concord check NAME`.
+    /// The system's name, as in `concord check NAME`.
     pub name: &'static str,
-    /// One line: what the system is.
+    /// A one-line description of the system.
     pub summary: &'static str,
-    /// Its models, built anew at each call.
+    /// The function that builds the system's models.
     pub models: fn() -> Vec<Box<dyn Subject>>,
     /// Replays a trace on the system.
     pub replay: fn(&mut dyn Source) -> io::Result<Replayed>,
-    /// Defect ids of the spec that no variant stands for, each with the reason.
+    /// The specification's defects that no variant reproduces, each with the reason.
     pub not_expressible: &'static [NotExpressible],
 }
 
 impl System {
-    /// Which system judges a trace: `upstream`, as it was built, known defects included, or `correct`.
+    /// Returns the behavior that traces are replayed against: `upstream`, which includes the original's known defects,
+    /// or `correct`.
     #[must_use]
     #[deprecated(note = "use `judged_by` of `replay --format json`")]
     pub fn judge(&self) -> &'static str {
@@ -105,7 +106,7 @@ impl System {
     }
 }
 
-/// Where a trace is read from, twice.
+/// The input of a trace. It must be seekable, because a trace is read twice.
 pub trait Source: BufRead + Seek {}
 
 impl<T: BufRead + Seek> Source for T {}
@@ -113,46 +114,46 @@ impl<T: BufRead + Seek> Source for T {}
 /// A defect that no model can express.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct NotExpressible {
-    /// Id exactly as in the spec.
+    /// The defect's id in the specification.
     pub id: &'static str,
-    /// Why no variant stands for it.
+    /// The reason why no variant reproduces the defect.
     pub reason: &'static str,
 }
 
-/// Where a fault comes from.
+/// The origin of a variant's bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Origin {
-    /// A known defect of the original.
+    /// A known defect of the original implementation.
     Upstream,
-    /// Our own, for a property that no known defect breaks.
+    /// A seeded bug, for a property that no known defect violates.
     Mutant,
 }
 
-/// Whether the original still has the defect.
+/// Whether the original implementation still has a defect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Status {
-    /// In the latest release the spec knows.
+    /// The defect is in the latest release that the specification covers.
     Present,
-    /// Corrected since.
+    /// The defect has been fixed.
     Fixed,
 }
 
 /// The documentation of one variant.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Variant {
-    /// Name as in `counter/replicated@NAME`.
+    /// The variant's name, as in `counter/replicated@NAME`.
     pub name: &'static str,
-    /// Defect ids of the spec that it stands for.
+    /// The ids of the specification's defects that the variant reproduces.
     pub ids: &'static [&'static str],
-    /// Properties that it must violate.
+    /// The properties that the variant must violate.
     pub violates: &'static [&'static str],
-    /// Where it comes from.
+    /// Whether the bug is an upstream defect or a seeded one.
     pub origin: Origin,
-    /// Whether the original still has it; none for mutants.
+    /// Whether the original implementation still has the defect; `None` for a seeded bug.
     pub status: Option<Status>,
-    /// One sentence.
+    /// A one-sentence description of the bug.
     pub statement: &'static str,
 }
 
@@ -161,7 +162,7 @@ pub struct Variant {
 pub type Fault = Variant;
 
 impl Variant {
-    /// A variant that stands for known defects.
+    /// Creates a variant that reproduces known defects of the original implementation.
     pub const fn upstream(
         name: &'static str,
         ids: &'static [&'static str],
@@ -179,7 +180,7 @@ impl Variant {
         }
     }
 
-    /// A variant of our own.
+    /// Creates a variant with a seeded bug.
     pub const fn mutant(
         name: &'static str,
         violates: &'static [&'static str],
@@ -196,22 +197,22 @@ impl Variant {
     }
 }
 
-/// A model whose type is erased: all that commands, reports and tests do with one.
+/// A type-erased model with its variants, as commands, reports and tests use it.
 ///
-/// A `variant` of `None` is the correct model. Methods that take a variant panic on a name that
-/// [`Subject::faults`] does not list; [`resolve`] gives only names that are listed.
+/// A `variant` of `None` selects the correct model. Methods that take a variant panic on a name that
+/// [`Subject::faults`] does not list; [`resolve`] returns only listed names.
 pub trait Subject: Send + Sync {
-    /// Name as in `concord check counter/replicated`.
+    /// Returns the model's name, as in `concord check counter/replicated`.
     fn name(&self) -> &'static str;
-    /// Bounds of the correct model.
+    /// Returns the bounds of the correct model.
     fn bounds(&self, budget: Budget) -> Bounds;
-    /// Documentation of every property.
+    /// Returns the documentation of every property.
     fn properties(&self) -> &[Property];
-    /// Documentation of every variant.
+    /// Returns the documentation of every variant.
     fn faults(&self) -> &[Variant];
-    /// What a variant claims, in its own order.
+    /// Returns the properties of the correct model or a variant, in the order of declaration.
     fn claims(&self, variant: Option<&str>, budget: Budget) -> Vec<Claimed>;
-    /// Checks every claim.
+    /// Checks every property.
     fn check(
         &self,
         variant: Option<&str>,
@@ -219,7 +220,7 @@ pub trait Subject: Send + Sync {
         limits: &Limits,
         observer: &dyn Observer,
     ) -> Outcome;
-    /// The same on disk.
+    /// Checks every property, with the search's data on disk.
     ///
     /// # Errors
     ///
@@ -235,7 +236,7 @@ pub trait Subject: Send + Sync {
         let model = self.name().to_owned();
         Err(SearchError::Unsupported { model })
     }
-    /// The same together with other processes.
+    /// Checks every property in a distributed search with other processes.
     ///
     /// # Errors
     ///
@@ -252,7 +253,7 @@ pub trait Subject: Send + Sync {
         let model = self.name().to_owned();
         Err(SearchError::Unsupported { model })
     }
-    /// Makes random walks; none if the model cannot.
+    /// Runs random walks, or returns `None` if the model does not support them.
     fn simulate(
         &self,
         _variant: Option<&str>,
@@ -263,13 +264,13 @@ pub trait Subject: Send + Sync {
     ) -> Option<Simulated> {
         None
     }
-    /// The model for logs and test cases; none if it cannot be stepped through.
+    /// Returns the model as a specification for logs and test cases, or `None` if it does not support that.
     fn specification(&self, _variant: Option<&str>, _budget: Budget) -> Option<Specification> {
         None
     }
-    /// Executes a counterexample on the variant it names, under the budget whose bounds it records.
+    /// Replays a counterexample on the variant that it names, under the budget whose bounds it records.
     fn rerun(&self, recorded: &Counterexample) -> Rerun;
-    /// The same, and what exactly became of it: what was saved with it tells how states have changed.
+    /// As [`Subject::rerun`], but with a detailed result. The saved explanation shows how states have changed.
     fn reproduce(
         &self,
         recorded: &Counterexample,
@@ -277,18 +278,18 @@ pub trait Subject: Send + Sync {
     ) -> Reproduction {
         self.rerun(recorded).into()
     }
-    /// Checks the property of a counterexample on the whole model, if a replay cannot show that it was repaired.
+    /// Checks the property of a counterexample on the whole model, if a replay cannot show that the bug is fixed.
     ///
-    /// That is so for liveness and deadlocks: any new action, however unrelated, leads out of the saved cycle or final
-    /// state. Returns `None` for other properties.
+    /// This applies to liveness and deadlocks, where any new action, however unrelated, leads out of the saved cycle or
+    /// terminal state. Returns `None` for other properties.
     fn recheck(&self, _recorded: &Counterexample, _limits: &Limits) -> Option<Verdict> {
         None
     }
-    /// What people are shown of a counterexample that was found on this model.
+    /// Returns the state changes and the diagram of a counterexample that was found on this model.
     fn explain(&self, _found: &Counterexample) -> Option<Explanation> {
         None
     }
-    /// Takes steps from the initial state of this number, and tells where they can go on.
+    /// Replays steps from the initial state at this index, and returns the actions enabled after them.
     fn walk(
         &self,
         _variant: Option<&str>,
@@ -298,16 +299,16 @@ pub trait Subject: Send + Sync {
     ) -> Result<Walk, String> {
         Err(format!("{} cannot be stepped through", self.name()))
     }
-    /// Changes a bound of the correct model and of every variant, or says why it cannot be changed.
+    /// Sets a bound of the correct model and of every variant, or returns the reason why it cannot be set.
     fn set_bound(&mut self, _bound: &str, _to: u64) -> Result<(), String> {
         Err(format!("the bounds of {} cannot be changed", self.name()))
     }
-    /// Has checks make this reduction, or says why the correct model does not allow it. A variant without
-    /// interchangeable nodes is searched in full.
+    /// Applies a reduction to later checks, or returns the reason why the correct model does not support it. A variant
+    /// without interchangeable nodes is searched in full.
     fn reduce(&mut self, _reduction: Reduction, _budget: Budget) -> Result<(), String> {
         Err(FIXED.to_owned())
     }
-    /// Sets the options of later checks and simulations, or says why the model does not support that.
+    /// Sets the options of later checks and simulations, or returns the reason why the model does not support them.
     fn set_options(&mut self, _options: &CheckOptions) -> Result<(), String> {
         Err(FIXED.to_owned())
     }
@@ -316,14 +317,14 @@ pub trait Subject: Send + Sync {
     /// The actions of a plain stateright model are positions, which may mean other actions there. For such a model, set
     /// [`Counterexample::variant`] and use [`Subject::reproduce`].
     fn trial(&self, variant: Option<&str>, budget: Budget, steps: &[Value]) -> Trial;
-    /// Serves stateright's Explorer at `address`, for as long as the process lives.
+    /// Serves stateright's Explorer at `address` until the process exits.
     #[deprecated(note = "use the `explore` subcommand, or `checker::explore`")]
     fn explore(&self, variant: Option<&str>, budget: Budget, address: &str) -> io::Result<()>;
     /// Draws the first `max_states` states with the steps between them.
     #[deprecated(note = "use `picture`")]
     fn graph(&self, variant: Option<&str>, budget: Budget, max_states: usize) -> Drawing;
-    /// The same, with what matters of each state; states that all reach each other are drawn as one if
-    /// `components` says so, or if there are too many.
+    /// As [`Subject::graph`], but with a label for each state. Each strongly connected component becomes one node if
+    /// `components` is set, or if there are too many states.
     #[expect(deprecated, reason = "older implementations provide only `graph`")]
     fn picture(
         &self,
@@ -334,11 +335,11 @@ pub trait Subject: Send + Sync {
     ) -> Picture {
         self.graph(variant, budget, max_states).into()
     }
-    /// Stands for the explored graph: see [`crate::checker::shape()`].
+    /// Returns a digest of the state graph; see [`crate::checker::shape()`].
     fn shape(&self, _variant: Option<&str>, _budget: Budget) -> String {
         String::new()
     }
-    /// Searches with stateright instead, breadth first, on one thread.
+    /// Runs stateright's breadth-first search on one thread, as a baseline.
     fn peer(&self, variant: Option<&str>, budget: Budget) -> Peer;
     /// Runs stateright's breadth-first search on at most this many threads.
     ///
@@ -351,13 +352,13 @@ pub trait Subject: Send + Sync {
     fn peer_depth_first(&self, variant: Option<&str>, budget: Budget) -> Peer;
 }
 
-/// A claim without its predicates.
+/// A property without its predicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claimed {
-    /// Name of the claim.
+    /// The property's name.
     pub name: &'static str,
-    /// Its kind.
+    /// The property's kind.
     pub kind: Kind,
-    /// The fairness it is judged under, if it is about liveness.
+    /// The fairness assumptions of a liveness property.
     pub fairness: Option<FairKinds>,
 }

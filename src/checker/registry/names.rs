@@ -7,19 +7,21 @@ use crate::counterexample::format::CORRECT;
 pub struct Target {
     pub system: &'static System,
     pub subject: Box<dyn Subject>,
-    /// `None` for the correct model, then its variants.
+    /// The selected variants, with `None` first if the correct model is selected.
     pub variants: Vec<Option<&'static str>>,
-    /// Whether the name selected one variant, or the correct model, by itself.
+    /// Whether the name selected exactly one variant, or only the correct model.
     pub is_exact: bool,
 }
 
-/// What `name` selects: every model of `system`, or `system/model`, or one variant of it by
-/// `system/model@variant`, where `@correct` is the correct model. None if nothing has that name.
+/// Returns the models that `name` selects, or `None` if the name is unknown.
+///
+/// A name is `system` for all its models, `system/model`, or `system/model@variant`, where `@correct` is the correct
+/// model.
 pub fn resolve(systems: &'static [System], name: &str) -> Option<Vec<Target>> {
     Target::resolve(systems, DECLARED, name)
 }
 
-/// The models that are wanted, by the names of their systems and their own, with the variants that are.
+/// Returns the models whose system and model names `is_model` accepts, with the variants that `is_variant` accepts.
 pub fn targets(
     systems: &'static [System],
     is_model: impl Fn(&str, &str) -> bool,
@@ -28,7 +30,7 @@ pub fn targets(
     Target::matching(systems, DECLARED, &is_model, &is_variant)
 }
 
-/// Every name that [`resolve`] knows, `@correct` left out.
+/// Returns every name that [`resolve`] accepts, except those with `@correct`.
 pub fn names(systems: &[System]) -> Vec<String> {
     Target::names(systems, DECLARED)
 }
