@@ -44,9 +44,9 @@ struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
     senders: Vec<Id>,
     queries: Vec<Query>,
     questions: HashMap<Query, Question>,
-    /// By the recipient's node and the envelope.
+    /// The memoized deliveries, by the recipient's node and the envelope.
     deliveries: HashMap<(u32, u32), Option<Entry>>,
-    /// By envelope.
+    /// The memoized message drops, by envelope.
     drops: HashMap<u32, Entry>,
     /// The timeouts, random choices and recovery of each actor and node.
     local: HashMap<(usize, u32), Rc<[Entry]>>,

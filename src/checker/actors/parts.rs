@@ -24,7 +24,7 @@ pub(super) struct Node {
 pub(super) struct Parts<A: SearchableActor, H> {
     pub(super) initial: ActorModelState<A, H>,
     pub(super) nodes: Vec<Interner<Node>>,
-    /// By actor, since `==` may ignore fields that are constant at one actor.
+    /// The actors' states, with one interner per actor, since `==` may ignore fields that are constant for an actor.
     pub(super) states: Vec<Interner<Arc<A::State>>>,
     pub(super) runtimes: Vec<Interner<RuntimeOf<A>>>,
     pub(super) envelopes: Interner<Envelope<A::Msg>>,

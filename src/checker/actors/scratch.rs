@@ -16,7 +16,7 @@ const COPIES: usize = 4096;
 /// One thread's state, with the numbers of the values in it.
 pub(super) struct Scratch<A: SearchableActor, H> {
     state: ActorModelState<A, H>,
-    /// The row of the initial state has only zeros.
+    /// The row that the state represents. The initial state's row is all zeros.
     row: Vec<u32>,
     states: Vec<Copies<Arc<A::State>>>,
     timers: Vec<Copies<Timers<A::Timer>>>,
@@ -56,7 +56,7 @@ impl<T: Clone> Copies<T> {
 }
 
 impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
-    /// The initial state must be interned.
+    /// Creates a scratch state. The initial state must already be interned.
     pub(super) fn new(parts: &Parts<A, H>) -> Self {
         Scratch {
             state: parts.initial.clone(),

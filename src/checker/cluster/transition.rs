@@ -497,7 +497,7 @@ impl<P: Protocol> Cluster<P> {
         self.step(state, action)
     }
 
-    /// The step that an action makes a node take that is possible.
+    /// Returns the node's step for an enabled action.
     pub(super) fn step(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
         let (node, cause) = self.cause(state, action)?;
         let (machine, effects) = self.react(&state.hosts[node], node, &cause);
@@ -510,7 +510,7 @@ impl<P: Protocol> Cluster<P> {
         })
     }
 
-    /// The first pair of nodes of which one can take something in, if pairs deliver in turn.
+    /// Returns the first pair of nodes with a deliverable message, if pairs deliver in turn.
     pub(super) fn next_pair(&self, state: &State<P>) -> Option<(u8, u8)> {
         if self.bounds.links == Links::Concurrent {
             return None;
@@ -519,7 +519,7 @@ impl<P: Protocol> Cluster<P> {
         first_pair(takes, |to, from| state.connected(to, from))
     }
 
-    /// The nodes from which `to` could take something in, were they all connected; one bit each.
+    /// Returns the bit mask of the senders from which `to` can receive a message now, ignoring partitions.
     pub(super) fn takes(&self, state: &State<P>, to: u8) -> u8 {
         let Some(machine) = state.machine(usize::from(to)) else {
             return 0;
@@ -529,8 +529,8 @@ impl<P: Protocol> Cluster<P> {
         ready.fold(0, |senders, packet| senders | 1 << packet.from)
     }
 
-    /// Whether a message in flight may be taken in when it is the turn of these two; its turn on its
-    /// link is not asked about.
+    /// Returns whether a message in flight can be delivered during the turn of the pair `next`, ignoring the order
+    /// within its link.
     pub(super) fn deliverable(
         &self,
         state: &State<P>,
@@ -550,7 +550,7 @@ impl<P: Protocol> Cluster<P> {
                 .is_some_and(|machine| self.protocol.ready(machine, message))
     }
 
-    /// The first peer in reach that can answer a query of `node`, with its answer.
+    /// Returns the first reachable peer that can answer a query of `node`, with its answer.
     pub(super) fn answerer(
         &self,
         state: &State<P>,
@@ -572,7 +572,7 @@ impl<P: Protocol> Cluster<P> {
         })
     }
 
-    /// Whether a node can take the step of `action`; its budget is not asked about.
+    /// Returns whether a node can take the step of `action`, ignoring its fault budget.
     pub(super) fn is_possible(
         &self,
         state: &State<P>,
@@ -656,7 +656,7 @@ impl<P: Protocol> Cluster<P> {
             && self.deliverable(state, turn(), (to, from), message)
     }
 
-    /// Which node reacts to an action that is possible, and to what; none if no node does.
+    /// Returns the node that handles an enabled action and the cause of its step, or `None` if no node handles it.
     fn cause(&self, state: &State<P>, action: &Action<P>) -> Option<(usize, Cause<P>)> {
         let (node, event) = match action {
             ActionOf::Start { node } => return Some((usize::from(*node), Cause::Start)),
@@ -733,7 +733,7 @@ impl<P: Protocol> Cluster<P> {
         found.map(|(_, message)| message)
     }
 
-    /// Lets the core react.
+    /// Runs the node's machine on a cause, and returns the new machine and its effects.
     fn react(&self, host: &Host<P>, node: usize, cause: &Cause<P>) -> (P::Machine, Vec<Effect<P>>) {
         let mut effects = Vec::new();
         let mut machine = match (cause, &host.machine) {
@@ -778,7 +778,7 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-/// What an action draws from the budgets.
+/// Returns the amount that an action spends from each fault budget.
 pub(super) fn cost<C, M, Q, T>(action: &ActionOf<C, M, Q, T>) -> Faults {
     let mut cost = Faults::default();
     if let Some(budget) = budget(action, &mut cost) {
@@ -792,8 +792,8 @@ fn packet<M: Clone>(to: u8, from: u8, message: &M) -> Packet<M> {
     Packet { to, from, message }
 }
 
-/// The first pair of connected nodes of which one takes something in from the other: lowest node first.
-/// `takes` says of each node from which it could.
+/// Returns the first pair of connected nodes with a deliverable message, lowest node first. `takes` yields each node's
+/// bit mask of the senders that it can receive from.
 pub(super) fn first_pair(
     takes: impl Iterator<Item = u8>,
     connected: impl Fn(usize, usize) -> bool,
@@ -808,7 +808,7 @@ pub(super) fn first_pair(
         .min()
 }
 
-/// Two nodes, whichever of them sends.
+/// Returns two nodes as an unordered pair, lower number first.
 pub(super) fn pair(one: u8, other: u8) -> (u8, u8) {
     (one.min(other), one.max(other))
 }

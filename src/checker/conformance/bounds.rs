@@ -214,7 +214,7 @@ impl Trials<'_> {
         bounds: &[Bound],
         run: impl FnOnce(Specification) -> T,
     ) -> Option<T> {
-        // A model need not work with a bound that nobody asked for.
+        // A model may panic under a bound that the user did not request.
         catch_unwind(AssertUnwindSafe(|| (self.raise)(bounds).map(run))).ok()?
     }
 }

@@ -1,4 +1,4 @@
-//! Schedules to drive a system with, and what it should show after each step.
+//! Generates test cases: schedules that drive a system, with the expected state after each step.
 
 use std::collections::HashSet;
 
@@ -13,22 +13,24 @@ use super::model::Numbers;
 use super::space::Space;
 use super::{Coverage, Specification};
 
-/// A schedule goes on while its next step covers something new, but for so many steps at most: short ones are easier to debug.
+/// The maximum number of steps by which a schedule is extended while it covers something new. Short ones are easier to
+/// debug.
 const EXTENSION: usize = 20;
 
-/// What schedules take at least once.
+/// The coverage criterion for generated test cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cover {
     Kinds,
-    /// Every kind, and each two that can follow each other at once.
+    /// Every action kind, and every pair of kinds that can be consecutive.
     KindPairs,
     Actions,
-    /// Likewise.
+    /// Every action, and every pair of actions that can be consecutive.
     ActionPairs,
 }
 
-/// Schedules, each as its lines: one with the initial state, then one for each step. These are a [`Log`](super::Log) that conforms.
+/// An iterator over test cases. Each is a list of lines, one for the initial state and one per step, that forms a
+/// conforming [`Log`](super::Log).
 pub struct Cases<'a> {
     model: String,
     space: Space<'a>,
@@ -37,7 +39,7 @@ pub struct Cases<'a> {
 }
 
 impl Specification {
-    /// Schedules that cover the model, shortest first, and what they visit.
+    /// Returns test cases that meet the coverage criterion, shortest first, and their coverage.
     #[must_use]
     pub fn cases(&self, cover: Cover) -> (Cases<'_>, Coverage) {
         let graph = StateGraph::of(self);
@@ -57,7 +59,7 @@ impl Specification {
     }
 }
 
-/// Goes for the farthest first, since the ways there cover much else.
+/// Returns paths that meet the criterion. Takes the farthest goals first, since their paths cover many others.
 fn covering(graph: &StateGraph, cover: Cover) -> Vec<Vec<usize>> {
     let (_, kinds) = graph.kinds();
     let has_pairs = matches!(cover, Cover::KindPairs | Cover::ActionPairs);
@@ -104,7 +106,7 @@ fn covering(graph: &StateGraph, cover: Cover) -> Vec<Vec<usize>> {
 }
 
 impl<'a> Cases<'a> {
-    /// None yet. Walks alone need no search of the model.
+    /// Creates an empty set of test cases, to which walks can be added without searching the model.
     #[must_use]
     pub fn none(specification: &'a Specification) -> Self {
         Cases {
@@ -115,7 +117,7 @@ impl<'a> Cases<'a> {
         }
     }
 
-    /// Adds random walks of at most `depth` steps. The same seed gives the same.
+    /// Adds `walks` random walks of at most `depth` steps. Equal seeds produce equal walks.
     #[must_use]
     pub fn and_walks(self, seed: u64, walks: usize, depth: usize) -> Self {
         let (model, mut random) = (self.space.model, ChaCha8Rng::seed_from_u64(seed));

@@ -1,4 +1,4 @@
-//! What paths visit of all that can happen in a model.
+//! Measures how much of a model's behavior a set of paths covers.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -12,33 +12,33 @@ use super::{Log, LogError, Specification};
 use crate::search::identifier::restarting;
 use crate::search::properties::Expectation;
 
-/// Most things of one sort that are named as never visited.
+/// The maximum number of missed items that are listed per category.
 const MAX_MISSED: usize = 1_000;
 
-/// What logs or cases visit of a model within its bounds.
+/// The parts of a bounded model that logs or test cases cover.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Coverage {
-    /// Whether no limit was reached. Otherwise there may be more of everything.
+    /// Whether the model was fully explored. Otherwise the totals are lower bounds.
     pub complete: bool,
     pub kinds: Share,
-    /// Pairs follow each other at once.
+    /// The coverage of pairs of consecutive action kinds.
     pub kind_pairs: Share,
-    /// Actions differ in their arguments, too.
+    /// The coverage of actions, distinguished by kind and arguments.
     pub actions: Share,
     pub action_pairs: Share,
-    /// The `sometimes` of the model.
+    /// The coverage of the model's `sometimes` properties.
     pub witnesses: Share,
     pub states: Share,
 }
 
-/// How many things of one sort were visited.
+/// The coverage of one category, such as states or action kinds.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Share {
     pub visited: usize,
     pub all: usize,
-    /// Up to 1,000 of the others, nearest first. States are not named.
+    /// Up to 1,000 items that were not covered, nearest first. States are not listed.
     pub missed: Vec<String>,
 }
 
@@ -60,7 +60,8 @@ impl Share {
 }
 
 impl Specification {
-    /// What the explained lines of several runs visit. Of the ways to explain a run, one with the fewest hidden steps counts.
+    /// Returns the coverage of the explained lines of several logs. For each log, one explanation with the fewest
+    /// hidden steps counts.
     ///
     /// # Errors
     ///
@@ -83,7 +84,7 @@ impl Specification {
         })
     }
 
-    /// Takes the paths on the model itself, whatever has found them.
+    /// Computes the coverage of paths by replaying them on the model.
     pub(super) fn coverage(
         &self,
         mut graph: StateGraph,
@@ -162,7 +163,7 @@ impl Specification {
 }
 
 impl Coverage {
-    /// Each share with its name.
+    /// Returns each category's name and coverage.
     #[must_use]
     pub fn rows(&self) -> [(&'static str, &Share); 6] {
         [

@@ -49,11 +49,12 @@ struct Successor {
 
 /// The configurations that were visited.
 struct Visited {
-    /// Those without an explanation. One on the current path cannot recur, because each step takes a line.
+    /// The configurations that have no explanation. One on the current path cannot recur, because each step takes a
+    /// line.
     dead_ends: HashSet<Key>,
-    /// The number of all at each depth.
+    /// The number of visited configurations at each depth.
     widths: Vec<usize>,
-    /// Those at the greatest depth.
+    /// The configurations at the greatest depth.
     deepest: Vec<(Cut, Successor)>,
 }
 

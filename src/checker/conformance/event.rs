@@ -1,4 +1,4 @@
-//! What one line of a log says.
+//! The meaning of one log line.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use super::pattern::text;
 use crate::model::logged::{ANY_KIND, LogLine};
 use crate::readable::{compact, short};
 
-/// The fields in which a line says it.
+/// The fields of a line that have a meaning for validation.
 pub(super) const FIELDS: [&str; 9] = [
     "kind", "args", "before", "after", "state", "ignore", "sends", "receives", "clock",
 ];
 
-/// What a line says of a step; without kinds, of the state that the system is in.
+/// A line's constraint on a step or, if it has no kinds, on the current state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Constraint {
     pub(super) kinds: Vec<String>,
@@ -32,16 +32,16 @@ pub(super) struct Constraint {
 #[serde(deny_unknown_fields)]
 pub(super) struct Hidden {
     pub(super) kinds: Vec<String>,
-    /// Before each line.
+    /// The maximum number of hidden steps before each line.
     pub(super) most: u16,
 }
 
 pub(super) type VectorClock = BTreeMap<String, u64>;
 
 pub(super) struct Event {
-    /// None of a line that says nothing, or only when others come.
+    /// The line's constraint, or `None` if the line is ignored or only orders other lines.
     pub(super) constraint: Option<Constraint>,
-    /// Ids of messages.
+    /// The ids of the messages that the line sends.
     pub(super) sends: Vec<Value>,
     pub(super) receives: Vec<Value>,
     pub(super) clock: Option<VectorClock>,
@@ -82,7 +82,7 @@ impl Event {
     }
 }
 
-/// What lines and the rules that make them must have.
+/// Validates the fields of a line, or of a rule that produces lines.
 pub(super) fn check_form(line: &Map<String, Value>) -> Result<(), String> {
     let has = |field: &&str| line.contains_key(*field);
     let is_kind = |kind: &Value| match kind {
@@ -149,7 +149,7 @@ impl Constraint {
         }
     }
 
-    /// Returns it as text: a line of JSON for each part, empty if the part is absent.
+    /// Serializes the constraint as one line of JSON per part, which is empty for an absent part.
     pub(super) fn pack(&self) -> String {
         let kinds = Some(Value::from(&self.kinds[..]));
         let parts = [&kinds, &self.args, &self.before, &self.after, &self.fields];
@@ -190,7 +190,7 @@ impl Constraint {
         }
     }
 
-    /// The name of [`Constraint::before`] in a line.
+    /// Returns the name of the field that [`Constraint::before`] has in a line.
     pub(super) fn before_name(&self) -> &'static str {
         if self.kinds.is_empty() {
             "state"
@@ -199,7 +199,7 @@ impl Constraint {
         }
     }
 
-    /// For people.
+    /// Formats the constraint for display.
     pub(super) fn text(&self) -> String {
         let patterns = [
             ("args", &self.args),

@@ -1,4 +1,4 @@
-//! All that can happen in a model: its graph, with the action of each step.
+//! A model's state graph, with the action of each transition.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -13,18 +13,18 @@ use crate::search::identifier::restarting;
 use crate::search::limits::Clock;
 
 pub(super) struct StateGraph {
-    /// By fingerprint, nearest first.
+    /// The states by fingerprint, in breadth-first order.
     pub(super) states: IndexMap<Fingerprint, Arrival, FixedState>,
-    /// In the order of their sources.
+    /// The transitions, ordered by source state.
     pub(super) steps: Vec<Step>,
-    /// Where the steps of each state that was expanded begin, and where the last end.
+    /// The index of each expanded state's first transition, followed by the total.
     starts: Vec<usize>,
     pub(super) labels: Labels,
-    /// Whether no limit has ended it.
+    /// Whether the graph was built without reaching a limit.
     pub(super) is_complete: bool,
 }
 
-/// How a state is first reached.
+/// The way in which a state was first reached.
 #[derive(Clone, Copy)]
 pub(super) enum Arrival {
     Initial(u32),
@@ -33,7 +33,7 @@ pub(super) enum Arrival {
 
 pub(super) struct Step {
     source: u32,
-    /// Among the actions that its source lists.
+    /// The action's index among those of its source state.
     pub(super) number: u32,
     pub(super) label: u32,
     pub(super) target: u32,
@@ -95,14 +95,14 @@ impl StateGraph {
         }
     }
 
-    /// The steps out of a state.
+    /// Returns the indices of the transitions out of a state.
     pub(super) fn row(&self, state: u32) -> Range<usize> {
         self.starts
             .get(state as usize + 1)
             .map_or(0..0, |end| self.starts[state as usize]..*end)
     }
 
-    /// The names of the kinds, and the kind of each label.
+    /// Returns the names of the action kinds, and the kind of each label.
     pub(super) fn kinds(&self) -> (IndexSet<&str>, Vec<u32>) {
         let mut names = IndexSet::new();
         let kinds = self
@@ -114,7 +114,7 @@ impl StateGraph {
         (names, kinds)
     }
 
-    /// Each two labels that follow each other, with the nearest two steps that have them.
+    /// Returns each pair of consecutive labels, with the shallowest pair of transitions that has them.
     pub(super) fn pairs(&self) -> IndexMap<[u32; 2], [usize; 2], FixedState> {
         let mut pairs = IndexMap::default();
         for (first, step) in self.steps.iter().enumerate() {
@@ -127,7 +127,7 @@ impl StateGraph {
         pairs
     }
 
-    /// A shortest path that ends with this step.
+    /// Returns a shortest path that ends with this transition.
     pub(super) fn path_through(&self, step: usize) -> Vec<usize> {
         let before = |step: &usize| match self.states[self.steps[*step].source as usize] {
             Arrival::Step(before) => Some(before),
@@ -138,7 +138,7 @@ impl StateGraph {
         path
     }
 
-    /// A path from an initial state as the model takes it again.
+    /// Converts a path from an initial state to the action indices that replay it.
     pub(super) fn numbers(&self, path: &[usize]) -> Numbers {
         let Arrival::Initial(initial) = self.states[self.steps[path[0]].source as usize] else {
             unreachable!("paths begin in initial states");

@@ -26,7 +26,7 @@ pub struct Log {
 
 type Translate = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
 
-/// Is read again to show a refusal.
+/// The source of a log file. It is read again to diagnose a rejected line.
 #[derive(Clone)]
 pub(super) enum Source {
     File(PathBuf),
@@ -38,7 +38,7 @@ pub(super) enum Source {
 #[error("{}: {}", visible(place), visible(why))]
 #[non_exhaustive]
 pub struct LogError {
-    /// The file, and the line if one is at fault.
+    /// The file, and the line if the error is in one.
     pub place: String,
     pub why: String,
 }
@@ -52,11 +52,11 @@ impl LogError {
     }
 }
 
-/// Where a line stands.
+/// The location of a line in a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Place {
     pub file: Arc<str>,
-    /// From 1. Of a span, its number in the file.
+    /// The line number, from 1. For a span, its number within the file.
     pub line: u64,
     #[serde(skip)]
     unit: &'static str,
@@ -76,7 +76,7 @@ impl Place {
 }
 
 impl Log {
-    /// These files.
+    /// Creates a log from these files.
     pub fn files(paths: impl IntoIterator<Item = impl Into<PathBuf>>) -> Self {
         let paths = paths.into_iter().map(Into::into);
         paths.fold(Log::default(), |log, path: PathBuf| {
@@ -84,14 +84,14 @@ impl Log {
         })
     }
 
-    /// One more file, under a name for messages. It is read more than once, so it cannot be a pipe.
+    /// Adds a file, with a name for messages. It is read more than once, so it cannot be a pipe.
     #[must_use]
     pub fn file(mut self, name: &str, path: impl Into<PathBuf>) -> Self {
         self.sources.push((name.into(), Source::File(path.into())));
         self
     }
 
-    /// One more file, by what it holds.
+    /// Adds a file from its contents, with a name for messages.
     #[must_use]
     pub fn text(mut self, name: &str, lines: impl Into<Vec<u8>>) -> Self {
         self.sources
@@ -99,7 +99,7 @@ impl Log {
         self
     }
 
-    /// Reads lines by a mapping. If that names no hidden steps, those of [`Log::hidden`] stay.
+    /// Translates lines with a mapping. If the mapping declares no hidden steps, those of [`Log::hidden`] apply.
     #[must_use]
     pub fn mapped(mut self, Mapping(mut rules): Mapping) -> Self {
         if rules.hidden.kinds.is_empty() {
@@ -109,8 +109,8 @@ impl Log {
         self
     }
 
-    /// Reads lines by a function in place of rules. It gives what a line says: an object with `kind`, `args`, `after`
-    /// and so on.
+    /// Translates lines with a function instead of a mapping's rules. The function returns an object with `kind`,
+    /// `args`, `after` and so on.
     #[must_use]
     pub fn translated(
         mut self,
@@ -120,7 +120,7 @@ impl Log {
         self
     }
 
-    /// Before each line, up to `most` steps of these kinds may happen without being logged.
+    /// Allows up to `most` unlogged steps of these kinds before each line.
     #[must_use]
     pub fn hidden(mut self, kinds: impl IntoIterator<Item = impl Into<String>>, most: u16) -> Self {
         self.rules.hidden = Hidden {

@@ -1,4 +1,4 @@
-//! Rules that say what the lines of an existing log mean.
+//! Mappings: rules that translate the records of an existing log into steps of a model.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -29,12 +29,12 @@ pub(super) struct Rules {
     #[serde(skip)]
     pub(super) reader: Format,
     pub(super) hidden: Hidden,
-    /// Whose line it is, where a file has those of several nodes.
+    /// The field that names a record's node, if a file has records of several nodes.
     pub(super) node: Option<Field>,
     clock: Option<Field>,
     /// Lines with different keys are validated as separate runs.
     pub(super) key: Option<Field>,
-    /// What the model has for the values of a log, by the name of the table.
+    /// The tables that translate a log's values to the model's, by name.
     tables: BTreeMap<String, Map<String, Value>>,
     line: Vec<Spanned<Map<String, Value>>>,
     /// The file and line of each rule.
@@ -46,11 +46,11 @@ pub(super) struct Rules {
 pub(super) type Field = Spanned<String>;
 
 impl Mapping {
-    /// Reads a file.
+    /// Reads a mapping file.
     ///
     /// # Errors
     ///
-    /// If it cannot be read or is no mapping, with the line.
+    /// If the file cannot be read or is not a valid mapping. The error has the line.
     pub fn open(file: impl AsRef<Path>) -> Result<Self, LogError> {
         let name = file.as_ref().to_string_lossy();
         let text = fs::read(&file).and_then(|bytes| read_text(&*bytes));
@@ -113,7 +113,7 @@ impl FromStr for Mapping {
     }
 }
 
-/// The field and the table of `$field` or `$field|table`.
+/// Parses `$field` or `$field|table` into the field and the table.
 fn reference(text: &str) -> Option<(&str, Option<&str>)> {
     let text = text
         .strip_prefix('$')
@@ -124,15 +124,15 @@ fn reference(text: &str) -> Option<(&str, Option<&str>)> {
     )
 }
 
-/// A dot is part of a name, or leads into an object or a list.
+/// Returns the field at `path`. A dot is either part of a name, or descends into an object or a list.
 fn field<'a>(line: &'a Value, path: &str) -> Option<&'a Value> {
     let mut dots = path.match_indices('.');
     child(line, path)
         .or_else(|| dots.find_map(|(at, _)| field(child(line, &path[..at])?, &path[at + 1..])))
 }
 
-/// Whether a line is as `when` says. TOML makes objects of dotted names, which a line may have as they are.
-/// A field may also match by its `raw` text.
+/// Returns whether a record matches the condition `when`. TOML turns dotted names into objects, while a record may have
+/// them literally. A field may also match by its `raw` text.
 fn applies(when: &Value, path: &str, line: &Value, raw: Option<&Value>) -> bool {
     let inner = |(name, when): (&String, &Value)| match path {
         "" => applies(when, name, line, raw),
@@ -149,7 +149,7 @@ fn applies(when: &Value, path: &str, line: &Value, raw: Option<&Value>) -> bool 
     }
 }
 
-/// Refuses the first of these names that a line does not have.
+/// Fails on the first name that is not a valid field of a line.
 pub(super) fn check_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
     match names.find(|name| !FIELDS.contains(&name.as_str())) {
         Some(name) => Err(format!(
@@ -251,7 +251,7 @@ impl Rules {
             .collect()
     }
 
-    /// What a string of the mapping stands for in a line.
+    /// Returns the value of a template string for a record.
     pub(super) fn value(&self, template: &str, line: &Value) -> Result<Value, String> {
         let Some((path, table)) = reference(template) else {
             return Ok(template.strip_prefix('$').unwrap_or(template).into());
@@ -275,7 +275,7 @@ fn templates(rule: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value
     rule.iter().filter(|(name, _)| *name != "when")
 }
 
-/// A template with what each of its strings and names stands for.
+/// Returns a template with the field references in its strings and keys replaced by a record's values.
 fn filled(
     template: &Value,
     value: &dyn Fn(&str) -> Result<Value, String>,

@@ -1,7 +1,7 @@
-//! A model against a running system, in both directions: whether a [`Log`] is a behaviour that the model allows, what logs
-//! cover of it, and [`Cases`] to drive the system with.
+//! Conformance testing of a real system against a model: validates that a [`Log`] is a behavior of the model, measures
+//! the coverage of logs, and generates test [`Cases`].
 //!
-//! Actions and states are compared as JSON, so all of this is compiled once and not for each model.
+//! Actions and states are compared as JSON, so this module is compiled once rather than per model.
 
 mod bounds;
 mod cases;
@@ -41,7 +41,7 @@ use crate::counterexample::format::CORRECT;
 use crate::model::{Checkable, Definition, Description, DynModel, Options, Settings, Typed};
 use crate::search::limits::Limits;
 
-/// A model as that which a system should do.
+/// A model used as the specification of a real system.
 pub struct Specification {
     model: Description<'static>,
     name: String,
@@ -52,12 +52,12 @@ pub struct Specification {
 }
 
 impl Specification {
-    /// Most states that the system may be in at once, unless [`Limits::max_states`] says otherwise.
+    /// The default maximum number of states that the system may be in at once. [`Limits::max_states`] overrides it.
     pub const DEFAULT_WIDTH: usize = 100_000;
-    /// Most states that are searched for coverage and cases, likewise.
+    /// The default maximum number of states explored for coverage and test cases. [`Limits::max_states`] overrides it.
     pub const DEFAULT_STATES: usize = 1_000_000;
 
-    /// A model under the names that counterexamples have for it; without a variant it is the correct one.
+    /// Creates a specification. Counterexamples record `name` and `variant`, where `None` is the correct model.
     pub fn new(model: impl Checkable, name: &str, variant: Option<&str>) -> Self {
         Self::of(Typed::owned(model, Definition::declared()), name, variant)
     }
@@ -79,20 +79,20 @@ impl Specification {
         }
     }
 
-    /// What ends each of its searches early. They have one thread.
+    /// Sets the limits of each search. Searches always use one thread.
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> Self {
         self.limits = limits;
         self
     }
 
-    /// Returns why the model allows nothing or is misconfigured, if it is: it has no initial state, for example.
+    /// Returns the reason why the model is unusable, such as having no initial state, or `None` if it is valid.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
         self.model.mistake()
     }
 
-    /// `model@variant`.
+    /// Returns the specification's name, in the form `model@variant`.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{}@{}", self.name, self.variant)

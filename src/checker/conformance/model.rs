@@ -21,7 +21,7 @@ pub(super) struct Trail {
     pub(super) actions: Vec<Action>,
 }
 
-/// Why a path that was found can be taken again.
+/// The `expect` message for replaying a path that was found before.
 pub(super) const DETERMINISTIC: &str = "actions and next_state give the same steps at every call";
 
 /// An action as logs name it.
@@ -110,7 +110,7 @@ impl Description<'_> {
         }
     }
 
-    /// Fails if the model declares its kinds, and has no such one within any bounds.
+    /// Fails if the model declares its kinds, and does not have this one under any bounds.
     pub(super) fn check_kind(&self, kind: &str) -> Result<(), String> {
         if self.vocabulary().is_none_or(|model| model.may_log(kind)) {
             return Ok(());

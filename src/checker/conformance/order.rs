@@ -1,5 +1,7 @@
-//! The lines that may come next: each chain's in their order, after the lines that sent what they receive, and after
-//! those of other chains that precede them. A chain is a node, unless clocks or spans define the order.
+//! Determines which log lines may come next.
+//!
+//! A line follows the earlier lines of its chain, the lines that sent the messages that it receives, and the lines of
+//! other chains that precede it. A chain is a node, unless clocks or spans define the order.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::iter::Fuse;
@@ -16,21 +18,21 @@ use crate::model::logged::ANY_KIND;
 use crate::readable::compact;
 use crate::search::fingerprint::hash;
 
-/// How many lines of each node have happened.
+/// A consistent prefix of a log: the number of lines taken from each node.
 pub(super) type Cut = Vec<usize>;
 
 pub(super) struct Order<'a> {
     model: &'a Description<'a>,
     nodes: Vec<Node<'a>>,
-    /// Who sends each message and in which of its lines, while that is not within all cuts.
+    /// The node and line that send each message, until all cuts include that line.
     sending: HashMap<Message, Vec<(usize, usize)>>,
-    /// The others, a bit each.
+    /// The messages that are sent within all cuts, one bit each.
     sent: HashMap<u64, u64>,
     /// The kinds that the model is known to have.
     kinds: BTreeSet<String>,
     /// Whether lines are packed, because all are kept.
     pub(super) packs: bool,
-    /// Lines so far that say nothing about the model.
+    /// The number of lines so far that do not constrain the model.
     pub(super) ignored: usize,
 }
 
@@ -40,7 +42,7 @@ struct Node<'a> {
     window: VecDeque<(Rc<Line>, usize)>,
     first: usize,
     constraints: usize,
-    /// Where its files end within a line, and after how many of its lines.
+    /// The truncated lines of the node's files, each with the number of lines before it.
     torn: Vec<(Place, usize)>,
 }
 
@@ -66,7 +68,7 @@ impl Message {
     }
 }
 
-/// Why a line cannot come yet.
+/// The reason why a line cannot come next.
 pub(super) enum Wait<'a> {
     Message(&'a Value),
     Line(&'a Place),
@@ -191,7 +193,7 @@ impl<'a> Order<'a> {
             .map(|(line, _)| &**line)
     }
 
-    /// The next line of each node that has one, and what it waits for.
+    /// Returns the next line of each node that has one, with the reason why it must wait, if any.
     pub(super) fn next(&self, cut: &Cut) -> impl Iterator<Item = (usize, &Line, Option<Wait<'_>>)> {
         (0..cut.len()).filter_map(|node| {
             let line = self.line(node, cut[node])?;
@@ -223,7 +225,7 @@ impl<'a> Order<'a> {
                 .is_some_and(|lines| lines.iter().any(|(node, line)| *line < cut[*node]))
     }
 
-    /// The lines within a cut that say something about the model.
+    /// Returns the number of lines within a cut that constrain the model.
     pub(super) fn constraints(&self, cut: &Cut) -> usize {
         let nodes = self.nodes.iter().zip(cut);
         nodes
@@ -235,7 +237,7 @@ impl<'a> Order<'a> {
             .sum()
     }
 
-    /// The lines that are cut short, of which it would have been the turn within this cut.
+    /// Returns the truncated lines that would have come next within this cut.
     pub(super) fn torn(&self, cut: &Cut) -> Vec<Place> {
         let mut all = Vec::new();
         for (node, lines) in self.nodes.iter().zip(cut) {

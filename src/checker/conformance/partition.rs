@@ -21,7 +21,7 @@ const MAX_CHAINS: usize = 4_096;
 /// The maximum nesting of spans in which a time that contradicts a parent is corrected.
 const MAX_NESTING: usize = 64;
 
-/// Why a log was not searched to its end.
+/// The reason why a log was not searched to its end.
 pub(super) enum Halt {
     Invalid(LogError),
     Limit(Stop),
@@ -58,7 +58,7 @@ pub(super) struct Partitions<'a> {
 
 #[derive(Default)]
 pub(super) struct Loaded {
-    /// Each after all that precede it by time.
+    /// The events, sorted so that each follows all that precede it in time.
     events: Vec<Event>,
     /// The indices of the events with constraints, by key.
     keys: BTreeMap<Option<String>, Vec<usize>>,
@@ -81,7 +81,7 @@ struct Event {
 enum Time {
     /// Only the order within its node is known.
     Position,
-    /// By the numbers of the clock's names.
+    /// A vector clock, indexed by the numbers of the clock's names.
     Clock(Box<[u64]>),
     Interval {
         start: u64,

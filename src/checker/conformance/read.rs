@@ -25,7 +25,7 @@ const MAX_NODES: usize = 256;
 /// The maximum number of distinct warnings about records.
 const MAX_WARNINGS: usize = 100;
 
-/// A line as the search needs it.
+/// A log line, prepared for the search.
 #[derive(Clone)]
 pub(super) struct Line {
     pub(super) place: Place,
@@ -50,10 +50,10 @@ enum Stored {
     Packed(Box<str>),
 }
 
-/// A line with all that determines its place in the order.
+/// A line with the data that determines its position in the order.
 pub(super) struct Entry {
     pub(super) line: Line,
-    /// `None` if its file is its node.
+    /// The line's node, or `None` if its file identifies the node.
     pub(super) node: Option<String>,
     pub(super) key: Option<String>,
     pub(super) clock: Option<VectorClock>,
@@ -109,7 +109,7 @@ impl Line {
         }
     }
 
-    /// Reduces the memory that it takes while it is kept.
+    /// Compacts the line to save memory.
     pub(super) fn pack(&mut self) {
         if let Some(Stored::Parsed(constraint)) = &self.constraint
             && constraint.is_packable()
@@ -316,7 +316,7 @@ impl<'a> Reading<'a> {
         Event::read(said)
     }
 
-    /// Records that something in a record was not used.
+    /// Records a warning about unused data in a record.
     pub(super) fn warn(&self, place: &Place, why: String) {
         let (mut warnings, mut key) = (self.warnings.borrow_mut(), (Arc::clone(&place.file), why));
         if warnings.len() >= MAX_WARNINGS && !warnings.contains_key(&key) {

@@ -1,4 +1,4 @@
-//! Why no behaviour explains a line.
+//! Diagnoses a log line that no behavior of the model explains.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ use crate::search::limits::{Clock, Limits};
 /// Maximum length of a saved prefix.
 const MAX_STEPS: usize = 100_000;
 
-/// Most states that are looked at, and that are shown; most steps that are shown; most characters of a state.
+/// The maximum number of states to examine. The next constants limit the states, steps and characters that are shown.
 const EXAMINED: usize = 1_000;
 const STATES: usize = 3;
 const ALLOWED: usize = 8;
@@ -43,21 +43,21 @@ const EXTRA_STATES: usize = 1_000;
 pub struct Refusal {
     #[serde(flatten)]
     pub place: Place,
-    /// What it says, or what it waits for.
+    /// The line's content, or the event that it waits for.
     pub why: String,
-    /// The same of the next lines of the other nodes.
+    /// A description of the next line of each other node.
     pub others: Vec<String>,
-    /// How many states the system can be in there.
+    /// The number of states that the system can be in before the line.
     pub state_count: usize,
-    /// Those of them that come nearest to the line.
+    /// The possible states that match the line most closely.
     pub states: Vec<Value>,
-    /// The steps that the model allows there, the nearest first.
+    /// The steps that the model allows instead, closest match first.
     pub allowed: Vec<Allowed>,
-    /// How many more it allows.
+    /// The number of further allowed steps that are not listed.
     pub more_allowed: usize,
     /// A number of hidden steps that would explain the line, if slightly more than the maximum do.
     pub hidden_needed: Option<u16>,
-    /// The longest part that is explained, unless that has over 100,000 steps or a limit is reached.
+    /// The longest explained prefix of the log, unless it has over 100,000 steps or a limit is reached.
     #[serde(skip)]
     pub prefix: Option<Saved>,
 }
@@ -67,18 +67,18 @@ pub struct Refusal {
 #[non_exhaustive]
 pub struct Allowed {
     pub action: String,
-    /// How it differs from the line.
+    /// The differences between the step and the line.
     pub differences: Vec<String>,
 }
 
-/// What a counterexample keeps of the line, so that it can be judged again.
+/// The rejected line as a counterexample stores it, so that it can be checked again.
 #[derive(Serialize, Deserialize)]
 struct Unexplained {
     line: Constraint,
     hidden: Hidden,
 }
 
-/// Whether a line that was refused is explained from this state now.
+/// Returns whether a previously rejected line can now be explained from this state.
 pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: &Value) -> bool {
     Unexplained::deserialize(unexplained).is_ok_and(|Unexplained { line, hidden }| {
         let limits = Limits::default();
@@ -104,7 +104,7 @@ fn explains(
 }
 
 impl Refusal {
-    /// None if all lines are explained.
+    /// Returns the diagnosis of a search, or `None` if all lines are explained.
     pub(super) fn of(
         mut search: Search<'_>,
         specification: &Specification,
@@ -192,7 +192,7 @@ impl Refusal {
             .take(STATES)
             .map(|(_, at)| space.view(states[*at]).value.clone())
             .collect();
-        // States may differ only in what no log sees.
+        // States may differ only in parts that logs cannot observe.
         self.states.dedup();
         let mut allowed = Vec::from_iter(allowed);
         allowed.sort_by_key(|(_, distance)| *distance);
@@ -242,7 +242,8 @@ impl Refusal {
     }
 }
 
-/// What can happen in a state, and in how many ways it differs from a line: in kind, in arguments, and in all.
+/// Returns the steps that are possible in a state, each with its distance from a line: in kind, in arguments, and in
+/// total.
 fn alternatives(
     space: &mut Space<'_>,
     state: u32,

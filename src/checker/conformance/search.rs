@@ -41,9 +41,9 @@ pub(super) struct Search<'a> {
     pub(super) layer: Layer,
     /// The number of lines in each cut of that layer.
     pub(super) depth: usize,
-    /// The most lines of each chain in any cut so far.
+    /// The maximum number of lines of each chain in any cut so far.
     pub(super) furthest: Cut,
-    /// Whether it has counted all explanations.
+    /// Whether the search has counted all explanations.
     pub(super) is_exhaustive: bool,
     pub(super) stop: Option<Stop>,
 }
@@ -219,8 +219,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The cut to show, and the node whose line ends it unless all are explained. A line that no behaviour has passed is
-    /// the likeliest to be at fault, and one that waits for another the least likely.
+    /// Returns the cut to report and, unless all lines are explained, the node whose line is rejected. A line that no
+    /// behavior has passed is the most likely cause, and one that waits for another the least likely.
     pub(super) fn end(&self) -> (&Cut, Option<usize>) {
         let lines = self.layer.keys().flat_map(|cut| {
             self.order
@@ -233,7 +233,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The way to that cut with the fewest hidden steps; none if the model has no initial state.
+    /// Returns the path to the reported cut with the fewest hidden steps, or `None` if the model has no initial state.
     pub(super) fn simplest(&self) -> Option<&Ways> {
         self.layer[self.end().0]
             .values()

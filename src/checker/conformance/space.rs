@@ -1,4 +1,4 @@
-//! The states that were met lately, with what was computed of them: long logs come back to the same ones.
+//! A cache of recently seen states and their transitions, because long logs revisit states.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,7 +11,7 @@ use super::pattern::View;
 use crate::model::logged::Request;
 use crate::model::{Action, Description, State};
 
-/// States and steps that are remembered beside those that are needed.
+/// The number of states and steps that are cached in addition to those in use.
 const STATES: usize = 1 << 12;
 const STEPS: usize = 1 << 20;
 
@@ -23,7 +23,7 @@ pub(super) struct Space<'a> {
     nodes: IndexMap<State, Node, FixedState>,
     pub(super) labels: Labels,
     steps: usize,
-    /// Whether lines can construct actions, and how many they have.
+    /// Whether log lines can construct actions.
     constructs: bool,
     constructed: usize,
 }
@@ -38,9 +38,9 @@ pub(super) struct Step {
     pub(super) action: Action,
     pub(super) label: u32,
     is_listed: bool,
-    /// The bound that rules it out. The boundary is known only once the target is.
+    /// The bound that the step exceeds. Crossing the boundary is known only once the target is computed.
     pub(super) exceeds: Cell<Option<&'static str>>,
-    /// Once it is computed: where it leads, if anywhere.
+    /// The cached target: the outer `None` means not computed yet, and the inner one disabled.
     target: Cell<Option<Option<u32>>>,
 }
 
@@ -67,7 +67,7 @@ impl<'a> Space<'a> {
         id
     }
 
-    /// The initial state of this number.
+    /// Returns the id of the initial state with this index.
     pub(super) fn initial(&mut self, number: u32) -> u32 {
         self.add(self.model.initial().swap_remove(number as usize))
     }
@@ -149,7 +149,7 @@ impl<'a> Space<'a> {
         (step.label, self.target(id, step).expect(DETERMINISTIC))
     }
 
-    /// Returns whether it holds much more than this many needed states.
+    /// Returns whether the cache holds much more than `needed` states.
     pub(super) fn is_crowded(&self, needed: usize) -> bool {
         self.nodes.len() > 4 * needed + if self.steps > STEPS { 0 } else { STATES }
             || self.constructed > 16 * needed + STATES

@@ -27,7 +27,7 @@ pub(super) type States = IndexMap<u32, Ways, FixedState>;
 /// The ways in which the system can have reached a state.
 #[derive(Clone)]
 pub(super) struct Ways {
-    /// Saturates.
+    /// The number of ways, saturating.
     pub(super) count: u64,
     /// The fewest hidden steps of any way.
     pub(super) hidden: usize,
@@ -86,7 +86,7 @@ pub(super) fn join(states: &mut States, state: u32, ways: Ways) {
     }
 }
 
-/// Why a set of states was not stepped.
+/// The reason why stepping a set of states was interrupted.
 pub(super) enum Interruption {
     Limit(Stop),
     /// The breadth-first search has used up its share of work.

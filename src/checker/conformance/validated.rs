@@ -12,7 +12,7 @@ use super::{Log, LogError, Place, Refusal, Specification};
 use crate::readable::{counted, visible};
 use crate::search::limits::{Clock, Stop};
 
-/// More ways are not counted, so that every reader of JSON has the same number.
+/// The maximum count of explanations, low enough for every JSON parser to read it exactly.
 const MAX_WAYS: u64 = 1_000_000_000;
 
 /// Whether a log is a behaviour of a model.
@@ -22,29 +22,29 @@ const MAX_WAYS: u64 = 1_000_000_000;
 pub enum Conformance {
     Conforms,
     Refused,
-    /// A file ends within a line. All before is explained, or might be by what is missing.
+    /// A file ends within a line. All earlier lines are explained, or the missing data might explain them.
     Incomplete,
     /// A limit ended the search, or a bound of the model ruled out an explanation.
     Inconclusive,
 }
 
-/// What came of a log.
+/// The result of validating a log.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Validated {
     pub files: Vec<String>,
     pub verdict: Conformance,
-    /// Lines that are explained.
+    /// The number of explained lines.
     pub lines: usize,
-    /// Lines that were read and say nothing about the model.
+    /// The number of lines that were read but do not constrain the model.
     pub ignored: usize,
-    /// The orders of lines and choices of steps that explain them, up to a billion.
+    /// The number of explanations, which differ in the order of lines or the choice of steps. Capped at a billion.
     pub ways: u64,
-    /// The fewest hidden steps of any.
+    /// The minimum number of hidden steps in any explanation.
     pub hidden: usize,
-    /// The most states that the system could be in at once.
+    /// The maximum number of states that the system could be in at once.
     pub width: usize,
-    /// The lines within which files end.
+    /// The truncated last lines of the log's files.
     pub torn: Vec<Place>,
     /// Whether `ways`, `hidden` and `width` cover all explanations. Otherwise they cover those that the search visited.
     pub exhaustive: bool,
@@ -73,14 +73,14 @@ pub struct Validated {
 }
 
 impl Specification {
-    /// Whether some behaviour of the model explains every line of a log.
+    /// Checks whether some behavior of the model explains every line of a log.
     ///
     /// A refusal holds for the model's parameters as they are, and names them. [`Specification::validate_raising`] and
     /// [`Check::observed_by`](crate::Check::observed_by) also try larger values.
     ///
     /// # Errors
     ///
-    /// If a line cannot be read or mapped, or none says anything.
+    /// If a line cannot be read or mapped, or no line constrains the model.
     pub fn validate(&self, log: &Log) -> Result<Validated, LogError> {
         let mut validated = Validated {
             files: log.names(),
@@ -193,11 +193,11 @@ impl Specification {
 }
 
 impl Validated {
-    /// Panics unless the log conforms, and says why not.
+    /// Asserts that the log conforms.
     ///
     /// # Panics
     ///
-    /// See above.
+    /// With the reason, if the verdict is any other.
     #[track_caller]
     pub fn assert_conforms(&self) {
         assert!(self.verdict == Conformance::Conforms, "{self}");

@@ -17,11 +17,11 @@ const MAX_SHOWN: usize = 120;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It took effect between its invocation and its completion.
+    /// The operation took effect between its invocation and its completion.
     Ok,
-    /// It had no effect.
+    /// The operation had no effect.
     Fail,
-    /// Unknown: it may take effect at any time after its invocation, or never.
+    /// The outcome is unknown: the operation may take effect at any time after its invocation, or never.
     Info,
 }
 
@@ -55,11 +55,11 @@ pub struct Operation {
     /// The object that the operation acts on, if there are several.
     pub key: Option<Value>,
     pub argument: Value,
-    /// Meaningful only if the outcome is [`Outcome::Ok`].
+    /// The returned value, which is meaningful only if the outcome is [`Outcome::Ok`].
     pub result: Value,
     pub outcome: Outcome,
     pub invoked: Event,
-    /// `None` if the client crashed.
+    /// The completion, or `None` if the client crashed.
     pub completed: Option<Event>,
     pub file: Option<Arc<str>>,
     /// Whether this is a read that was taken after the replicas had time to converge.

@@ -4,7 +4,7 @@ use std::hash::Hash;
 
 use super::Operation;
 
-/// How an object behaves when its operations run one at a time.
+/// The sequential specification of an object: its behavior when operations run one at a time.
 ///
 /// Operations with different keys act on independent objects. The provided methods are hints that make the search
 /// faster and violations shorter. Their defaults are always correct; a hint that breaks its contract can change the
@@ -61,17 +61,17 @@ pub trait Sequential {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Effect<State> {
-    /// Nothing is promised.
+    /// No hint: the call may require and change any state.
     Any,
-    /// It never changes the state.
+    /// The call never changes the state.
     ReadOnly,
-    /// It is possible in every state.
+    /// The call is possible in every state.
     Total,
-    /// It is possible in exactly this state, and does not change it.
+    /// The call is possible only in this state, and does not change it.
     Read(State),
-    /// It is possible in every state, and always leaves this one.
+    /// The call is possible in every state, and always results in this one.
     Overwrite(State),
-    /// It is possible in exactly the first state, and leaves the second.
+    /// The call is possible only in the first state, and results in the second.
     Swap(State, State),
 }
 

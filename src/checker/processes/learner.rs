@@ -28,7 +28,7 @@ struct ProcessLearner<'a, M: Processes> {
     infers_kinds: bool,
     rows: Rows<M>,
     subjects: HashMap<Question, Subject>,
-    /// Many states have equal lists, and sharing them keeps the tables in the cache.
+    /// The interned lists of moves. Many states have equal lists, and sharing them keeps the tables in the cache.
     lists: HashMap<Vec<Step>, u32>,
     /// The predicates that the search still needs.
     open: u64,

@@ -1,26 +1,26 @@
-//! How each state was first reached, in ten bits a state.
+//! The spanning tree of a breadth-first search, in ten bits per state.
 
 use std::collections::HashMap;
 
-/// A breadth-first search numbers the children of one state in a row, and families in the order of
-/// their parents. So the sizes of the families tell every parent.
+/// The parent of each state, stored as the sizes of *families*, the children of one state. A breadth-first search
+/// numbers each family consecutively and in parent order, so these sizes determine every parent.
 #[derive(Default)]
 pub(crate) struct Ancestry {
-    /// For each state that was expanded, a zero for every child and a one. Initial states are the
-    /// children of nobody, who comes first.
+    /// A bit string with, for each expanded state, a zero per child and then a one. The initial states form the first
+    /// family.
     families: Vec<u64>,
     bits: usize,
-    /// Of each state, the number of the step that led to it among those of its parent.
+    /// For each state, the index of the step that reached it among its parent's steps.
     steps: Vec<u8>,
-    /// The numbers that do not fit.
+    /// The step indices that do not fit into a byte.
     large: HashMap<u32, u32>,
 }
 
-/// Stands for a number in [`Ancestry::large`].
+/// The marker for a step index that is stored in [`Ancestry::large`].
 const LARGE: u8 = u8::MAX;
 
 impl Ancestry {
-    /// Notes the next state: the step of the current parent that leads to it.
+    /// Records the next state, which the current parent reaches by `step`.
     pub(crate) fn child(&mut self, step: u32) {
         let short = u8::try_from(step).unwrap_or(LARGE);
         if short == LARGE {
@@ -30,24 +30,24 @@ impl Ancestry {
         self.push(0);
     }
 
-    /// States that were noted.
+    /// Returns the number of recorded states.
     pub(crate) fn states(&self) -> usize {
         self.steps.len()
     }
 
-    /// Families that have ended, that of the initial states included.
+    /// Returns the number of complete families, including that of the initial states.
     pub(crate) fn families(&self) -> u32 {
         (self.bits - self.steps.len()) as u32
     }
 
-    /// Asks for addresses, so that it need not be copied while it grows to so many states.
+    /// Reserves capacity for `states` states, so that growing does not copy the tree.
     pub(crate) fn reserve(&mut self, states: usize) {
-        // Without them it grows as ever.
+        // If reserving fails, the vectors grow as usual.
         let _ = self.steps.try_reserve_exact(states);
         let _ = self.families.try_reserve_exact(states / 32);
     }
 
-    /// Goes on to the next parent.
+    /// Ends the current parent's family.
     pub(crate) fn end_family(&mut self) {
         self.push(1);
     }
@@ -61,7 +61,7 @@ impl Ancestry {
         self.bits += 1;
     }
 
-    /// The number of the step that led to a state.
+    /// Returns the index of the step that reached a state.
     pub(crate) fn step(&self, state: u32) -> u32 {
         match self.steps[state as usize] {
             LARGE => self.large[&state],
@@ -69,8 +69,8 @@ impl Ancestry {
         }
     }
 
-    /// A shortest path to `state`: its initial state, and every step from there on with the state
-    /// that it leads to. Steps are numbered among those of a state, initial states among each other.
+    /// Returns a shortest path to `state` as (step index, state id) pairs. The first pair has the index of the initial
+    /// state.
     pub(crate) fn path_to(&self, state: u32) -> Vec<(u32, u32)> {
         let mut before = Vec::new();
         self.index(&mut before);
@@ -84,7 +84,7 @@ impl Ancestry {
         path
     }
 
-    /// Brings up to date how many children there are before each word.
+    /// Updates `before`, the number of children before each word of the bit string.
     pub(crate) fn index(&self, before: &mut Vec<u32>) {
         for word in before.len()..self.families.len() {
             let last = word.checked_sub(1);
@@ -92,7 +92,7 @@ impl Ancestry {
         }
     }
 
-    /// None for an initial state. `before` is the [`Ancestry::index`].
+    /// Returns a state's parent, or `None` for an initial state. `before` is the [`Ancestry::index`].
     pub(crate) fn parent(&self, before: &[u32], child: u32) -> Option<u32> {
         let word = before.partition_point(|children| *children <= child) - 1;
         let mut zeros = !self.families[word];

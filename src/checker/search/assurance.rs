@@ -21,13 +21,13 @@ pub enum Comparison {
 pub struct Assurance {
     /// How states were compared.
     pub comparison: Comparison,
-    /// 64 or 128.
+    /// The width of the fingerprints in bits: 64 or 128.
     pub fingerprint_bits: u32,
     /// The seed of the hash function.
     pub fingerprint_seed: u64,
     /// Whether symmetry reduction was on.
     pub symmetry: bool,
-    /// Transitions that `within_boundary` cut off. `None` unless the search was complete.
+    /// The number of transitions that `within_boundary` cut off, or `None` if the search was incomplete.
     pub cut_transitions: Option<u64>,
     /// Signs that the check is vacuous.
     pub warnings: Vec<String>,

@@ -1,4 +1,4 @@
-//! Where a search is made, and what can fail there.
+//! The search backends and their errors.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use super::disk::Disk;
 #[cfg(feature = "distributed")]
 use super::distributed::Process;
 
-/// Where a search is made.
+/// The search backend: in memory, on disk or distributed.
 pub(crate) enum Backend {
     Memory,
     Disk(Disk),
@@ -35,7 +35,7 @@ impl Backend {
         }
     }
 
-    /// The same for a further search of one model.
+    /// Returns this backend with its files in the subdirectory `name`, for a follow-up search of the same model.
     pub(crate) fn below(&self, name: &str) -> Self {
         match self {
             Backend::Memory => Backend::Memory,
@@ -46,20 +46,20 @@ impl Backend {
     }
 }
 
-/// Why a search gave no result.
+/// An error that prevents a search from producing a result.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError {
-    /// The model or its check has a mistake, such as no initial state or a wrong symmetry.
+    /// The model or its check is invalid, for example because it has no initial state or a wrong symmetry.
     #[error("{why}")]
     Invalid { why: String },
-    /// A file or directory cannot be made or read.
+    /// A file or directory cannot be created or read.
     #[error("cannot use {}", path.display())]
     Io { path: PathBuf, source: io::Error },
-    /// Another search has the checkpoint.
+    /// Another search is using the checkpoint.
     #[error("the checkpoint {} is in use by another run; nothing was changed", path.display())]
     InUse { path: PathBuf },
-    /// The checkpoint is that of another search.
+    /// The checkpoint belongs to a different search.
     #[error(
         "the checkpoint {} has the {what} {found}, expected {expected}; nothing was changed. Resume it with what \
          wrote it, or begin anew in another directory",
@@ -71,22 +71,22 @@ pub enum SearchError {
         found: String,
         expected: String,
     },
-    /// A file of the checkpoint is not as it was written.
+    /// A file of the checkpoint is corrupt.
     #[error("{} is damaged: {why}; nothing was changed. Begin anew in another directory", path.display())]
     Damaged { path: PathBuf, why: String },
-    /// The model is no function of its state, or not the one that wrote the checkpoint.
+    /// The model is nondeterministic, or differs from the one that wrote the checkpoint.
     #[error(
         "the same steps lead to other states when they are taken again: such a search needs `actions`, \
          `next_state` and `Hash` to give the same at every call and in every process, with equal parameters"
     )]
     Unstable,
-    /// The model has a search of its own.
+    /// The model implements its own search, and does not support this backend.
     #[error("{model} cannot be searched on disk or by several processes")]
     Unsupported { model: String },
-    /// A process is not there when the search is to begin.
+    /// A process did not connect before the start of the search.
     #[error("process {process} cannot take part: {why}")]
     Absent { process: usize, why: String },
-    /// A process makes another search.
+    /// Another process is running a different search.
     #[error(
         "process {process} has the {what} {found}, and this one {expected}: all need the same program and arguments"
     )]
@@ -96,7 +96,7 @@ pub enum SearchError {
         found: String,
         expected: String,
     },
-    /// A process has ended or cannot be reached. A checkpoint can be resumed by all.
+    /// A process has exited or is unreachable. If there is a checkpoint, all processes can resume from it.
     #[error("process {process} is lost: {why}")]
     Lost { process: usize, why: String },
 }

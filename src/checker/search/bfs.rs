@@ -1,9 +1,8 @@
-//! Breadth-first search, layer by layer, over whatever form the states of a model have.
+//! Breadth-first search, layer by layer, independent of how a model represents its states.
 //!
-//! Threads expand pieces of the current layer and look up which successors are known; the leading thread
-//! then numbers the new ones in the order of (parent, action). All that is counted is counted there,
-//! so the result is the same for any number of threads. Nothing here depends on a model: this is
-//! compiled once.
+//! Threads expand pieces of the current layer and look up which successors are known. The leading thread then numbers
+//! the new ones in (parent, action) order and does all counting, so the result is independent of the number of threads.
+//! This module is not generic over the model, so it is compiled once.
 
 use std::ops::Range;
 
@@ -21,29 +20,28 @@ use super::progress::Reports;
 use super::properties::CompiledProperties;
 use super::visited::{UNKNOWN, Visited};
 
-/// Unknown states from which on the threads insert them together: below, sharing costs more than it saves.
+/// The minimum number of unknown states for parallel insertion. Below it, the overhead exceeds the gain.
 const MANY: usize = 1024;
 
-/// What a search found.
+/// The explored state space and the results of a search.
 pub(crate) struct Explored {
     visited: Visited,
     pub(crate) ancestry: Ancestry,
-    /// First id of each layer.
+    /// The first state id of each layer.
     pub(crate) layers: Vec<u32>,
-    /// Steps, if some claim is about liveness.
+    /// The transitions, recorded only if there is a liveness property.
     pub(crate) edges: Option<Edges>,
-    /// What each label of a step stands for.
+    /// The action instance of each fairness label.
     pub(crate) instances: Vec<Option<Instance>>,
-    /// Values in each state of the predicates that liveness is about, kept with the steps.
+    /// The values of the liveness predicates in each state, recorded together with `edges`.
     pub(crate) bits: Kept,
-    /// Of each `always` the first state without, of each `sometimes` the first state with it, and of each
-    /// `leads_to` the first state that triggers it.
+    /// For each property, the first state that violates an `always`, satisfies a `sometimes`, or triggers a `leads_to`.
     pub(crate) found: Vec<Option<u32>>,
     pub(crate) ahead: Ahead,
     pub(crate) transitions: u64,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
-    /// Transitions by kind of action.
+    /// The number of transitions per action kind.
     pub(crate) actions: Vec<u64>,
     /// Whether every reachable state was expanded.
     pub(crate) complete: bool,
@@ -52,7 +50,7 @@ pub(crate) struct Explored {
 }
 
 impl Explored {
-    /// Nothing yet.
+    /// Creates an empty result.
     pub(crate) fn new(compiled: &CompiledProperties) -> Self {
         Explored {
             visited: Visited::default(),
@@ -85,16 +83,17 @@ impl Explored {
     }
 }
 
-/// What a search is to find, and what it has for that.
+/// The goals, limits and shared resources of a search.
 pub(crate) struct Setting<'a> {
     pub(crate) compiled: &'a CompiledProperties,
-    /// Indices of `always` claims: the search ends with the layer in which all are violated. None never suffice.
+    /// The indices of invariants: the search ends with the layer in which all are violated. An empty list never ends
+    /// it.
     pub(crate) enough: &'a [usize],
-    /// Whether one of `enough` suffices.
+    /// Whether violating one of `enough` ends the search.
     pub(crate) fails_fast: bool,
     /// Whether the first state that violates one of `enough` ends the search, without finishing its layer.
     pub(crate) stops_at_once: bool,
-    /// Is called with the index of each property as soon as a state settles it.
+    /// A callback that receives a property's index as soon as a state decides it.
     pub(crate) on_found: &'a dyn Fn(&Explored, usize),
     pub(crate) max_depth: Option<usize>,
     pub(crate) limits: &'a Limits,
@@ -105,7 +104,7 @@ pub(crate) struct Setting<'a> {
 }
 
 impl Setting<'_> {
-    /// Whether the last layer, which is whole, need not be expanded.
+    /// Returns whether the search can end without expanding the last, fully generated layer.
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
         let is_deep = self.max_depth.is_some_and(|most| explored.depth() >= most);
         let is_found = |claim: &usize| explored.found[*claim].is_some();
@@ -113,7 +112,7 @@ impl Setting<'_> {
         is_deep || enough.clone().any(is_found) && (self.fails_fast || enough.all(is_found))
     }
 
-    /// The states of one layer that are to be expanded next, and whether they are all of it. None if the search ends.
+    /// Returns the ids to expand next and whether they form a whole layer, or `None` if the search ends.
     pub(crate) fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
         let (first, states) = (explored.ancestry.families() - 1, explored.states() as u32);
         let last = explored.layers.last().copied().unwrap_or(0);
@@ -125,7 +124,7 @@ impl Setting<'_> {
         ))
     }
 
-    /// Tells the observer, and whoever reads the result.
+    /// Reports a notice to the observer, and records it in the result.
     pub(crate) fn tell(&self, notice: Notice, explored: &mut Explored) {
         self.observer.notice(&notice);
         explored.notices.push(notice);
@@ -152,7 +151,7 @@ pub(crate) fn explore<'a>(
     search.explored
 }
 
-/// Is shown the steps of each state, once it is known where they lead.
+/// A callback that receives each state's transitions once their targets are known.
 type Note<'a> = &'a mut dyn FnMut(&Steps, Range<usize>);
 
 struct Search<'a> {
@@ -160,7 +159,7 @@ struct Search<'a> {
     setting: &'a Setting<'a>,
     max_states: usize,
     reports: Reports,
-    /// States in the next layer.
+    /// The number of states in the next layer.
     next: usize,
     explored: Explored,
 }
@@ -168,7 +167,7 @@ struct Search<'a> {
 impl Search<'_> {
     fn run(&mut self, frontier: &mut dyn Frontier) -> Result<(), Stop> {
         let mut block = vec![frontier.begin()];
-        // Initial states are the children of nobody; the ways to them are no steps.
+        // Initial states have no parent, and reaching them does not count as a transition.
         self.take(frontier, &mut block, 0)?;
         self.explored.transitions = 0;
         self.explored.actions.fill(0);
@@ -208,7 +207,7 @@ impl Search<'_> {
         first.is_some()
     }
 
-    /// Counts the steps of a block, numbers the states that they lead to, and has these judged.
+    /// Counts the transitions of a block, numbers their new targets, and evaluates the properties on them.
     fn take(
         &mut self,
         frontier: &mut dyn Frontier,
@@ -252,8 +251,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Has all threads insert the unknown successors of a block, and says which are new. Gives nothing
-    /// where these are few, somebody asks for their ids, or a limit may lie among them.
+    /// Inserts the unknown successors of a block in parallel, and returns which are new. Returns an empty list if they
+    /// are few, if their ids are needed, or if the state limit may be reached among them.
     fn insert(&mut self, block: &[Steps]) -> Vec<Vec<bool>> {
         let unknown: usize = block.iter().map(|steps| steps.unknown.len()).sum();
         let visited = &mut self.explored.visited;
@@ -272,8 +271,8 @@ impl Search<'_> {
         visited.insert_all(self.setting.pool, &lists)
     }
 
-    /// Says of each unknown successor whether it is new, by what [`Search::insert`] found if it did. Ends
-    /// where a limit does.
+    /// Returns whether each unknown successor is new, using the result of [`Search::insert`] if there is one. Stops at
+    /// a limit.
     fn number(
         &mut self,
         steps: &mut Steps,
@@ -285,7 +284,7 @@ impl Search<'_> {
             explored.visited.fetch(&steps.unknown);
         }
         let mut full = None;
-        // The state that the steps leave, and its first one.
+        // The current source state, and the index of its first step.
         let (mut parent, mut begun) = (0, 0);
         for (at, place) in steps.places.iter().enumerate() {
             while *place >= begun + steps.counts[parent] {
@@ -346,7 +345,7 @@ impl Search<'_> {
         full.map_or(Ok(()), |_| Err(Stop::States))
     }
 
-    /// Settles claims by a new state.
+    /// Records the properties that a new state decides.
     fn judge(&mut self, state: u32, bits: u64, unsettled: u64) {
         self.setting
             .compiled

@@ -2,15 +2,15 @@
 
 use super::edges::{Edges, Row};
 
-/// No component.
+/// The set number of a state that is in no set.
 pub(crate) const NONE: u32 = 0;
 
-/// Divides states into strongly connected components, again and again on ever smaller sets.
+/// A partition of states into sets, which is refined repeatedly into strongly connected components.
 ///
-/// Each state carries the number of the set it is in, so that "inside the same component" is one
-/// comparison, and a set is divided by renumbering its states.
+/// Each state stores the number of its set, so a membership test is one comparison, and a set is split by renumbering
+/// its states.
 pub(crate) struct Partition {
-    /// Number of the set of each state.
+    /// The set number of each state.
     set: Vec<u32>,
     unused: u32,
     /// Tarjan's index and low link of each state; index 0 is not yet visited.
@@ -19,7 +19,7 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
-    /// `states` states, in no set.
+    /// Creates a partition of `states` states, none of which is in a set.
     pub(crate) fn new(states: u32) -> Self {
         Partition {
             set: vec![NONE; states as usize],
@@ -29,12 +29,12 @@ impl Partition {
         }
     }
 
-    /// Number of the set that `state` is in.
+    /// Returns the number of the set that contains `state`.
     pub(crate) fn set(&self, state: u32) -> u32 {
         self.set[state as usize]
     }
 
-    /// Whether `state` is in the set `number`; a state that was never expanded is in none.
+    /// Returns whether `state` is in the set `number`. An unexpanded state is in no set.
     pub(crate) fn is_in(&self, state: u32, number: u32) -> bool {
         self.set.get(state as usize) == Some(&number)
     }
@@ -54,8 +54,8 @@ impl Partition {
         self.set[state as usize] = NONE;
     }
 
-    /// Divides the set of `states` into strongly connected components, by Tarjan's algorithm, and
-    /// calls `each` with the states of one after the other. Ends early if `cut` says so.
+    /// Splits the set `states` into strongly connected components by Tarjan's algorithm, and calls `each` with the
+    /// states of each component. Stops early if `cut` signals a limit.
     pub(crate) fn divide(
         &mut self,
         states: &[u32],

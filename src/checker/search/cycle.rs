@@ -1,4 +1,4 @@
-//! A fair cycle in a component that has one.
+//! Constructs a fair cycle within a fair strongly connected component.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -89,8 +89,8 @@ impl Walk<'_> {
     }
 }
 
-/// The steps of a shortest walk, of at least one step, that ends with one that is a `goal`; each with
-/// its number among those of its state.
+/// Returns a shortest nonempty path whose last transition satisfies `goal`. Each transition comes with its index among
+/// those of its source state.
 fn nearest(
     edges: &Edges,
     from: u32,

@@ -1,19 +1,19 @@
-//! Defects that tests put into the search on purpose: each must be noticed.
+//! Bugs that tests inject into the search, to verify that each is detected.
 
-/// Something that a search could do wrong without anybody seeing it.
+/// An injected bug that would silently make a search unsound.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Defect {
-    /// Some state has one step less.
+    /// A state loses one of its transitions.
     SkippedSuccessor,
     /// A layer is never expanded.
     DroppedLayer,
-    /// What was computed for one state is taken for another that differs in what was read.
+    /// A memoized result is reused for a state that differs in a part that was read.
     StaleAnswer,
-    /// A part is read without a note.
+    /// A read of a part is not recorded.
     ForgottenRead,
     /// Different states have the same fingerprint.
     MergedStates,
-    /// Liveness is judged as if nothing were fair.
+    /// Liveness is checked without the fairness constraints.
     IgnoredFairness,
 }
 
@@ -22,19 +22,19 @@ thread_local! {
     static PRESENT: std::cell::Cell<Option<Defect>> = const { std::cell::Cell::new(None) };
 }
 
-/// Whether the search of this thread has the defect. In what ships none has any.
+/// Returns whether the defect is injected into this thread's search.
 #[cfg(test)]
 pub(crate) fn has(defect: Defect) -> bool {
     PRESENT.get() == Some(defect)
 }
 
-/// Whether the search of this thread has the defect. In what ships none has any.
+/// Returns `false`: defects are injected only in tests.
 #[cfg(not(test))]
 pub(crate) const fn has(_: Defect) -> bool {
     false
 }
 
-/// Does `work` with a defect.
+/// Runs `work` with a defect injected.
 #[cfg(test)]
 pub(crate) fn with<R>(defect: Defect, work: impl FnOnce() -> R) -> R {
     PRESENT.set(Some(defect));

@@ -1,4 +1,4 @@
-//! The steps between states, kept only for liveness.
+//! The edges of the state graph, which are stored only for liveness checking.
 
 use std::iter::FusedIterator;
 
@@ -6,16 +6,16 @@ use std::iter::FusedIterator;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub(crate) target: u32,
-    /// Stands for the fairness constraints on the step; see [`Labels`](super::fairness::Labels).
+    /// The label that identifies the step's fairness constraints; see [`Labels`](super::fairness::Labels).
     pub(crate) label: u32,
 }
 
-/// Every step out of every expanded state, in the order of actions.
+/// The outgoing transitions of every expanded state, in action order.
 ///
-/// Targets are written as differences, seven bits a byte: states reach what is near them.
+/// Targets are delta-encoded as varints, because most targets have ids close to their source.
 pub(crate) struct Edges {
     bytes: Vec<u8>,
-    /// Where rows start: of every [`SPAN`]th state, and from there to each of the others.
+    /// The offset of every [`SPAN`]th state's row. `starts` has each row's offset from there.
     spans: Vec<u64>,
     starts: Vec<u32>,
 }
@@ -31,7 +31,7 @@ impl Edges {
         }
     }
 
-    /// The memory that they take.
+    /// Returns the memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&*self.starts)
     }
@@ -58,12 +58,12 @@ impl Edges {
         self.spans[state / SPAN] as usize + self.starts[state] as usize
     }
 
-    /// States whose rows are complete: exactly the ids below this number.
+    /// Returns the number of complete rows. They belong to the states with lower ids.
     pub(crate) fn rows(&self) -> u32 {
         (self.starts.len() - 1) as u32
     }
 
-    /// The steps out of `state`.
+    /// Returns the transitions out of `state`.
     pub(crate) fn row(&self, state: u32) -> Row<'_> {
         let at = state as usize;
         Row {
@@ -114,7 +114,7 @@ pub(super) fn unzigzag(encoded: u64, base: u32) -> u32 {
     base.wrapping_add((encoded >> 1) ^ (encoded & 1).wrapping_neg())
 }
 
-/// What is left of the steps out of a state.
+/// An iterator over the transitions out of a state.
 #[derive(Clone, Copy)]
 pub(crate) struct Row<'a> {
     bytes: &'a [u8],

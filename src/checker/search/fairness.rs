@@ -10,7 +10,7 @@ use super::edges::Row;
 /// The label of a transition without a constraint.
 pub(crate) const PLAIN: u32 = 0;
 
-/// The kind of an instance to which only closures are fair.
+/// The kind of an instance whose fairness constraints all come from closures.
 pub(crate) const UNDECLARED: u16 = u16::MAX;
 
 /// The facts about an action that determine its constraints under every property.
@@ -18,17 +18,17 @@ pub(crate) const UNDECLARED: u16 = u16::MAX;
 pub(crate) struct Instance {
     /// An index into the model's declared kinds, or [`UNDECLARED`].
     pub(crate) kind: u16,
-    /// Tells apart instances of a declared kind.
+    /// The key that distinguishes the instances of a declared kind.
     pub(crate) number: u64,
     /// The constraints from closures, which apply to every property.
     pub(crate) selected: Vec<Constraint>,
 }
 
-/// Fairness to a set of actions. The set is enabled, or taken, if one of its actions is.
+/// A fairness constraint on a set of actions. The set is enabled, or taken, if one of its actions is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Constraint {
     pub(crate) scope: Scope,
-    /// Tells apart the sets of one scope.
+    /// The key that distinguishes the sets of one scope.
     pub(crate) number: u64,
     pub(crate) strength: Strength,
 }

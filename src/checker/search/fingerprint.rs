@@ -8,15 +8,15 @@ use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_seed};
 /// The longest input that XXH3 hashes without setting up its accumulators.
 const BLOCK: usize = 240;
 
-/// A hash of 64 or 128 bits that stands for a state.
+/// A 64-bit or 128-bit hash that identifies a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Fingerprint {
     pub(crate) low: u64,
-    /// Zero in a 64-bit fingerprint, and only there.
+    /// The upper 64 bits, which are zero if and only if the fingerprint has 64 bits.
     pub(crate) high: u64,
 }
 
-/// The choice of a hash function.
+/// The seed and the width of the fingerprint function.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Hashing {
     pub(crate) seed: u64,

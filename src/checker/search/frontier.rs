@@ -1,4 +1,4 @@
-//! What the search asks of a model: successors of a layer, by fingerprint, and the values of predicates.
+//! The interface between the search and a model: the fingerprints of a layer's successors, and predicate values.
 
 use std::fmt::Debug;
 
@@ -7,13 +7,13 @@ use super::fingerprint::Fingerprint;
 use super::limits::{Clock, Stop};
 use super::visited::{UNKNOWN, Visited};
 
-/// States of a layer that are expanded together, at most.
+/// The maximum number of states in a piece, the part of a layer that is expanded at once.
 pub(crate) const PIECE: usize = 256;
 
 /// An action with its position among those that its state lists. A stuttering step may be `None`.
 pub(crate) type Listed<'a, A> = Option<(&'a A, u32)>;
 
-/// Stands for a position that is unknown, or too large for a byte.
+/// The placeholder for an action's position that is unknown or does not fit into a byte.
 pub(crate) const NO_POSITION: u8 = u8::MAX;
 
 /// A model whose states the search keeps as values.
@@ -66,9 +66,9 @@ pub(crate) enum Detail {
     Graph,
 }
 
-/// The states of the current layer and of the next one, in the form that suits the model.
+/// The states of the current and the next layer, in a representation that suits the model.
 pub(crate) trait Frontier {
-    /// The steps to the initial states, as if from one state before them.
+    /// Returns pseudo-steps to the initial states, as if from a common parent.
     fn begin(&mut self) -> Steps;
 
     /// Makes the next layer the current one.
@@ -77,10 +77,9 @@ pub(crate) trait Frontier {
     /// Expands the next states of the current layer, one [`Steps`] for each piece.
     fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps>;
 
-    /// Puts those unknown successors of the last [`Frontier::expand`] (or [`Frontier::begin`]) that are
-    /// new into the next layer, and gives the values of their predicates. Only the bits of `open`
-    /// matter. `fresh` says of each unknown successor whether it is new; of what it leaves out
-    /// nothing is asked any more.
+    /// Adds the new successors of the last [`Frontier::expand`] or [`Frontier::begin`] to the next layer, and returns
+    /// their predicate values. Only the bits in `open` matter. `fresh` marks which unknown successors are new; those
+    /// beyond its end are discarded.
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
 
     /// Reports the predicates that are still open, before further states are expanded.
@@ -90,7 +89,7 @@ pub(crate) trait Frontier {
         Ahead::default()
     }
 
-    /// What each label stands for.
+    /// Returns the action instance of each fairness label.
     fn instances(&mut self) -> Vec<Option<Instance>>;
 }
 
@@ -106,19 +105,19 @@ pub(crate) struct Ahead {
 /// The steps out of some states, in the order of (state, action).
 #[derive(Default)]
 pub(crate) struct Steps {
-    /// How many steps each state has.
+    /// The number of steps of each state.
     pub(crate) counts: Vec<u32>,
     /// The kind of action of each step.
     pub(crate) kinds: Vec<u16>,
-    /// How many steps are of each kind: see [`Steps::tally`].
+    /// The number of steps per action kind; see [`Steps::tally`].
     pub(crate) tally: Vec<u64>,
-    /// What fairness is owed to where each step is enabled; empty unless a claim is about liveness.
+    /// The fairness label of each step. Empty unless there is a liveness property.
     pub(crate) labels: Vec<u32>,
-    /// The id of the state that each step leads to, or [`UNKNOWN`]; empty unless somebody asks for it.
+    /// The target id of each step, or [`UNKNOWN`]. Empty unless targets were requested.
     pub(crate) targets: Vec<u32>,
     /// Fingerprints of the targets that may be new.
     pub(crate) unknown: Vec<Fingerprint>,
-    /// Which steps lead to these.
+    /// The indices of the steps that lead to the `unknown` targets.
     pub(crate) places: Vec<u32>,
     /// The [position](Listed) of each step's action, or [`NO_POSITION`]. Empty unless the frontier replays by position.
     pub(crate) positions: Vec<u8>,
@@ -127,7 +126,7 @@ pub(crate) struct Steps {
     pub(crate) are_new: bool,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
-    /// Whether these are the ways to the initial states.
+    /// Whether these are the pseudo-steps to the initial states.
     pub(crate) is_beginning: bool,
     /// The limit that ended the expansion, if one did.
     pub(crate) stop: Option<Stop>,
@@ -144,7 +143,7 @@ impl Steps {
         }
     }
 
-    /// The ways to initial states with these fingerprints.
+    /// Creates the pseudo-steps to the initial states with these fingerprints.
     pub(crate) fn beginning(unknown: Vec<Fingerprint>) -> Self {
         Steps {
             counts: vec![unknown.len() as u32],

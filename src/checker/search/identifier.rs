@@ -24,7 +24,7 @@ pub(crate) const SMALL_SPACE: usize = 10_000;
 const FIRST_INTERVAL: u64 = 64;
 const SAMPLES: usize = 2048;
 
-/// Why a collision cannot be resolved.
+/// The part of an error message that says why a collision cannot be resolved.
 pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot resolve that";
 
 /// A table of values by fingerprint.

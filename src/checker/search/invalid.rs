@@ -1,4 +1,4 @@
-//! Mistakes in a model that turn up deep inside a search.
+//! Errors in a model that are detected deep inside a search.
 //!
 //! They unwind, so that the search loop needs no error path. The payload is a string, as that of any panic.
 

@@ -1,4 +1,4 @@
-//! What may end a run early, and who is told how far it has come.
+//! The limits that can end a run early, and the observer of its progress.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,18 +12,18 @@ use super::memory::Memory;
 use super::progress::Estimate;
 use super::visited::MAX_STATES;
 
-/// What may end a run before its space is covered.
+/// The resources of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Threads that expand states; at least one.
+    /// The number of threads that expand states; at least one.
     pub threads: usize,
-    /// Most unique states to keep.
+    /// The maximum number of unique states.
     pub max_states: Option<usize>,
-    /// Longest time to run.
+    /// The maximum duration of the run.
     pub timeout: Option<Duration>,
-    /// Most bytes that the process may have, the program itself included.
+    /// The memory limit in bytes. It applies to the whole process, including the program's code.
     pub memory: Option<usize>,
-    /// Set from outside to end the run.
+    /// A flag that another thread or a signal handler can set to end the run.
     pub interrupt: Option<Arc<AtomicBool>>,
 }
 
@@ -40,35 +40,35 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Most states that may be kept and can be numbered.
+    /// Returns the effective maximum number of states, which the range of ids also limits.
     pub(crate) fn state_limit(&self) -> usize {
         self.max_states.unwrap_or(MAX_STATES).min(MAX_STATES)
     }
 }
 
-/// Which limit ended a run.
+/// The limit that ended a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stop {
-    /// [`Limits::max_states`]: the one limit whose result is the same at every run.
+    /// [`Limits::max_states`] was reached. This is the only limit with a reproducible result.
     States,
-    /// [`Limits::timeout`].
+    /// [`Limits::timeout`] expired.
     Time,
-    /// [`Limits::memory`], or on disk what a [`Notice`] told.
+    /// [`Limits::memory`] was reached, or a search on disk failed as a [`Notice`] describes.
     Memory,
-    /// [`Limits::interrupt`].
+    /// [`Limits::interrupt`] was set.
     Interrupt,
 }
 
-/// How far a run has come.
+/// The progress of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// Unique states so far.
     pub states: usize,
     /// Generated successors so far.
     pub transitions: u64,
-    /// Steps from an initial state to the layer that is being generated.
+    /// The depth of the layer that is being generated, in steps from an initial state.
     pub depth: usize,
-    /// States found and not yet expanded; of a simulation, walks not yet made.
+    /// The number of states that are found but not expanded; in a simulation, the number of remaining walks.
     pub queue: usize,
     /// Time since the run began.
     pub elapsed: Duration,
@@ -78,11 +78,11 @@ pub struct Progress {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// It goes on from a checkpoint.
+    /// The search resumed from a checkpoint.
     Resumed { states: usize, depth: usize },
-    /// The graph does not fit into memory. The search goes on for safety alone.
+    /// The state graph does not fit into memory. The search continues with the safety properties only.
     LivenessGivenUp,
-    /// It ends, since its files cannot be written or read: why not.
+    /// The search ends because its files cannot be written or read, for this reason.
     DiskFailed(String),
     /// Two unequal states, shown here, have one fingerprint. The search therefore compared all states by `==`.
     Collision(String),
@@ -120,17 +120,18 @@ impl fmt::Display for Notice {
     }
 }
 
-/// Is told about [`Progress`], on the thread that asked for the run, about ten times a second.
+/// A receiver of a run's [`Progress`]. It is called about ten times a second, on the thread that started the run.
 pub trait Observer {
-    /// The run has come this far.
+    /// Reports the run's progress.
     fn progress(&self, progress: &Progress);
 
-    /// The same, once there are layers enough to guess from.
+    /// Reports progress with a size estimate. Replaces [`Observer::progress`] once there are enough layers to
+    /// extrapolate.
     fn estimated(&self, progress: &Progress, _estimate: &Estimate) {
         self.progress(progress);
     }
 
-    /// Something has happened that should not wait for the end of the run.
+    /// Reports an event as soon as it happens.
     fn notice(&self, _notice: &Notice) {}
 
     /// Reports that these steps violate a safety property of a correct model. The search continues.
@@ -169,7 +170,7 @@ impl<'a> Clock<'a> {
         self.started.elapsed()
     }
 
-    /// Why to end now, if at all, apart from states and memory.
+    /// Returns the reason to stop if the run was interrupted or has timed out.
     pub(crate) fn stop(&self) -> Option<Stop> {
         if self.interrupt.is_some_and(|i| i.load(Ordering::Relaxed)) {
             return Some(Stop::Interrupt);
@@ -191,9 +192,9 @@ impl<'a> Clock<'a> {
         self.stop().map_or(Ok(()), Err)
     }
 
-    /// Why to end now, apart from states, for a thread that adds to what the process has.
+    /// As [`Clock::stop`], but also checks the memory limit, for a thread that allocates.
     pub(crate) fn stop_growing(&self) -> Option<Stop> {
-        // While one thread looks at the memory, no other has to.
+        // While one thread measures the memory, the others need not.
         let memory = || self.memory.try_lock().ok()?.stop();
         self.stop().or_else(memory)
     }

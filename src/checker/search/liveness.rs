@@ -1,13 +1,12 @@
-//! Liveness under fairness, on the explored graph.
+//! Checks liveness under fairness on the explored graph.
 //!
-//! `eventually(P)` is violated by a path of not-P states from an initial state to a fair cycle of
-//! not-P states, or to a not-P state without any enabled action; `leads_to(P, Q)` by the same from a
-//! reachable P-and-not-Q state, with not-Q. Both are one question: from *starts*, staying *inside*.
-//! That P holds *from some time on* is violated by a fair cycle with a not-P state anywhere on it.
+//! `eventually(P)` is violated by a path of not-P states from an initial state to a fair cycle of not-P states, or to a
+//! terminal not-P state. `leads_to(P, Q)` is violated by such a path of not-Q states from a reachable state with P and
+//! not Q. Both are one search: from the *start* states, staying *inside* a region. `eventually_always(P)` is violated
+//! by a fair cycle that contains a not-P state.
 //!
-//! Fairness is owed per instance of an action. Whether an instance is enabled is judged on all steps
-//! out of a state, also on those that leave the inside. A step from a state to itself counts as
-//! enabled, as taken, and as a cycle.
+//! Fairness constraints apply per action instance. An instance is enabled in a state if any outgoing transition has it,
+//! even one that leaves the region. A self-loop counts as enabled, as taken, and as a cycle.
 
 use super::bfs::Explored;
 use super::components::{NONE, Partition};
@@ -21,14 +20,14 @@ use super::properties::Expectation;
 /// A liveness property with its fairness.
 pub(crate) struct Liveness {
     pub(crate) compiled: Expectation,
-    /// The fairness to each declared kind of action.
+    /// The fairness assumed for each declared action kind.
     pub(crate) by_kind: Vec<Option<Strength>>,
 }
 
 /// A violating path through the explored graph.
 pub(crate) struct Lasso {
-    /// From an initial state to the entry of the cycle, or to a terminal state: as
-    /// [`Ancestry::path_to`] tells paths.
+    /// The path from an initial state to the cycle's entry or to a terminal state, in the format of
+    /// [`Ancestry::path_to`].
     ///
     /// [`Ancestry::path_to`]: crate::search::ancestry::Ancestry::path_to
     pub(crate) stem: Vec<(u32, u32)>,
@@ -36,10 +35,10 @@ pub(crate) struct Lasso {
     pub(crate) cycle: Vec<u32>,
 }
 
-/// A violation if there is one, or the limit that came first.
+/// The result of checking a liveness property: a violation if there is one, or the limit that ended the check.
 pub(crate) type Answer = Result<Option<Lasso>, Stop>;
 
-/// Answers every question: as [`violation`] does, or with the limit that came first.
+/// Checks every liveness property with [`violation`].
 pub(crate) fn violations(
     explored: &Explored,
     questions: &[Liveness],
@@ -47,7 +46,7 @@ pub(crate) fn violations(
     pool: ThreadPool,
 ) -> Vec<Answer> {
     let needs = explored.states() * BYTES;
-    // Each takes memory of its own: where that is limited, one comes after the other.
+    // Each check needs its own memory, so under a memory limit they run one at a time.
     let together = match clock.memory().is_limited() {
         true => 1,
         false => pool.threads(),
@@ -65,8 +64,7 @@ pub(crate) fn violations(
     answers
 }
 
-/// A violation of a liveness claim, with a shortest stem, if the explored part of the space contains
-/// one.
+/// Returns a violation of a liveness property with a shortest stem, if the explored graph contains one.
 fn violation(
     explored: &Explored,
     question: &Liveness,
@@ -97,7 +95,7 @@ fn violation(
     let entry = region
         .order
         .iter()
-        // Only where the goal is to last has the region states with it: they are no end.
+        // Only the region of an `eventually_always` has states that meet the goal. A violation cannot end in them.
         .find(|state| !bit(**state, goal) && (edges.is_terminal(**state) || fair.holds(**state)));
     let Some(&entry) = entry else {
         return Ok(None);
@@ -112,15 +110,15 @@ fn violation(
     }))
 }
 
-/// What one question takes for each state, at most: a [`Region`] and its [`Partition`], and Tarjan's path.
+/// The maximum bytes per state for checking one property: a [`Region`], its [`Partition`], and Tarjan's stack.
 pub(crate) const BYTES: usize = 48;
 
-/// Not visited by the walk through a region.
+/// The predecessor of a state that the search of a region has not visited.
 const UNSEEN: u32 = u32::MAX;
-/// Where the walk through a region started.
+/// The predecessor of a state at which the search of a region started.
 const START: u32 = u32::MAX - 1;
 
-/// The states that a violating path can be in, by the length of the shortest path to them.
+/// The states that a violating path can be in, ordered by distance from the initial states.
 struct Region {
     order: Vec<u32>,
     /// The state from which each was reached, or [`UNSEEN`], or [`START`].
@@ -128,8 +126,8 @@ struct Region {
 }
 
 impl Region {
-    /// Walks from every `start` that is `inside`, along steps that stay inside. A start comes as late
-    /// as its own distance from the initial states, so that whole paths are shortest.
+    /// Searches breadth-first from every `start` state that is `inside`, along transitions that stay inside. Each start
+    /// enters at its own depth, so that complete paths are shortest.
     fn reach(
         explored: &Explored,
         edges: &Edges,
@@ -148,7 +146,7 @@ impl Region {
                 let state = region.order[at];
                 for edge in edges.row(state) {
                     let target = edge.target;
-                    // What was not expanded may have any successors: nothing is said about it.
+                    // An unexpanded state has unknown successors, so it is left out.
                     if target < expanded && inside(target) {
                         region.visit(target, state);
                     }
@@ -177,7 +175,7 @@ impl Region {
         }
     }
 
-    /// The ids of a shortest path from an initial state through a start to `state`.
+    /// Returns a shortest path from an initial state through a start state to `state`.
     fn stem(&self, explored: &Explored, edges: &Edges, state: u32) -> Vec<(u32, u32)> {
         let mut inside = Vec::new();
         let mut at = state;
@@ -195,7 +193,7 @@ impl Region {
     }
 }
 
-/// The largest sets of states of a region that a fair path can go round in for ever.
+/// The maximal sets of states in a region in which a fair path can cycle forever.
 struct FairComponents {
     partition: Partition,
     fair: Vec<bool>,
@@ -251,9 +249,9 @@ impl FairComponents {
 enum Judgement {
     /// A path can stay in the component and be fair by visiting all of it.
     Fair,
-    /// No path that stays in it is fair.
+    /// No path that stays in the component is fair.
     Unfair,
-    /// A fair path can at most stay in these states of it.
+    /// A fair path can stay only within this subset of the component.
     Without(Vec<u32>),
 }
 
@@ -337,5 +335,5 @@ impl<'a> Tally<'a> {
     }
 }
 
-// A state of no set is in no fair component: the number of no set is never handed out.
+// A state outside all sets is in no fair component, because no set gets the number `NONE`.
 const _: () = assert!(NONE == 0);

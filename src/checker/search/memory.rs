@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::cgroup;
 use super::limits::{Limits, Stop};
 
-/// Least time between two looks. A look takes some microseconds.
+/// The minimum time between two measurements. One takes a few microseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 impl Limits {
@@ -28,14 +28,14 @@ fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
 pub(crate) struct Memory {
     most: Option<usize>,
     looked: Option<Instant>,
-    /// What the process had at the last look.
+    /// The process's memory use at the last measurement.
     bytes: usize,
-    /// Most that was lately added between two looks.
+    /// The largest recent increase between two measurements.
     growth: usize,
     /// Whether part of the limit is held back for another search, and whether the rest was exceeded.
     has_reserve: bool,
     needs_reserve: bool,
-    /// Most bytes that were seen.
+    /// The highest measured memory use, in bytes.
     pub(crate) peak_bytes: usize,
 }
 
@@ -71,7 +71,7 @@ impl Memory {
         std::mem::take(&mut self.needs_reserve)
     }
 
-    /// Returns whether the process has more than it may. For searches that spill, whose tables do not keep growing.
+    /// Returns whether the process exceeds its memory limit now. For searches that spill, whose tables stop growing.
     pub(crate) fn is_exceeded(&mut self) -> bool {
         let bytes = self.look();
         self.exceeds(bytes)
@@ -84,14 +84,14 @@ impl Memory {
         exceeds
     }
 
-    /// What the process has now.
+    /// Measures the process's resident memory in bytes.
     pub(crate) fn look(&mut self) -> usize {
         let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
         self.peak_bytes = self.peak_bytes.max(bytes);
         bytes
     }
 
-    /// Whether the process has more than it may, as far as its system tells.
+    /// Returns [`Stop::Memory`] if the process is about to exceed its limit, according to the operating system.
     pub(crate) fn stop(&mut self) -> Option<Stop> {
         if self
             .looked
@@ -102,7 +102,7 @@ impl Memory {
         self.stop_before(0)
     }
 
-    /// Whether the process would have more than it may with so many bytes more.
+    /// Returns [`Stop::Memory`] if allocating `more` bytes would exceed the limit.
     pub(crate) fn stop_before(&mut self, more: usize) -> Option<Stop> {
         let bytes = self.look();
         if self.looked.replace(Instant::now()).is_some() {

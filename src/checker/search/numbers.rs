@@ -1,13 +1,13 @@
 //! A hash table from 64-bit keys to numbers, in which most lookups read one cache line.
 
-/// No number.
+/// The placeholder for a missing number.
 pub(crate) const NONE: u32 = u32::MAX;
 
 const SLOTS: usize = 5;
 /// The number of buckets in a page.
 const PAGE: usize = 64;
 
-/// Numbers by keys that are as good as random. Buckets are probed linearly.
+/// A hash table from uniformly distributed keys to numbers. Buckets are probed linearly.
 #[derive(Default)]
 pub(crate) struct Numbers {
     /// Pages have one size, so a table that grows reuses those that others have freed. Only a single page can be smaller.

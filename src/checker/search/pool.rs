@@ -1,4 +1,4 @@
-//! Work that threads share.
+//! The thread pool of a search.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
@@ -18,14 +18,14 @@ pub(crate) struct ThreadPool {
 }
 
 impl ThreadPool {
-    /// The calling thread.
+    /// A pool of only the calling thread.
     pub(crate) const ALONE: ThreadPool = ThreadPool { threads: 1 };
 
-    /// Has so many threads make a run, or the calling one alone if the system gives no more. `observer` is
-    /// told on the calling thread.
+    /// Runs `work` with a pool of `threads` threads, or on the calling thread alone if no threads can be spawned.
+    /// `observer` is called on the calling thread.
     ///
-    /// One thread leads; the others stay awake for what it shares. Were they put to sleep between two
-    /// tasks, some systems would wake them where the leader runs, and have them take turns.
+    /// One thread leads, and the others poll for its tasks. If they slept between tasks, some schedulers would wake
+    /// them on the leader's core and serialize them.
     pub(crate) fn run<R: Send>(
         threads: usize,
         observer: &dyn Observer,
@@ -44,7 +44,7 @@ impl ThreadPool {
         self.threads
     }
 
-    /// Does `work` on every item, and gives the results in the order of the items.
+    /// Runs `work` on every item in parallel, and returns the results in item order.
     pub(crate) fn share<T: Send, R: Send>(
         self,
         items: Vec<T>,
@@ -53,8 +53,8 @@ impl ThreadPool {
         self.hand_out(items, work, to_any_thread)
     }
 
-    /// Does `work` on every item, the first one on the first thread and so on, and gives the results in
-    /// their order. There are no more items than threads.
+    /// Runs `work` on item `i` on thread `i`, and returns the results in item order. There must be no more items than
+    /// threads.
     pub(crate) fn each<T: Send, R: Send>(
         self,
         items: Vec<T>,
@@ -98,7 +98,7 @@ impl ThreadPool {
         results.into_iter().map(|(_, result)| result).collect()
     }
 
-    /// Does `work` on every item, where `schedule` wants it.
+    /// Runs `work` on every item, on the threads that `schedule` chooses.
     fn hand_out<T: Send, R: Send>(
         self,
         items: Vec<T>,
@@ -124,8 +124,8 @@ impl ThreadPool {
     }
 }
 
-/// What is to be done with the item of a number. Without types, as [`run`] is: what both need of rayon is
-/// compiled once and not for each model.
+/// A task that processes the item with a given index. Like [`run`], it is type-erased, so that rayon's code is compiled
+/// once rather than per model.
 type Work<'a> = &'a (dyn Fn(usize) + Sync);
 
 fn to_any_thread(count: usize, work: Work<'_>) {
@@ -147,14 +147,14 @@ fn to_each_thread(count: usize, work: Work<'_>) {
     });
 }
 
-/// An item that is shared, and what comes of it.
+/// A work item, or its result.
 enum Slot<T, R> {
     Given(T),
     Taken,
     Done(R),
 }
 
-/// Has the threads of a new pool, or the calling one, do `work`.
+/// Runs `work` on a new pool, or on the calling thread.
 fn run(
     threads: usize,
     observer: &dyn Observer,
@@ -184,12 +184,12 @@ fn run(
     });
 }
 
-/// How often a thread without work looks for some before it rests between two looks: some milliseconds'
-/// worth, more than the leader's own part of a block takes.
+/// The number of times that an idle thread polls before it starts sleeping between polls. This takes a few
+/// milliseconds, longer than the leader's serial part of a block.
 const LOOKS: usize = 10_000;
 const REST: Duration = Duration::from_micros(50);
 
-/// Takes part in what is shared until the run has ended.
+/// Executes the pool's tasks until the run has ended.
 fn help(has_ended: &AtomicBool) {
     let mut looks = 0;
     while !has_ended.load(Ordering::Acquire) {
@@ -205,7 +205,7 @@ fn help(has_ended: &AtomicBool) {
     }
 }
 
-/// Says that a run has ended, also by a panic.
+/// A guard that signals the end of a run, even after a panic.
 struct Ended<'a>(&'a AtomicBool);
 
 impl Drop for Ended<'_> {
@@ -214,14 +214,14 @@ impl Drop for Ended<'_> {
     }
 }
 
-/// Tells the thread that asked for the run.
+/// An observer that forwards reports to the thread that started the run.
 struct Reporter(Sender<Report>);
 
 type Report = Box<dyn FnOnce(&dyn Observer) + Send>;
 
 impl Reporter {
     fn send(&self, report: impl FnOnce(&dyn Observer) + Send + 'static) {
-        // It listens until the run has ended.
+        // The receiver exists until the run has ended.
         let _ = self.0.send(Box::new(report));
     }
 }

@@ -1,15 +1,15 @@
-//! Values of predicates that are kept for every state.
+//! Compact storage of predicate values for every state.
 
-/// Some bits of each word that is pushed, in as few bytes as they take.
+/// A vector of words that stores only selected bits, in as few bytes as possible.
 pub(crate) struct Kept {
-    /// Which bits, lowest first.
+    /// The indices of the stored bits, ascending.
     kept: Vec<u32>,
     stride: usize,
     bytes: Vec<u8>,
 }
 
 impl Kept {
-    /// Keeps the bits of `mask`.
+    /// Creates a vector that stores the bits in `mask`.
     pub(crate) fn of(mask: u64) -> Self {
         let kept: Vec<u32> = (0..u64::BITS).filter(|bit| mask >> bit & 1 == 1).collect();
         Kept {
@@ -29,7 +29,7 @@ impl Kept {
         }
     }
 
-    /// The bit of this number in the word of this number.
+    /// Returns bit `bit` of the word at index `word`.
     pub(crate) fn get(&self, word: u32, bit: u32) -> bool {
         let place = self.kept.binary_search(&bit);
         let place = place.expect("only bits that are kept are asked for");

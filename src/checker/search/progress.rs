@@ -1,4 +1,4 @@
-//! Reports of how far a search has come, and how far it may have to go.
+//! Progress reports, and estimates of the size of the state space.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -6,36 +6,36 @@ use std::time::Duration;
 use super::bfs::{Explored, Setting};
 use super::limits::Progress;
 
-/// Least time between two reports.
+/// The minimum time between two reports.
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 
-/// Layers over which growth is averaged: many models alternate between two rates.
+/// The number of layers over which growth is averaged, because many models alternate between two rates.
 const SPAN: usize = 2;
 
-/// The ends of an estimate: growth slows so many times as fast as it did lately.
+/// The factors applied to the recent slowdown of growth, for the low and the high estimate.
 const SLOWING: [f64; 2] = [3.0, 0.4];
 
-/// More layers than these are not foretold.
+/// The maximum number of layers to extrapolate.
 const HORIZON: usize = 1_000;
 
-/// What the last layers suggest of a whole space. It is a guess, and no bound.
+/// An estimate of the state space's size, extrapolated from the last layers. It is not a bound.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Estimate {
-    /// How many times the states of the layer before a layer has lately had.
+    /// The recent ratio between the sizes of consecutive layers.
     pub growth: f64,
-    /// States in all; none while no end is in sight.
+    /// The estimated total number of states, or `None` if no estimate is possible yet.
     pub states: Option<RangeInclusive<usize>>,
-    /// States that this process has expanded in a second.
+    /// The number of states that this process expands per second.
     pub rate: f64,
 }
 
-/// Growth and states in all, from the first id of each whole layer and that of the next.
+/// Returns the growth rate and the estimated total, given the first id of each complete layer and of the next one.
 fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
     let starts: &[u32; 2 * SPAN + 2] = starts.last_chunk()?;
     let [older, old, last] = [0, SPAN, 2 * SPAN].map(|at| f64::from(starts[at + 1] - starts[at]));
     let [before, growth] = [old / older, last / old].map(|ratio| ratio.ln() / SPAN as f64);
-    // Sizes of layers mostly make a bell curve, on which the logarithm of growth falls evenly.
+    // Layer sizes usually follow a bell curve, on which the logarithm of growth falls linearly.
     let slowing = ((before - growth) / SPAN as f64).max(0.0);
     let [least, most] = SLOWING.map(|factor| {
         let (mut growth, mut layer, mut all) = (growth, last, f64::from(starts[2 * SPAN + 1]));
@@ -54,10 +54,10 @@ fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
     Some((growth.exp(), states.map(|(least, most)| least..=most)))
 }
 
-/// Tells an observer now and then.
+/// Sends periodic progress reports to an observer.
 pub(crate) struct Reports {
     last: Duration,
-    /// States that were expanded before this process.
+    /// The number of states that were expanded before this process resumed the search.
     inherited: u32,
     /// The properties that [`Setting::on_found`] was called with, one bit each.
     announced: u64,
@@ -72,7 +72,7 @@ impl Reports {
         }
     }
 
-    /// `queue` are the states that are found and not expanded.
+    /// Reports progress if a report is due. `queue` is the number of states that are found but not expanded.
     pub(crate) fn tell(&mut self, explored: &Explored, queue: usize, setting: &Setting<'_>) {
         for (property, found) in explored.found.iter().enumerate() {
             if found.is_some() && self.announced >> property & 1 == 0 {

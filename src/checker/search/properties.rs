@@ -3,7 +3,7 @@
 /// The properties that a search checks.
 pub(crate) struct CompiledProperties {
     pub(crate) claims: Vec<Expectation>,
-    /// Number of kinds of action.
+    /// The number of action kinds.
     pub(crate) kinds: usize,
     /// The bits of all `always` properties.
     pub(crate) invariants: u64,
@@ -12,16 +12,16 @@ pub(crate) struct CompiledProperties {
     triggers: u64,
 }
 
-/// A claim by the bits of its predicates.
+/// A compiled property, which refers to its predicates by bit index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expectation {
-    /// An `always`: settled by a state without.
+    /// An `always`, decided by a state in which the predicate is false.
     Always(u32),
-    /// A `sometimes`: settled by a state with it.
+    /// A `sometimes`, decided by a state in which the predicate is true.
     Sometimes(u32),
-    /// About liveness: what the goal is owed after, if not from the start, and the goal.
+    /// A liveness property: its trigger (`None` for an `eventually`) and its goal.
     LeadsTo(Option<u32>, u32),
-    /// About liveness: the goal is to be met from some time on.
+    /// A liveness property whose goal must eventually hold forever.
     Stays(u32),
 }
 
@@ -66,7 +66,7 @@ impl CompiledProperties {
         }
     }
 
-    /// Notes a new state with these values for the claims that it settles, of those whose bits are `unsettled`.
+    /// Records a new state with these predicate values in `found`, for each `unsettled` property that it decides.
     #[inline]
     pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, unsettled: u64) {
         if (self.invariants & !bits | (self.reached | self.triggers) & bits) & unsettled == 0 {

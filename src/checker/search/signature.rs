@@ -19,9 +19,9 @@ use super::limits::{Clock, Stop};
 use super::properties::CompiledProperties;
 use super::visited::Visited;
 
-/// Evenly spaced samples between an id and its double.
+/// The number of evenly spaced samples between an id and its double.
 const SAMPLES: u32 = 128;
-/// States between two checks of the limits.
+/// The number of states between two checks of the limits.
 const CLOCK_INTERVAL: u32 = 128;
 
 /// Sums over the sampled states, so that a growing search can add to them.

@@ -1,4 +1,4 @@
-//! States kept as the values that they are: for models of which nothing else is known.
+//! A frontier that stores whole states, for models without a memoized form.
 
 use std::vec;
 
@@ -11,23 +11,23 @@ use super::limits::Clock;
 use super::pool::ThreadPool;
 use super::visited::{Recent, UNKNOWN, Visited};
 
-/// States that each thread expands before their successors are numbered, if they are small. Large ones
-/// own memory, which is cheapest for the thread that wrote it: most of a layer at once lets each keep to
-/// the descendants of what it expanded.
+/// The number of small states that each thread expands before their successors are numbered. Large states own heap
+/// memory, which is cheapest for the thread that wrote it, so their longer turn keeps each thread on its own
+/// descendants.
 const TURN: usize = 1024;
 const TURN_OF_LARGE: usize = 1 << 15;
-/// Bytes of states that are expanded together, at most. Allocators treat blocks of this size well, and
-/// what their successors touch is still at hand when these are numbered.
+/// The maximum size in bytes of the states that are expanded together. Allocators handle this size well, and the
+/// successors' data is still cached when they are numbered.
 const BLOCK: usize = 16 * 1024;
-/// States that are expanded together, at most.
+/// The maximum number of states that are expanded together.
 const PIECE: usize = 64;
-/// The successors that are looked up together, so that their cache misses overlap.
+/// The number of successors that are looked up together, so that their cache misses overlap.
 const BATCH: usize = 64;
 pub(crate) const SMALL: usize = 64;
-/// States between two looks at the clock.
+/// The number of states between two checks of the clock.
 const TURNS: usize = 16;
 
-/// The layers of a search, as values.
+/// A frontier that stores its layers as whole states.
 pub(crate) struct Values<M: StateSpace> {
     space: M,
     pool: ThreadPool,
@@ -35,7 +35,7 @@ pub(crate) struct Values<M: StateSpace> {
     next: Vec<Vec<M::State>>,
     /// Unknown successors of the last block, by thread and piece.
     unknown: Vec<Vec<Unknown<M::State>>>,
-    /// Whether the search is told where every step leads, not only the new ones.
+    /// Whether the search needs the target of every step, not only the new ones.
     needs_targets: bool,
     workers: Vec<Worker>,
     pub(super) labels: Labels,
@@ -82,7 +82,7 @@ impl<M: StateSpace> Values<M> {
         self.next_layer();
     }
 
-    /// For a search that no longer knows the successors that were met.
+    /// Clears the caches of recent successors, after the search has emptied its visited set.
     pub(crate) fn forget_recent(&mut self) {
         let caches = self.workers.iter_mut().flat_map(|it| &mut it.recent);
         caches.for_each(Recent::clear);
@@ -171,16 +171,16 @@ impl<M: StateSpace> Frontier for Values<M> {
     }
 }
 
-/// Unknown states, each with its number in [`Steps::unknown`]. One that a thread met twice may be there once:
-/// only its first place can be new.
+/// Unknown states, each with its index in [`Steps::unknown`]. A state that one thread reached twice may be listed once,
+/// since only its first occurrence can be new.
 type Unknown<S> = Vec<(u32, S)>;
 
-/// States that make a piece.
+/// Returns the number of states in a piece.
 fn piece_of<S>() -> usize {
     (BLOCK / size_of::<S>().max(1)).clamp(8, PIECE)
 }
 
-/// The steps out of some states, the unknown states that they lead to, and what their labels stand for.
+/// Expands some states, and returns their steps, their unknown successors, and their fairness labels.
 fn expand<M: StateSpace>(
     space: M,
     visited: &Visited,
@@ -243,7 +243,7 @@ fn expand<M: StateSpace>(
     (steps.tally(), unknown, labels)
 }
 
-/// Puts the new ones of some states into the next layer, and gives the values of their predicates.
+/// Adds the new states among `unknown` to the next layer, and returns their predicate values.
 fn keep<M: StateSpace>(
     space: M,
     unknown: Unknown<M::State>,
@@ -277,10 +277,10 @@ fn push<S>(pieces: &mut Vec<Vec<S>>, state: S) {
 
 /// Successors that are yet to be looked up.
 struct Batch<S> {
-    /// Where the steps to them stand.
+    /// The indices of the steps that lead to the successors.
     places: Vec<usize>,
     fingerprints: Vec<Fingerprint>,
-    /// `None` for a state that the thread has met before.
+    /// The successors, with `None` for a state that this thread has seen before.
     states: Vec<Option<S>>,
     ids: Vec<u32>,
 }

@@ -1,4 +1,4 @@
-//! The set of states seen, by fingerprint.
+//! The visited set: the fingerprints of all states found so far.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,13 +7,13 @@ use super::fingerprint::Fingerprint;
 use super::numbers::{NONE, SHARDS, Shards, prefetch};
 use super::pool::ThreadPool;
 
-/// Ids are `u32` with one value to spare.
+/// The maximum number of states. Ids are `u32`, and one value is reserved.
 pub(crate) const MAX_STATES: usize = u32::MAX as usize - 1;
 
-/// No id.
+/// The placeholder id of a state that is not in the set.
 pub(crate) const UNKNOWN: u32 = NONE;
 
-/// Ids of states in the order in which they were found, by fingerprint. The states are not kept.
+/// A map from fingerprints to state ids, which are assigned in order of discovery. The states are not stored.
 #[derive(Default)]
 pub(crate) struct Visited {
     shards: Shards,
@@ -23,7 +23,7 @@ pub(crate) struct Visited {
     overflow: HashMap<Fingerprint, u32>,
 }
 
-/// Of a hundred slots so many are taken at most.
+/// The maximum load of the table, in percent.
 pub(super) const FULL: usize = 85;
 
 impl Visited {
@@ -46,7 +46,7 @@ impl Visited {
         );
     }
 
-    /// The id of a state, and whether it is new: then it has the next one.
+    /// Returns a state's id and whether the state is new. A new state gets the next id.
     #[inline]
     pub(crate) fn insert(&mut self, fingerprint: Fingerprint) -> (u32, bool) {
         debug_assert!(self.len <= MAX_STATES);
@@ -63,8 +63,8 @@ impl Visited {
         (id, id == next)
     }
 
-    /// Inserts many states at once, each thread those of some parts, and says of each whether it is new:
-    /// of equal ones the first. They get any ids. There is room for all of them, and they have 64 bits.
+    /// Inserts many states in parallel, with each thread handling some shards, and returns whether each is new. Among
+    /// duplicates, the first is new. Ids are assigned in any order. Fingerprints must have 64 bits, and all must fit.
     pub(crate) fn insert_all(
         &mut self,
         pool: ThreadPool,
@@ -76,12 +76,12 @@ impl Visited {
         let first = self.len as u32;
         let shares: Vec<_> = self.shards.0.chunks_mut(each).enumerate().collect();
         let inserted = pool.each(shares, |(share, parts)| {
-            // The part among those of this thread, or a number beyond them.
+            // The shard's index among this thread's shards; out of range for another thread's.
             let part = |key: u64| (key as usize % SHARDS).wrapping_sub(share * each);
             let mut next = first;
             let mut own = Vec::new();
             for (list, news) in lists.iter().zip(&news) {
-                // Where a state is one of this thread is as good as random: no branch could foresee it.
+                // Whether a state belongs to this thread is unpredictable, so avoid a branch.
                 own.resize(own.len().max(list.len()), 0);
                 let mut count = 0;
                 for (at, key) in list.iter().enumerate() {
@@ -107,7 +107,7 @@ impl Visited {
         news.into_iter().map(settled).collect()
     }
 
-    /// The id of a state, or [`UNKNOWN`].
+    /// Returns a state's id, or [`UNKNOWN`].
     #[inline]
     pub(crate) fn find(&self, fingerprint: Fingerprint) -> u32 {
         self.resolve(

@@ -56,7 +56,7 @@ pub(crate) enum Item {
 /// A line, span, state or other entry of a log.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Record {
-    /// From 1, counted separately for each unit.
+    /// The record's number, from 1, counted separately for each unit.
     pub(crate) number: u64,
     pub(crate) unit: &'static str,
     pub(crate) fields: Map<String, Value>,
@@ -73,9 +73,9 @@ pub(crate) struct Span {
     pub(crate) id: Option<String>,
     /// The ids of the parent and the links. For a log record or span event, the id of its span.
     pub(crate) causes: Vec<String>,
-    /// 0 if unknown.
+    /// The start time, or 0 if it is unknown.
     pub(crate) start: u64,
-    /// `u64::MAX` if both times are unknown. Never less than `start`.
+    /// The end time, which is never less than `start`, or `u64::MAX` if both times are unknown.
     pub(crate) end: u64,
 }
 

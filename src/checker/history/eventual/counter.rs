@@ -10,7 +10,7 @@ use crate::history::values::{Function, delta, integer, result, unknown_function}
 /// The maximum length of a sub-history that is minimized by deleting one step at a time, in quadratic time.
 const MAX_MINIMIZED: usize = 1_000;
 
-/// Amounts and results have at most 64 bits, so no sum overflows.
+/// An operation on a counter. Amounts and results have at most 64 bits, so no sum overflows.
 #[derive(Clone, Copy)]
 pub(super) enum Action {
     Add(i128),
@@ -51,7 +51,7 @@ struct Session {
 pub(super) struct Counter {
     /// The sums of the updates so far.
     possible: Sums,
-    /// The sums of those with an unknown outcome.
+    /// The sums of the updates with an unknown outcome.
     unknown: Sums,
     acknowledged: i128,
     /// The first final read since the last update, and its result.

@@ -48,7 +48,7 @@ struct Observation {
     step: usize,
     /// The elements about which the read says anything.
     scope: RangeInclusive<Id>,
-    /// Sorted.
+    /// The elements that the read found, sorted.
     present: Vec<Id>,
 }
 

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
 
-/// The condition under which a node fails: each of these pools has been used at least so often.
+/// The condition under which a node fails: each of these pools has been used at least the given number of times.
 ///
 /// Only pools that ran out below the node appear, so one failure covers all other ways of using unknown operations.
 #[derive(Default)]

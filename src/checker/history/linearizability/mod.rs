@@ -21,7 +21,7 @@ use self::view::{Entry, View};
 use super::{History, Limits, LogError, Outcome, Report, Sequential, Stop, Violation};
 use crate::search::limits::Clock;
 
-/// The number of moves between two looks at the clock.
+/// The number of moves between two checks of the clock.
 const CHECK_INTERVAL: usize = 256;
 /// The moves of a partition's first turn: a base, and some for each operation. Each later turn is twice as long.
 const FIRST_TURN: (usize, usize) = (256, 2);
@@ -137,7 +137,7 @@ impl Meter<'_> {
         }
     }
 
-    /// Fails if allocating so many bytes would exceed the memory limit.
+    /// Fails if allocating `bytes` would exceed the memory limit.
     fn reserve(&self, bytes: usize) -> Result<(), Stop> {
         if bytes < 1 << 20 || self.limits.memory.is_none() {
             return Ok(());

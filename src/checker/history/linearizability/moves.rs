@@ -9,7 +9,7 @@ pub(super) enum Move {
     /// Ends the segment, if there is one, and passes the completion.
     Advance,
     Apply {
-        /// For a pool, its first member.
+        /// The step to apply. A pool is represented by its first member.
         step: u32,
         /// The resulting state.
         state: u32,
@@ -48,7 +48,7 @@ impl Node {
 
 /// Which member of a pool a move takes.
 pub(super) enum Member {
-    /// One that was invoked after the barrier.
+    /// A member that was invoked after the barrier.
     Recent,
     Any,
     Exhausted,

@@ -22,7 +22,7 @@ pub(super) struct Step {
     pub(super) cursor: u32,
     /// A number that no concurrent successful step has; `NONE` if the outcome is unknown.
     pub(super) slot: u32,
-    /// `NONE` if the step succeeded or cannot matter.
+    /// The step's pool, or `NONE` if the step succeeded or cannot matter.
     pub(super) pool: u32,
 }
 
@@ -51,7 +51,7 @@ impl Pool {
 pub(super) struct Plan<'a, S: Sequential> {
     pub(super) spec: &'a S,
     pub(super) calls: IndexSet<S::Call, FixedState>,
-    /// The initial state comes first. The search adds the states that it reaches.
+    /// The interned states, the initial one first. The search adds the states that it reaches.
     pub(super) states: IndexSet<S::State, FixedState>,
     pub(super) steps: Vec<Step>,
     pub(super) completions: Vec<Completion>,

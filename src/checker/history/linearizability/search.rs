@@ -31,7 +31,7 @@ pub(super) enum Phase {
     Start,
     Updated,
     Overwritten,
-    /// They build a segment before the barrier. This is the state to return to.
+    /// The moves are building a segment before the barrier. The value is the state to return to.
     Segment(u32),
 }
 

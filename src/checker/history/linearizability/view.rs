@@ -9,7 +9,7 @@ pub(super) struct Entry {
     /// The index in the history.
     pub(super) operation: usize,
     pub(super) start: u64,
-    /// `None` if the outcome is unknown, or is treated as unknown.
+    /// The position of the completion, or `None` if the outcome is unknown or is treated as unknown.
     pub(super) deadline: Option<u64>,
 }
 
@@ -30,7 +30,7 @@ impl Entry {
 #[derive(Clone)]
 pub(super) struct View<'a> {
     pub(super) operations: &'a [Operation],
-    /// In the order of invocation.
+    /// The operations, in the order of invocation.
     pub(super) entries: Vec<Entry>,
     /// The overwrite that hides the operations that were cut off at the start. Its deadline is that of any such cut.
     pub(super) base: Option<Entry>,

@@ -22,7 +22,7 @@ pub(super) struct Window {
     pub(super) pending: Vec<u32>,
     /// The pools that have an invoked member and have not expired.
     pub(super) pools: BTreeSet<u32>,
-    /// By state; empty unless the plan is explicit.
+    /// The next producer and consumer of each state. Empty unless the plan is explicit.
     pub(super) futures: Vec<Future>,
     /// For each step, the entries of `futures` on the other side of its invocation. Crossing it swaps them.
     crossings: Vec<Future>,

@@ -1,4 +1,4 @@
-//! The document that makes two logs a checkpoint: whose they are, and how much of them counts.
+//! The checkpoint's manifest, which identifies the search and records the valid length of its two logs.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -22,27 +22,27 @@ use crate::search::signature::Signature;
 const NAME: &str = "checkpoint.json";
 const SCHEMA: &str = "concord.checkpoint/1";
 
-/// Which search it is.
+/// The identity of a search, which a checkpoint or another process must match.
 pub(crate) struct Identity {
-    /// With its variant.
+    /// The model's registered name, including its variant.
     pub(crate) model: String,
     /// The name that the model has in its `Check`.
     pub(crate) name: String,
     pub(crate) bounds: Value,
     pub(crate) hashing: Hashing,
     pub(crate) is_exact: bool,
-    /// Of the claims, the initial states and the steps out of these.
+    /// A digest of the properties, the initial states and their transitions.
     pub(crate) digest: String,
-    /// Which of how many, if several search.
+    /// The process's index and the number of processes, in a distributed search.
     pub(crate) process: Option<String>,
 }
 
-/// How far a search has come, beside what its logs say.
+/// The progress of a search that its logs do not record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Standing {
     pub(crate) actions: Vec<u64>,
     pub(crate) found: Vec<Option<u32>>,
-    /// None without liveness.
+    /// The action instance of each fairness label, or `None` without liveness properties.
     pub(crate) instances: Option<Vec<Option<Instance>>>,
     pub(crate) sums: Sums,
     pub(crate) signature: Signature,
@@ -54,9 +54,9 @@ pub(crate) struct Standing {
 /// Sums of fingerprints, which show whether the states that are computed again are those that were found.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Sums {
-    /// Of the states of the current layer that are not expanded.
+    /// The sum over the unexpanded states of the current layer.
     pub(crate) current: u64,
-    /// Of the next layer.
+    /// The sum over the next layer.
     pub(crate) next: u64,
 }
 
@@ -65,9 +65,9 @@ pub(super) struct Checkpoint {
     pub(super) known: Extent,
     pub(super) journal: Extent,
     pub(super) standing: Standing,
-    /// How many there were, with this one.
+    /// The number of saves so far, including this one.
     pub(super) saves: u64,
-    /// The last before it, where another process may not have come as far as this one.
+    /// The previous checkpoint, kept because another process may be one save behind.
     pub(super) before: Option<Box<Checkpoint>>,
 }
 
@@ -107,13 +107,13 @@ impl Identity {
         }
     }
 
-    /// The name of its directory.
+    /// Returns the name of the search's checkpoint directory.
     pub(super) fn directory(&self) -> String {
         let is_plain = |c: char| c.is_alphanumeric() || "@_".contains(c);
         self.model.replace(|c| !is_plain(c), "-")
     }
 
-    /// What a checkpoint must agree in, the most telling first.
+    /// Returns the fields that a checkpoint must match, the most informative first.
     pub(crate) fn fields(&self) -> Result<[(&'static str, Value); 11], SearchError> {
         let program = program().map_err(SearchError::io("the file of this program"))?;
         Ok([
@@ -132,7 +132,7 @@ impl Identity {
     }
 }
 
-/// The digest of the running program. Nothing less tells that no step and no predicate has changed.
+/// Returns the digest of the running executable. Only that proves that no transition or predicate has changed.
 fn program() -> io::Result<&'static str> {
     static DIGEST: OnceLock<String> = OnceLock::new();
     if let Some(digest) = DIGEST.get() {
@@ -147,7 +147,7 @@ fn program() -> io::Result<&'static str> {
 }
 
 impl Checkpoint {
-    /// The one in this directory, if there is one.
+    /// Reads the checkpoint in `directory`, if there is one.
     pub(super) fn read(directory: &Path, identity: &Identity) -> Result<Option<Self>, SearchError> {
         let fields = identity.fields()?;
         let path = directory.join(NAME);
@@ -173,7 +173,7 @@ impl Checkpoint {
         Ok(Some(checkpoint))
     }
 
-    /// Makes the one before it that of this directory, since the logs are about to be written over.
+    /// Reverts `directory` to the previous checkpoint, because the logs are about to be overwritten.
     pub(super) fn take_back(
         self,
         directory: &Path,
@@ -186,7 +186,7 @@ impl Checkpoint {
         Ok(self.before.map(|before| *before))
     }
 
-    /// Replaces the one in this directory. A crash leaves one of both, and the logs have what either needs.
+    /// Atomically replaces the checkpoint in `directory`. The logs are valid for both the old and the new one.
     pub(super) fn write(&self, directory: &Path, identity: &Identity) -> io::Result<()> {
         let mut document = serde_json::to_value(self)?;
         document["checksum"] = digest(self).into();

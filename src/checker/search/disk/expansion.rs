@@ -1,4 +1,4 @@
-//! Successors of states that were computed again, before it is known which of them are new.
+//! Collects the successors of recomputed states, before it is known which of them are new.
 
 use super::replayed::{Reloading, Tree};
 use crate::search::bfs::Explored;
@@ -9,34 +9,34 @@ use crate::search::limits::{Clock, Limits};
 use crate::search::properties::CompiledProperties;
 use crate::search::visited::Visited;
 
-/// The states that were met lately, and what was expanded in this round.
+/// The recently seen states, and the results of this round's expansions.
 pub(crate) struct Expansion {
-    /// Gives numbers of its own, and lasts for as many rounds as there is room.
+    /// The recently seen states, with their own numbering. The table lasts for as many rounds as memory allows.
     pub(crate) table: Visited,
-    /// The latest states of the table, in its order.
+    /// The states that this round added to the table, in table order.
     pub(crate) candidates: Vec<Candidate>,
     /// The [position](Steps::positions) of the action that led to each candidate.
     pub(crate) positions: Vec<u8>,
-    /// Families that have ended, with those of this round.
+    /// The number of parents whose children are complete, including those of this round.
     pub(crate) families: u32,
     pub(crate) actions: Vec<u64>,
     pub(crate) cut: u64,
-    /// As [`Explored::found`]; what this round found is a number of the table.
+    /// As [`Explored::found`], but states found in this round are identified by their table index.
     pub(crate) found: Vec<Option<u32>>,
-    /// For liveness: the predicates of each candidate, and the steps by numbers of the table.
+    /// For liveness: the predicate values of each candidate, and the transitions by table index.
     pub(crate) graph: Option<(Vec<u64>, Edges)>,
 }
 
-/// A state that the table did not have.
+/// A state that was not in the table, and so may be new.
 pub(crate) struct Candidate {
     pub(crate) fingerprint: Fingerprint,
-    /// The family that it would belong to; once it does, its id.
+    /// The index of the candidate's parent family or, once it is known to be new, its id.
     pub(crate) place: u32,
     pub(crate) step: u32,
 }
 
 impl Expansion {
-    /// With an empty table.
+    /// Creates an expansion with an empty table.
     pub(crate) fn after(explored: &Explored) -> Self {
         Expansion {
             table: Visited::default(),
@@ -50,7 +50,7 @@ impl Expansion {
         }
     }
 
-    /// The id of the next state to expand.
+    /// Returns the id of the next state to expand.
     pub(crate) fn expanded(&self) -> u32 {
         self.families - 1
     }
@@ -61,7 +61,7 @@ impl Expansion {
         self.take_block(frontier, vec![initial], compiled);
     }
 
-    /// Expands the next states. Gives what [`Reloading::load`] does.
+    /// Expands the next states, and returns the result of [`Reloading::load`].
     pub(crate) fn expand(
         &mut self,
         model: &mut dyn Reloading,
@@ -82,7 +82,7 @@ impl Expansion {
         Some(sum)
     }
 
-    /// Leaves an empty one for the next round.
+    /// Takes this round's graph, and leaves an empty one for the next round.
     pub(crate) fn take_graph(&mut self) -> Option<(Vec<u64>, Edges)> {
         let graph = self.graph.as_mut()?;
         Some(std::mem::replace(graph, (Vec::new(), Edges::new())))
@@ -100,7 +100,7 @@ impl Expansion {
         frontier.narrow(compiled.open(&self.found));
     }
 
-    /// Takes the steps of the next states, and says of each unknown successor whether it is a candidate.
+    /// Records the steps of the next states, and returns whether each unknown successor is a candidate.
     fn take(&mut self, mut steps: Steps) -> Vec<bool> {
         self.table.fetch(&steps.unknown);
         let mut fresh = Vec::with_capacity(steps.unknown.len());
@@ -139,7 +139,8 @@ impl Expansion {
         fresh
     }
 
-    /// Takes the predicates of the latest candidates. One that settles an open claim is new: else it had done so before.
+    /// Records the predicate values of the latest candidates. A candidate that decides an open property must be new, or
+    /// it would have decided it earlier.
     fn judge(&mut self, compiled: &CompiledProperties, bits: &[u64]) {
         let (first, unsettled) = (
             (self.table.len() - bits.len()) as u32,

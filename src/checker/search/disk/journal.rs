@@ -1,11 +1,11 @@
-//! What a search adds to its spanning tree and its graph, as a checkpoint keeps it: numbers of seven bits a byte.
+//! The checkpoint's journal: additions to the spanning tree and the graph, encoded as varints.
 
 use std::io::{self, BufRead};
 
 use crate::search::bfs::Explored;
 use crate::search::edges::push_varint;
 
-/// One addition.
+/// One addition to the spanning tree or the graph.
 #[derive(Clone, Copy)]
 pub(crate) enum Entry<'a> {
     /// A new state, which this step of the current parent leads to.
@@ -21,7 +21,7 @@ pub(crate) enum Entry<'a> {
     },
 }
 
-/// The number that each kind begins with. A child adds its step to it.
+/// The tags that begin each kind of entry. A child adds its step's index to its tag.
 const END_OF_FAMILY: u64 = 0;
 const BITS: u64 = 1;
 const ROW: u64 = 2;
@@ -42,7 +42,7 @@ impl Entry<'_> {
             (Entry::EndOfFamily, _) => explored.ancestry.end_family(),
             (Entry::Bits(bits), Some(_)) => explored.bits.push(bits),
             (Entry::Row { targets, labels }, Some(edges)) => edges.push_row(targets, labels),
-            // Liveness was given up later.
+            // Liveness checking was abandoned after this entry was written.
             (Entry::Bits(_) | Entry::Row { .. }, None) => {}
         }
     }

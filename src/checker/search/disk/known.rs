@@ -1,7 +1,7 @@
 //! The file of known states: for each, the low half of its fingerprint, its id, and any high half, little-endian.
 //!
-//! Each round appends a sorted run. Runs are never merged: their order only lets a pass go through its filter from end
-//! to end, without waiting for memory.
+//! Each round appends a sorted run. Runs are never merged: they are sorted only so that a scan reads its Bloom filter
+//! sequentially, without cache misses.
 
 use std::io::{self, Read as _};
 use std::sync::{Mutex, PoisonError};
@@ -10,7 +10,7 @@ use super::log::Log;
 use crate::search::fingerprint::{Fingerprint, Hashing};
 use crate::search::pool::ThreadPool;
 
-/// Records that a thread takes at once.
+/// The number of records that a thread processes at once.
 const SHARE: usize = 1 << 14;
 
 pub(super) fn record_size(hashing: Hashing) -> usize {
@@ -42,8 +42,8 @@ fn parts(record: &[u8]) -> (Fingerprint, u32) {
     (Fingerprint { low, high }, id)
 }
 
-/// Passes over the first `states` records. Shows `meet` the fingerprints and ids of all that are `wanted`, and of few
-/// others.
+/// Scans the first `states` records, and calls `meet` with the fingerprints and ids of all `wanted` ones and of a few
+/// false positives.
 pub(super) fn pass(
     log: &mut Log,
     size: usize,
@@ -73,7 +73,7 @@ pub(super) fn pass(
             drop(file);
             let mut met = 0;
             for record in records.chunks_exact(size) {
-                // No branch could foresee which are wanted.
+                // Which records are wanted is unpredictable, so avoid a branch.
                 (fingerprints[met], ids[met]) = parts(record);
                 met += usize::from(filter.may_have(fingerprints[met].low));
             }

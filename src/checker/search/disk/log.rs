@@ -1,14 +1,14 @@
-//! A file that only grows.
+//! An append-only file.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 
 use serde::{Deserialize, Serialize};
 
-/// Bytes that are written or read at once.
+/// The buffer size for reads and writes, in bytes.
 const BUFFER: usize = 1 << 17;
 
-/// What a checkpoint knows of a log. A crash may leave more in the file, which is then written over.
+/// The length and checksum of a log at a checkpoint. A crash may leave extra bytes in the file, which are overwritten.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extent {
     bytes: u64,
@@ -43,7 +43,7 @@ impl Log {
         self.written.bytes + self.buffer.len() as u64
     }
 
-    /// Whether the file has what was written to it.
+    /// Returns whether the file's contents match the recorded length and checksum.
     pub(super) fn is_intact(&mut self) -> io::Result<bool> {
         let mut found = Extent::default();
         let mut reader = self.read(self.len())?;
@@ -65,14 +65,14 @@ impl Log {
         }
     }
 
-    /// Its first bytes.
+    /// Returns a reader for the first `bytes` bytes.
     pub(super) fn read(&mut self, bytes: u64) -> io::Result<impl BufRead + Send> {
         self.flush()?;
         self.file.rewind()?;
         Ok(BufReader::with_capacity(BUFFER, (&self.file).take(bytes)))
     }
 
-    /// Makes all of it durable.
+    /// Makes all appended data durable, and returns its extent.
     pub(super) fn sync(&mut self) -> io::Result<Extent> {
         self.flush()?;
         self.file.sync_data()?;

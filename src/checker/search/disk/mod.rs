@@ -1,8 +1,8 @@
-//! The search for spaces beyond memory, and for runs that resume.
+//! The search on disk, for state spaces that exceed memory and for resumable runs.
 //!
-//! It numbers states as the search in memory does, so counts, verdicts and counterexamples are the same. No state is
-//! stored: the frontier is computed again along the spanning tree, so a model needs no encoding. Fingerprints are in a
-//! file, against which successors are held in bulk: delayed duplicate detection.
+//! It numbers states as the in-memory search does, so counts, verdicts and counterexamples are identical. States are
+//! not stored: the frontier is recomputed along the spanning tree, so a model needs no serialization. Fingerprints are
+//! kept in a file, against which successors are checked in bulk (delayed duplicate detection).
 
 mod checkpoint;
 mod expansion;
@@ -25,7 +25,7 @@ pub(crate) use replayed::{Reloading, Replay, Replayed, Tree};
 pub(crate) use search::{explore, room};
 pub(crate) use store::{SAVE_EVERY, Store};
 
-/// Where a search keeps what does not fit into memory.
+/// The location and limits of the files to which a search spills.
 #[derive(Clone, Debug)]
 pub struct Disk {
     directory: Option<PathBuf>,
@@ -37,7 +37,8 @@ impl Disk {
     /// Default memory limit of a search on disk, in bytes. A cgroup memory limit can lower it.
     pub const DEFAULT_MEMORY: usize = 2 << 30;
 
-    /// Files without names in the system's folder for temporary ones. They end with the search, however it ends.
+    /// Uses unnamed files in the system's temporary directory. They are removed when the search ends, even if it is
+    /// killed.
     #[must_use]
     pub fn temporary() -> Self {
         Disk {
@@ -47,7 +48,8 @@ impl Disk {
         }
     }
 
-    /// A checkpoint in this directory, which is made if need be. A search that finds its own there goes on with it.
+    /// Uses a checkpoint in `directory`, which is created if necessary. A search resumes if it finds its own checkpoint
+    /// there.
     #[must_use]
     pub fn checkpoint(directory: impl Into<PathBuf>) -> Self {
         Disk {
@@ -56,14 +58,14 @@ impl Disk {
         }
     }
 
-    /// Most bytes that the files of a search may have.
+    /// Sets the maximum total size of a search's files, in bytes.
     #[must_use]
     pub fn limit(mut self, bytes: u64) -> Self {
         self.max_bytes = bytes;
         self
     }
 
-    /// Forgets the fingerprints in memory once they are so many, even if there is room for more.
+    /// Spills the in-memory fingerprints once there are `states` of them, even if memory remains.
     #[must_use]
     pub fn spill_at(mut self, states: usize) -> Self {
         self.max_in_memory = states;
@@ -80,7 +82,7 @@ impl Disk {
         directory.is_some_and(|it| it.join(identity.directory()).exists())
     }
 
-    /// The same for a further search of one model.
+    /// Returns these settings with the subdirectory `name`, for a follow-up search of the same model.
     pub(crate) fn below(&self, name: &str) -> Self {
         Disk {
             directory: self

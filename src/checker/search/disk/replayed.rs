@@ -60,7 +60,7 @@ pub(crate) struct Replay<S> {
     base: Option<Layer<S>>,
     /// The current layer so far, if it is kept.
     kept: Option<Layer<S>>,
-    /// One for each thread.
+    /// One cached ancestor path per thread.
     ways: Vec<Way<S>>,
     /// The ancestors that were expanded since a layer was last kept.
     replayed: usize,
@@ -80,11 +80,11 @@ pub(crate) struct Way<S> {
 struct Ancestor<S> {
     /// `None` for the parent of the initial states.
     id: Option<u32>,
-    /// Its child on the way.
+    /// The ancestor's child on the path.
     child: u32,
-    /// `None` also for a state of [`Replay::base`].
+    /// The ancestor's state, or `None` for the parent of the initial states and for a state in [`Replay::base`].
     state: Option<S>,
-    /// Empty until a child needs them. Each is taken once at most, since ids ascend.
+    /// The successors, computed when a child first needs them. Each is taken at most once, since ids ascend.
     successors: Vec<Option<S>>,
 }
 
@@ -153,7 +153,7 @@ impl<S> Way<S> {
         mut successor: impl FnMut(&S, u32) -> Option<S>,
     ) -> Option<S> {
         let in_base = |id: u32| base.and_then(|base| base.states.get((id - base.first) as usize));
-        // Up to an ancestor that is at hand.
+        // Climb to the nearest ancestor that is cached.
         let (mut child, mut height) = (id, 0);
         loop {
             let id = tree.ancestry.parent(tree.index, child);

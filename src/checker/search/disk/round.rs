@@ -1,4 +1,5 @@
-//! Successors that wait in memory until a pass over the known states tells which of them are new.
+//! One round of delayed duplicate detection: successors stay in memory until a scan of the known states shows which are
+//! new.
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -10,23 +11,23 @@ use crate::search::bfs::Explored;
 use crate::search::pool::ThreadPool;
 use crate::search::visited::UNKNOWN;
 
-/// What a state in the table takes: a slot, an id, a candidate, its bits in the filter, and what allocators lose.
+/// The bytes per state in the table: a slot, an id, a candidate, its filter bits, and allocator overhead.
 const BYTES: usize = 72;
 
 /// The expansions since the last pass.
 pub(super) struct Round {
     pub(super) expansion: Expansion,
-    /// The id for each number of its table, up to the first candidate.
+    /// The state id for each table index, up to the first candidate.
     ids: Vec<AtomicU32>,
     /// States with lower ids may be missing from the table.
     spilled: usize,
 }
 
 impl Round {
-    /// With an empty table, which is to take so many bytes at most.
+    /// Creates a round with an empty table of at most `bytes` bytes.
     pub(super) fn after(explored: &Explored, bytes: usize) -> Self {
         let (mut ids, mut candidates) = (Vec::new(), Vec::new());
-        // What is never written takes no memory, while a vector that grows is there twice. It may still have to.
+        // Untouched capacity uses no memory, whereas growing a vector briefly doubles it. It may still have to grow.
         let most = bytes / BYTES / 8 * 9;
         let _ = ids.try_reserve_exact(most);
         let _ = candidates.try_reserve_exact(most);
@@ -42,7 +43,7 @@ impl Round {
 
     pub(super) fn bytes(&self) -> usize {
         let graph = self.expansion.graph.as_ref();
-        // Steps are there once more, and longer, when they are added to the graph.
+        // Adding the steps to the graph copies them, in a longer encoding.
         let graph = graph.map_or(0, |(bits, rows)| {
             2 * size_of_val(&**bits) + 4 * rows.bytes()
         });
@@ -71,8 +72,8 @@ impl Round {
             .collect())
     }
 
-    /// After [`Round::look_up`]: adds all to what is explored, and begins the next round. Gives the sum of the new
-    /// fingerprints.
+    /// Adds the round's results to `explored` after [`Round::look_up`], and begins the next round. Returns the sum of
+    /// the new fingerprints.
     pub(super) fn commit(
         &mut self,
         store: &mut Store<'_>,
@@ -113,7 +114,7 @@ impl Round {
         })
     }
 
-    /// Gives the new candidates their ids and their places in the tree, and drops the others.
+    /// Assigns ids to the new candidates and adds them to the spanning tree. Drops the other candidates.
     fn number(&mut self, store: &mut Store<'_>, explored: &mut Explored) {
         let end_families = |store: &mut Store<'_>, explored: &mut Explored, families| {
             for _ in explored.ancestry.families()..families {

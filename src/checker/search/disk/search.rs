@@ -1,4 +1,5 @@
-//! Layers and rounds of the search on disk, within its memory. Nothing here depends on a model.
+//! The main loop of the search on disk, which runs layers in rounds within a memory limit. It is not generic over the
+//! model.
 
 use std::io;
 use std::time::Instant;
@@ -15,24 +16,24 @@ use crate::search::liveness;
 use crate::search::progress::Reports;
 use crate::search::signature::Signer;
 
-/// Bytes of memory for each state that is expanded at once, and for each state of a layer that is kept. The size of
-/// states is not known, so these are generous.
+/// The bytes budgeted per state that is being expanded, and per state of a kept layer. They are generous because the
+/// size of states is unknown.
 const FOR_EXPANDED: usize = 1 << 19;
 const FOR_KEPT: usize = 1 << 17;
 
-/// Retained states take at most this fraction of the room.
+/// Retained states use at most one over this number of the memory budget.
 const RETAINED: usize = 4;
 
-/// The positions of actions take at most this fraction of the room.
+/// Action positions use at most one over this number of the memory budget.
 const POSITIONS: usize = 8;
 
-/// Bytes that a program may well have before it has searched anything.
+/// The memory in bytes that a program is assumed to need before it searches.
 const PROGRAM: usize = 64 << 20;
 
-/// States that a thread expands at once, at most.
+/// The maximum number of states that a thread expands at once.
 const TURN: usize = 1024;
 
-/// As [`explore`](crate::search::bfs::explore) in memory.
+/// Explores the state space on disk, as [`explore`](crate::search::bfs::explore) does in memory.
 pub(crate) fn explore(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
@@ -76,15 +77,15 @@ pub(crate) fn explore(
     Ok(search.explored)
 }
 
-/// How much of the free memory is planned with. Allocators keep for a moment what was freed, which of a small table is all.
+/// Returns the memory budget of a search, which leaves headroom because allocators release freed memory late.
 pub(crate) fn room(memory: usize, clock: &Clock<'_>) -> usize {
-    // What the process has beyond this is mostly left over from earlier runs, and is used again.
+    // Memory beyond this is mostly left over from earlier runs, and is reused.
     let program = clock.memory().look().min(PROGRAM.max(memory / 4));
     let free = memory.saturating_sub(program);
     free - (free / 2).min(256 << 20).max(free / 8)
 }
 
-/// Why a search ends early.
+/// The reason why a search ends early.
 enum End {
     Limit(Stop),
     Disk(io::Error),
@@ -103,14 +104,14 @@ struct Search<'a> {
     setting: &'a Setting<'a>,
     store: Store<'a>,
     round: Round,
-    /// Up to the last round.
+    /// The results up to the last completed round.
     explored: Explored,
-    /// Of its spanning tree.
+    /// The index of the spanning tree.
     index: Vec<u32>,
     /// See [`Tree::positions`].
     positions: Vec<u8>,
     sums: Sums,
-    /// Bytes that the process may have, and of these the bytes for what is explored and for the round.
+    /// The memory limit of the process in bytes. `room` is the share for the results and the round.
     memory: usize,
     room: usize,
     max_in_memory: usize,
@@ -168,7 +169,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Expands what is left of the layer that ends before this id.
+    /// Expands the rest of the layer that ends before the id `end`.
     fn expand_layer(&mut self, end: u32) -> Result<(), End> {
         let at_once = (self.memory / FOR_EXPANDED).min(self.max_in_memory);
         let at_once = at_once.clamp(1, TURN * self.setting.pool.threads()) as u32;
@@ -250,7 +251,7 @@ impl Search<'_> {
         all.clear();
     }
 
-    /// Between two rounds.
+    /// Frees memory between two rounds.
     fn make_room(&mut self, was_full: bool) {
         if self.explored.edges.is_some() && self.room_for_round() < self.room / 8 {
             self.explored.edges = None;
@@ -264,7 +265,7 @@ impl Search<'_> {
     /// Empties the table, between two rounds.
     fn spill(&mut self) {
         self.model.spilled();
-        // The old one goes first, so that the new one takes its place.
+        // Free the old table first, so that the new one reuses its memory.
         self.round = Round::after(&self.explored, 0);
         self.round = Round::after(&self.explored, self.room_for_round());
     }
@@ -304,7 +305,7 @@ impl Search<'_> {
 
     fn room_for_round(&self) -> usize {
         let tree = self.explored.states() / 2 * 3 + self.positions.capacity();
-        // A graph that grows is there twice for a moment, and in the end it is searched for cycles.
+        // Growing the graph briefly doubles it, and the final cycle search needs memory too.
         let cycles = self.explored.states() * liveness::BYTES;
         let graph = self
             .explored

@@ -15,13 +15,14 @@ use crate::search::pool::ThreadPool;
 use crate::search::signature::Signature;
 use crate::search::visited::{UNKNOWN, Visited};
 
-/// Least time between two checkpoints, so that thin layers do not wait for the disk.
+/// The minimum time between two checkpoints, so that small layers do not wait for the disk.
 pub(crate) const SAVE_EVERY: Duration = Duration::from_millis(50);
 
 const KNOWN: &str = "known.bin";
 const JOURNAL: &str = "journal.bin";
 
-/// A write that fails is told by [`Store::written`], and none follows it: the round in memory can be finished.
+/// The files of one search. After a failed write, later writes are skipped so that the round can finish in memory;
+/// [`Store::written`] reports the error.
 pub(crate) struct Store<'a> {
     known: Log,
     record_size: usize,
@@ -31,7 +32,7 @@ pub(crate) struct Store<'a> {
     failure: Option<io::Error>,
 }
 
-/// What only a checkpoint has.
+/// The additional state of a store that is a checkpoint.
 struct Resumable<'a> {
     directory: PathBuf,
     identity: &'a Identity,
@@ -41,8 +42,8 @@ struct Resumable<'a> {
 }
 
 impl<'a> Store<'a> {
-    /// Opens or makes them. If they are a checkpoint, `explored` gets its tree and graph. `agree` is told how often it was
-    /// saved, and may take the last time back.
+    /// Opens or creates the files. If they hold a checkpoint, loads its tree and graph into `explored`. `agree`
+    /// receives the number of saves, and may revert the last one.
     pub(crate) fn open(
         disk: &Disk,
         identity: &'a Identity,
@@ -163,7 +164,7 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Where its files are.
+    /// Returns the directory of the files.
     fn directory(&self) -> PathBuf {
         self.resumable
             .as_ref()
@@ -172,7 +173,7 @@ impl<'a> Store<'a> {
             })
     }
 
-    /// Applies an entry, and keeps it for whoever resumes.
+    /// Applies an entry, and appends it to the checkpoint's journal, if there is one.
     #[inline]
     pub(crate) fn add(&mut self, entry: Entry<'_>, explored: &mut Explored) {
         entry.apply(explored);
@@ -189,12 +190,12 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Whether all was taken that was added. If not, the store is of no more use.
+    /// Returns the error of a failed write, if any. After an error, the store is unusable.
     pub(crate) fn written(&mut self) -> io::Result<()> {
         self.failure.take().map_or(Ok(()), Err)
     }
 
-    /// Makes what was added the checkpoint, if one is kept.
+    /// Saves a checkpoint of everything added so far, if the store is resumable.
     pub(crate) fn save(&mut self, standing: Standing) -> io::Result<()> {
         let Some(resumable) = &mut self.resumable else {
             return Ok(());

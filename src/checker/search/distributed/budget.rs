@@ -7,10 +7,10 @@ use crate::search::bfs::{Explored, Setting};
 use crate::search::disk::{self, Disk};
 use crate::search::limits::Limits;
 
-/// States that a process expands in a round, unless it has spilled many or is short of memory.
+/// The number of states that a process expands per round, unless it has spilled many or is short of memory.
 const SHARE: usize = 1 << 15;
 
-/// Shorter rounds would do little else than pass over the file.
+/// The minimum number of states per round. Shorter rounds would spend most of their time scanning the file.
 const MIN_SHARE: usize = 1 << 10;
 
 /// A pass over this many records takes a small part of the time in which one state is expanded.
@@ -22,15 +22,15 @@ const SUCCESSOR: usize = 128;
 const CHILD: usize = 64;
 
 pub(super) struct Budget {
-    /// Bytes for this process or in-process worker.
+    /// The memory budget of this process or in-process worker, in bytes.
     room: usize,
-    /// Without a memory limit, the spanning tree and the graph grow beside the room, not within it.
+    /// Whether there is a memory limit. Without one, the spanning tree and the graph do not count against `room`.
     is_limited: bool,
     max_in_memory: usize,
     processes: usize,
 }
 
-/// How many states a process proposes that each one expands in the next round.
+/// A process's proposal for the number of states that each process expands in the next round.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Share {
     wanted: usize,
@@ -81,7 +81,7 @@ impl Budget {
         entries >= self.max_in_memory.min(self.half(explored) / ENTRY)
     }
 
-    /// Each round passes over all spilled fingerprints, so rounds grow with their number.
+    /// Returns this process's proposal. Each round scans all spilled fingerprints, so rounds grow with their number.
     pub(super) fn share(&self, spilled: usize, explored: &Explored) -> Share {
         let expanded = u64::from(explored.ancestry.families()).max(1);
         let successors = (explored.transitions / expanded) as usize + 1;
@@ -94,7 +94,7 @@ impl Budget {
 
     fn half(&self, explored: &Explored) -> usize {
         let tree = explored.states() / 2 * 3;
-        // A graph that grows is there twice for a moment.
+        // Growing the graph briefly doubles it.
         let graph = explored.edges.as_ref().map_or(0, |edges| 2 * edges.bytes());
         let kept = if self.is_limited { tree + graph } else { 0 };
         self.room.saturating_sub(kept) / 2

@@ -1,9 +1,9 @@
-//! Fair components of a graph that no process has whole.
+//! Finds the fair components of a graph that is partitioned across processes.
 //!
-//! One-way-catch-them-young alternates two trimmings until nothing is left that is on no fair cycle: of states without a
-//! predecessor, and of states that fairness rules out. The second would take a pass for each instance of an action, of
-//! which there are thousands. So states are coloured by their greatest ancestor, as Orzan does, which sets one strongly
-//! connected component of each colour apart, and all instances are counted at once in each.
+//! One-way-catch-them-young alternates two trimming passes until every remaining state is on a fair cycle: one removes
+//! states without a predecessor, the other states that fairness rules out. The second would need a pass per action
+//! instance, and there are thousands. Instead, Orzan's colouring by greatest ancestor isolates one strongly connected
+//! component per colour, and all instances are counted at once in each.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +13,13 @@ use super::End;
 use super::graph::Graph;
 use crate::search::fairness::Constraints;
 
-/// The colour of a state that is trimmed, and the component of one that is in no fair one.
+/// The colour of a trimmed state, and the component of a state that is in no fair component.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// Components whose roots are within so many ids are judged together.
+/// The width of the id range whose components are checked together.
 const BATCH: u32 = 1 << 18;
 
-/// For each place, the root of the fair component of the region that it is in.
+/// Returns, for each local state, the root of the region's fair component that contains it.
 pub(super) fn fair_components(
     graph: &Graph<'_>,
     region: &[bool],
@@ -58,12 +58,12 @@ pub(super) fn fair_components(
 struct Trimming<'a> {
     graph: &'a Graph<'a>,
     constraints: &'a Constraints,
-    /// No cycle has two colours, so only steps within one count.
+    /// The colour of each local state. A cycle has one colour, so only transitions within a colour matter.
     colours: Vec<u32>,
     fair: Vec<u32>,
 }
 
-/// A step within a colour, at the home of its target.
+/// A transition within a colour, stored at the home of its target.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Arrival {
     place: u32,
@@ -71,7 +71,7 @@ struct Arrival {
     label: u32,
 }
 
-/// Those of a sorted list at one place.
+/// Returns the transitions into one local state, from a sorted list.
 fn at(arrivals: &[Arrival], place: usize) -> impl Iterator<Item = &Arrival> {
     let first = arrivals.partition_point(|arrival| arrival.place < place as u32);
     arrivals[first..]
@@ -84,7 +84,7 @@ impl Trimming<'_> {
         (0..self.colours.len()).filter(|place| self.colours[*place] != NONE)
     }
 
-    /// Trims states without a predecessor, and those that have none then.
+    /// Repeatedly trims the states that have no predecessor.
     fn eliminate(&mut self) -> Result<(), End> {
         let mut predecessors = vec![0_u32; self.colours.len()];
         let count = |predecessors: &mut Vec<u32>, active: Vec<usize>, change: i32| {
@@ -117,9 +117,10 @@ impl Trimming<'_> {
         Ok(())
     }
 
-    /// Gives each state the greatest id that reaches it. Ids grow along most steps, so most colours are small.
+    /// Colours each state with the greatest id that reaches it. Ids grow along most transitions, so most colours are
+    /// small.
     fn colour(&mut self) -> Result<(), End> {
-        // With each, whether it has yet to tell its successors.
+        // Each colour is paired with whether it must still be sent to the successors.
         let mut greatest = vec![(NONE, true); self.colours.len()];
         self.left()
             .for_each(|place| greatest[place].0 = self.graph.id(place));
@@ -178,7 +179,7 @@ impl Trimming<'_> {
         Ok(arrivals)
     }
 
-    /// The places that reach the state after which they are coloured, and so are in its component; sorted by that.
+    /// Returns the local states that reach their colour's root, and so are in its component, sorted by colour.
     fn reaching_roots(&self, arrivals: &[Arrival]) -> Result<Vec<usize>, End> {
         let is_root = |place: usize| self.colours[place] == self.graph.id(place);
         let mut reaches: Vec<bool> = (0..self.colours.len()).map(is_root).collect();
@@ -193,7 +194,7 @@ impl Trimming<'_> {
         Ok(members)
     }
 
-    /// Has the home of each root judge its component, and trims all that is settled by that.
+    /// Checks each component for fairness at its root's home, and trims the states that this decides.
     fn judge(&mut self, members: &[usize], arrivals: &[Arrival]) -> Result<(), End> {
         let process = self.graph.process;
         let (mut parts, mut tallies) = (process.lists(), process.lists());
@@ -241,7 +242,7 @@ impl Trimming<'_> {
             ..Tally::default()
         };
         for &place in part {
-            // What leads into the component within its colour is in it.
+            // A state of the same colour that leads into the component is part of it.
             for arrival in at(arrivals, place) {
                 tally.is_cyclic = true;
                 tally.taken.extend(self.constraints.of(arrival.label));
@@ -254,13 +255,13 @@ impl Trimming<'_> {
     }
 }
 
-/// Of a component, or of the part of it that one process has.
+/// The fairness counts of a component, or of one process's part of it.
 #[derive(Default, Serialize, Deserialize)]
 struct Tally {
     states: usize,
-    /// In how many of them each constraint is enabled.
+    /// For each constraint, the number of states in which it is enabled.
     enabled: BTreeMap<u32, usize>,
-    /// The constraints that transitions within it satisfy.
+    /// The constraints that transitions within the component satisfy.
     taken: BTreeSet<u32>,
     is_cyclic: bool,
 }
@@ -269,7 +270,7 @@ struct Tally {
 enum Judgement {
     Fair,
     Unfair,
-    /// A fair path can at most stay where none of these constraints is enabled.
+    /// A fair path can stay only in states where none of these constraints is enabled.
     Without(BTreeSet<u32>),
 }
 

@@ -1,4 +1,4 @@
-//! A connection whose failure is noted, and which looks to timely as if it ended in order: timely would abort the process.
+//! A connection that records its failure and shows timely a graceful shutdown, because timely would abort the process.
 
 use std::io::{self, BufReader, Cursor, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -6,20 +6,21 @@ use std::sync::{Arc, OnceLock};
 
 use timely::communication::allocator::zero_copy::stream::Stream;
 
-/// Timely's header is six big-endian words, of which the fifth is the length of what follows. Its last message has none.
+/// The size of timely's header: six big-endian words, of which the fifth is the payload length. The final message has
+/// no payload.
 const HEADER: usize = 48;
 const LENGTH: usize = 4;
 
-/// The first process whose connection failed, and how.
+/// The first process whose connection failed, with the error.
 pub(super) type Loss = Arc<OnceLock<(usize, String)>>;
 
 pub(super) struct Connection {
     socket: BufReader<TcpStream>,
-    /// Who is at the other end.
+    /// The index of the peer process.
     process: usize,
     host: String,
     loss: Loss,
-    /// Only whole messages are handed on, so that an end can follow any of them.
+    /// The current message. Only complete messages are passed on, so that a shutdown can follow any of them.
     message: Cursor<Vec<u8>>,
 }
 
@@ -102,7 +103,7 @@ impl Stream for Connection {
     }
 
     fn shutdown(&self, how: Shutdown) -> io::Result<()> {
-        // One that has failed is down already.
+        // A failed connection is already shut down.
         let _ = self.socket.get_ref().shutdown(how);
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The timely dataflow through which processes exchange messages: each exchange is one of its epochs.
+//! The timely dataflow through which processes exchange messages. Each exchange is one epoch.
 
 use std::cell::RefCell;
 use std::io;
@@ -21,26 +21,26 @@ use timely::worker::Worker;
 use super::connection::{Connection, Loss};
 use crate::search::backend::SearchError;
 
-/// How long a worker sleeps at most before it looks whether a process is lost.
+/// The maximum time that a worker sleeps before it checks for a lost process.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// How long connections outlast a loss, so that the others name the process that was lost and not this one.
+/// The time for which connections stay open after a loss, so that other processes report the lost one and not this one.
 const GRACE: Duration = Duration::from_millis(200);
 
-/// A message from each process.
+/// One message from each process, or the error of the exchange.
 type Received = Result<Vec<Bytes>, SearchError>;
 
-/// The way to a worker, which has a thread of its own since it cannot move between threads.
+/// A handle to a timely worker, which has its own thread because it cannot move between threads.
 pub(super) struct Dataflow {
     index: usize,
-    /// None once it has left.
+    /// The channel to the worker, or `None` once this process has left.
     outgoing: Option<Sender<Vec<Bytes>>>,
     incoming: Receiver<Received>,
-    /// Is waited for where it has sockets to flush.
+    /// The worker's thread, if it has sockets to flush and must be joined.
     thread: Option<JoinHandle<()>>,
 }
 
-/// The worker's end of it.
+/// The worker's ends of the channels of a [`Dataflow`].
 struct Mailbox {
     outgoing: Receiver<Vec<Bytes>>,
     incoming: Sender<Received>,
@@ -100,12 +100,12 @@ impl Dataflow {
 
     pub(super) fn exchange(&mut self, messages: Vec<Bytes>) -> Received {
         let has_left = || lost(self.index, "it has left after an earlier error");
-        // A worker that no longer listens has said why.
+        // A worker that has closed this channel has sent the reason.
         let _ = self.outgoing.as_ref().ok_or_else(has_left)?.send(messages);
         self.incoming.recv().map_err(|_| has_left())?
     }
 
-    /// The next exchange of every other process fails.
+    /// Leaves the search, so that the next exchange of every other process fails.
     pub(super) fn leave(&mut self) {
         self.outgoing = None;
     }
@@ -115,7 +115,7 @@ impl Drop for Dataflow {
     fn drop(&mut self) {
         self.leave();
         if let Some(thread) = self.thread.take() {
-            // A panic there was an error of an exchange.
+            // A panic of the worker was already reported as the error of an exchange.
             let _ = thread.join();
         }
     }
@@ -170,7 +170,7 @@ impl Mailbox {
         Ok(())
     }
 
-    /// Until all have left, or one is lost.
+    /// Runs exchanges until all processes have left, or one is lost.
     fn serve(&self, worker: &mut Worker, loss: &Loss) {
         let (mut input, probe) = (InputHandleVec::<u64, Letter>::new(), ProbeHandle::new());
         let arrived: Rc<RefCell<Vec<Letter>>> = Rc::default();
@@ -211,7 +211,7 @@ impl Mailbox {
                             message.ok_or_else(|| lost(from, "it has left, and says itself why"))
                         }
                     });
-            // Whoever has sent waits for it.
+            // The sender of the messages is waiting for this reply.
             let _ = self.incoming.send(received.collect());
         }
         input.close();

@@ -1,4 +1,4 @@
-//! The part of the explored graph whose home one process is, and messages along its steps.
+//! One process's partition of the state graph, and message passing along its edges.
 
 use std::collections::VecDeque;
 
@@ -9,17 +9,17 @@ use super::{End, Process};
 use crate::search::edges::{Edges, Row};
 use crate::search::limits::Clock;
 
-/// States that send before messages are exchanged, which bounds what is in flight.
+/// The number of states that send between two exchanges, which bounds the messages in flight.
 const WAVE: usize = 1 << 15;
 
-/// States are known to all by their ids, and at their home by their places among those that it has.
+/// The states whose home is this process. A state has a global id, and a local index (its *place*) at its home.
 pub(super) struct Graph<'a> {
     pub(super) process: &'a Process,
     pub(super) edges: &'a Edges,
     pub(super) clock: &'a Clock<'a>,
 }
 
-/// Messages to states, by their homes.
+/// Outgoing messages to states, grouped by home process.
 pub(super) struct Outbox<'a, M> {
     process: &'a Process,
     lists: Vec<Vec<(u32, M)>>,
@@ -40,7 +40,7 @@ impl Graph<'_> {
         (place * self.process.count + self.process.index) as u32
     }
 
-    /// None unless this is its home.
+    /// Returns a state's local index, or `None` if its home is another process.
     pub(super) fn place(&self, state: u32) -> Option<usize> {
         (self.process.home(state) == self.process.index)
             .then(|| state as usize / self.process.count)
@@ -50,8 +50,8 @@ impl Graph<'_> {
         self.edges.row(place as u32)
     }
 
-    /// Has the states at the places `active` send, and then each for which `receive` says so, until all is quiet in all
-    /// processes. Both work on `values`.
+    /// Propagates messages until no process has any left. The states at the local indices `active` send first, then
+    /// each state for which `receive` returns true. Both closures operate on `values`.
     pub(super) fn flood<V, M: Serialize + DeserializeOwned>(
         &self,
         values: &mut V,

@@ -1,4 +1,4 @@
-//! The questions of [`checker::liveness`](crate::search::liveness), answered by several processes with the same lassos.
+//! Distributed liveness checking, which finds the same lassos as [`checker::liveness`](crate::search::liveness).
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::search::limits::Clock;
 use crate::search::liveness::{Answer, Lasso, Liveness};
 use crate::search::properties::Expectation;
 
-/// Answers every question, if the space is covered.
+/// Checks every liveness property, if the state space is fully explored.
 pub(super) fn violations(
     explored: &Explored,
     questions: &[Liveness],
@@ -53,10 +53,11 @@ struct Question<'a> {
     constraints: Constraints,
 }
 
-/// How a walk through the region comes to a state. Of two ways the lesser is the one that a single process takes.
+/// The way in which the search of a region reaches a state. The least value is the one that a single process would
+/// take.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Way {
-    /// By a step of the state `from`, which has this rank in the layer before.
+    /// By a step of the state `from`, which has this rank in the previous layer.
     Step {
         rank: u32,
         step: u32,
@@ -111,7 +112,7 @@ impl Question<'_> {
             }
     }
 
-    /// Walks through the region breadth first up to the first entry, of which there is one.
+    /// Searches the region breadth-first up to the first entry state, which must exist.
     fn nearest(&self, is_entry: impl Fn(usize) -> bool) -> Result<(u32, Vec<Option<Way>>), End> {
         let graph = self.graph;
         let mut ways = vec![None; graph.places()];
@@ -173,7 +174,7 @@ impl Question<'_> {
         Ok(stem)
     }
 
-    /// Gives all processes the component of `entry`, in which each finds the same cycle.
+    /// Sends the component of `entry` to all processes, each of which finds the same cycle in it.
     fn cycle(&self, entry: u32, members: impl Iterator<Item = usize>) -> Result<Vec<u32>, End> {
         let row = |place| {
             self.graph
@@ -213,7 +214,7 @@ impl Question<'_> {
         stop.map_or(cycle, Err).map_err(End::Limit)
     }
 
-    /// What the home of a state says of it.
+    /// Evaluates `of` at a state's home, and returns the result in every process.
     fn ask<T: Serialize + for<'de> Deserialize<'de>>(
         &self,
         state: u32,

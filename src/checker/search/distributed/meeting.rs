@@ -1,4 +1,4 @@
-//! How processes find each other. Timely would wait for ever, and say so on standard output.
+//! Connects the processes of a search. Timely's own setup would wait forever, and print to standard output.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream, ToSocketAddrs as _};
@@ -11,18 +11,18 @@ use socket2::{SockRef, TcpKeepalive};
 use super::Process;
 use crate::search::backend::SearchError;
 
-/// How long the others may take to come, and one of them to answer.
+/// The timeout for all processes to connect. `ANSWER` is the timeout for a single reply.
 const PATIENCE: Duration = Duration::from_secs(60);
 const ANSWER: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_millis(10);
 
-/// How long a machine may be silent before it is probed, and between probes.
+/// The idle time before the first TCP keepalive probe, and between probes.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// What a caller says first, before its own number and the highest of all.
+/// The first bytes of the handshake. The connecting process's index and the highest index follow.
 const GREETING: [u8; 8] = *b"concord1";
 
-/// A connection to each other process. Each calls those with lower numbers.
+/// Returns a connection to each other process. Each process connects to those with lower indices.
 pub(super) fn meet(
     hosts: &[String],
     index: usize,
@@ -59,7 +59,7 @@ pub(super) fn meet(
         {
             *socket = call(host, [index as u8, last]);
         }
-        // Whoever does not greet is none of ours.
+        // A client without the handshake is not a process of this search.
         while let Ok((socket, [caller, theirs])) = answer(&listener) {
             let caller = usize::from(caller);
             if theirs != last || caller <= index || !sockets.get(caller).is_some_and(Result::is_err)
@@ -115,7 +115,7 @@ fn answer(listener: &TcpListener) -> io::Result<(TcpStream, [u8; 2])> {
     }
 }
 
-/// A machine that loses power closes no connection.
+/// Enables TCP keepalive, because a machine that loses power does not close its connections.
 fn watched(socket: TcpStream) -> io::Result<TcpStream> {
     socket.set_nodelay(true)?;
     let probes = TcpKeepalive::new()

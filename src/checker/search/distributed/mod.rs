@@ -1,8 +1,8 @@
-//! One search by several processes, on timely dataflow.
+//! Distributed search by several processes, built on timely dataflow.
 //!
-//! All run the same code and meet in exchanges. They number states as one process does, so counts, verdicts and
-//! counterexamples are the same. No state travels: each process computes its share of a layer along the spanning tree,
-//! which all have, and asks the owner of a fingerprint whether it is new.
+//! All processes run the same code and synchronize in message exchanges. They number states as a single process does,
+//! so counts, verdicts and counterexamples are identical. States are never sent: each process recomputes its share of a
+//! layer along the replicated spanning tree, and asks each fingerprint's owner whether it is new.
 
 mod budget;
 mod components;
@@ -31,9 +31,10 @@ use super::liveness::{Answer, Liveness};
 use super::signature::Signer;
 use dataflow::Dataflow;
 
-/// One of several processes that search together. All make the same checks in the same order, and get the same results.
+/// One process of a distributed search. All processes must run the same checks in the same order, and get the same
+/// results.
 ///
-/// To drop one that is connected waits until the others are dropped, too.
+/// Dropping a connected process blocks until the others are dropped too.
 #[derive(Clone)]
 pub struct Process {
     index: usize,
@@ -45,15 +46,15 @@ pub struct Process {
 }
 
 impl Process {
-    /// Most processes of one search.
+    /// The maximum number of processes in one search.
     pub const MOST: usize = 256;
 
-    /// Listens at `hosts[index]`, a `HOST:PORT`, and waits for all others: for a minute, or until `interrupt` is set.
-    /// Connections are neither authenticated nor encrypted.
+    /// Listens at `hosts[index]`, a `HOST:PORT`, and waits for the other processes for up to a minute, or until
+    /// `interrupt` is set. Connections are neither authenticated nor encrypted.
     ///
     /// # Errors
     ///
-    /// If `index` is none of `hosts`, its address cannot be had, or a process does not come.
+    /// If `index` is out of range, its address cannot be bound, or another process does not connect.
     pub fn connect(
         hosts: &[String],
         index: usize,
@@ -67,7 +68,7 @@ impl Process {
         ))
     }
 
-    /// So many within this process, at most [`Process::MOST`]. Each needs a thread of its own.
+    /// Creates `count` in-process workers, at most [`Process::MOST`]. Each must run on its own thread.
     #[must_use]
     pub fn workers(count: usize) -> Vec<Self> {
         let count = count.clamp(1, Self::MOST);
@@ -99,14 +100,14 @@ impl Process {
         self
     }
 
-    /// Keeps its part of a checkpoint below this directory, which others may share. If all find theirs, they go on with it.
-    /// Short for [`Process::disk`] with [`Disk::checkpoint`].
+    /// Saves this process's part of a checkpoint under `directory`, which processes may share. The search resumes if
+    /// every process finds its part. Shorthand for [`Process::disk`] with [`Disk::checkpoint`].
     #[must_use]
     pub fn checkpoint(self, directory: impl Into<PathBuf>) -> Self {
         self.disk(&Disk::checkpoint(directory))
     }
 
-    /// The same for a further search of one model.
+    /// Returns this process with its files in the subdirectory `name`, for a follow-up search of the same model.
     pub(crate) fn below(&self, name: &str) -> Self {
         Process {
             disk: self.disk.as_ref().map(|disk| disk.below(name)),
@@ -114,7 +115,7 @@ impl Process {
         }
     }
 
-    /// Does what the others wait for. If it fails or panics, they are told that this process has left.
+    /// Runs work that the other processes wait for. If it fails or panics, notifies them that this process has left.
     fn attend<R>(&self, work: impl FnOnce() -> Result<R, SearchError>) -> Result<R, SearchError> {
         let done = catch_unwind(AssertUnwindSafe(work));
         let is_in_step = match &done {
@@ -133,7 +134,7 @@ impl Process {
         })
     }
 
-    /// Sends one message to each process, and gives the one that each has sent.
+    /// Sends one message to each process, and returns the message received from each.
     fn exchange<T: Serialize + DeserializeOwned>(
         &self,
         messages: &[T],
@@ -141,7 +142,7 @@ impl Process {
         self.deliver(messages.iter().map(encode).collect())
     }
 
-    /// Sends one message to all.
+    /// Broadcasts one message, and returns the message received from each process.
     fn gather<T: Serialize + DeserializeOwned>(&self, message: &T) -> Result<Vec<T>, SearchError> {
         self.deliver(vec![encode(message); self.count])
     }
@@ -169,17 +170,17 @@ impl Process {
         decoded.collect()
     }
 
-    /// An empty list for each process.
+    /// Returns an empty list for each process.
     fn lists<T>(&self) -> Vec<Vec<T>> {
         (0..self.count).map(|_| Vec::new()).collect()
     }
 
-    /// The process that knows whether a fingerprint was met. Tables place it by other bits.
+    /// Returns the process whose visited set holds a fingerprint. Hash tables index it by different bits.
     fn owner(&self, fingerprint: Fingerprint) -> usize {
         (usize::from((fingerprint.low >> 8) as u16) * self.count) >> u16::BITS
     }
 
-    /// The process that has the steps out of a state, for liveness.
+    /// Returns a state's *home*: the process that stores its outgoing transitions for liveness checking.
     fn home(&self, state: u32) -> usize {
         (state % self.count as u32) as usize
     }
@@ -201,7 +202,7 @@ pub(crate) fn has_begun(
     })
 }
 
-/// Covers the space, and answers the questions about liveness.
+/// Explores the state space, and checks the liveness properties.
 pub(crate) fn search(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
@@ -225,10 +226,10 @@ fn encode(message: &impl Serialize) -> bytes::Bytes {
         .into()
 }
 
-/// What all processes panic with where the model did in one of them.
+/// The panic payload of all processes when the model has panicked in one of them.
 struct ModelPanicked(String);
 
-/// Why all processes end early.
+/// The reason why all processes end early.
 enum End {
     Limit(Stop),
     Failed(SearchError),
@@ -241,7 +242,7 @@ impl From<SearchError> for End {
 }
 
 impl End {
-    /// A limit is a result; a failure is none.
+    /// Separates a reached limit, which is a result, from a failure, which is an error.
     fn apart<R>(result: Result<R, End>) -> Result<Result<R, Stop>, SearchError> {
         match result {
             Ok(result) => Ok(Ok(result)),

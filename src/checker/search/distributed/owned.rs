@@ -8,7 +8,7 @@ use crate::search::fingerprint::Fingerprint;
 use crate::search::pool::ThreadPool;
 use crate::search::visited::{UNKNOWN, Visited};
 
-/// Fingerprints whose slots are fetched at once.
+/// The number of fingerprints whose slots are prefetched together.
 const AT_ONCE: usize = 2048;
 
 pub(super) struct Owned {

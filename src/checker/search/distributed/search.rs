@@ -1,7 +1,7 @@
-//! Layers and rounds of a search by several processes. Nothing here depends on a model.
+//! The main loop of the distributed search, which runs layers in rounds. It is not generic over the model.
 //!
-//! In a round each process expands a run of states, the first process the first. Owners take fingerprints in the order of
-//! processes, which is that of (parent, action). Then all tell all which successors were new.
+//! In a round, each process expands a consecutive range of states, in process order. Owners insert fingerprints in
+//! process order, which is (parent, action) order. Then each process broadcasts which successors were new.
 
 use std::io;
 use std::ops::Range;
@@ -28,14 +28,14 @@ use crate::search::notes::Notes;
 use crate::search::progress::Reports;
 use crate::search::signature::{Signature, Signer};
 
-/// States that a process expands at once.
+/// The number of states that a process expands at once.
 const TURN: usize = 2048;
 
-/// Successors that a process remembers, and so need not ask for again.
+/// The number of successors that a process caches, to avoid asking their owners again.
 const REMEMBERED: usize = 1 << 20;
 
-/// As [`explore`](crate::search::bfs::explore) in one process. Steps and predicates are kept for the states whose
-/// [home](Process::home) this is.
+/// Explores the state space, as [`explore`](crate::search::bfs::explore) does in one process. Transitions and predicate
+/// values are stored at each state's [home](Process::home).
 pub(super) fn explore(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
@@ -124,7 +124,8 @@ pub(super) fn agree_on_search(
     Ok(())
 }
 
-/// The last checkpoint that all have. All save in the same rounds, so none is ahead by more than one.
+/// Returns the latest checkpoint that every process has. All save in the same rounds, so none is ahead by more than
+/// one.
 fn agree_on_save(process: &Process, saves: u64) -> Result<u64, SearchError> {
     let all = process.gather(&saves)?;
     let latest = all.iter().fold(saves, |latest, saves| latest.max(*saves));
@@ -137,24 +138,24 @@ fn agree_on_save(process: &Process, saves: u64) -> Result<u64, SearchError> {
     }
 }
 
-/// What a process tells all at the end of a round.
+/// The results that a process broadcasts at the end of a round.
 #[derive(Default, Serialize, Deserialize)]
 struct Findings {
     children: Vec<Child>,
-    /// For liveness: the predicates of each, and instances that have no label yet.
+    /// For liveness: the predicate values of each child. `instances` has the action instances without a label yet.
     bits: Vec<u64>,
     instances: Vec<Option<Instance>>,
-    /// The child that settles each claim.
+    /// For each property, the child that decides it.
     found: Vec<Option<usize>>,
     actions: Vec<u64>,
     cut: u64,
-    /// Of the fingerprints of what it expanded, and of the children.
+    /// The sums of the fingerprints of the expanded states and of the children.
     sums: Sums,
     notes: Notes,
     stop: Option<Stop>,
     wants_save: bool,
     share: Share,
-    /// Why its files cannot be used. The round is then void.
+    /// The error if the process's files are unusable, which invalidates the round.
     disk_failure: Option<String>,
 }
 
@@ -166,21 +167,21 @@ struct Child {
     owner: u8,
 }
 
-/// Why a process could not expand its share.
+/// The reason why a process could not expand its share.
 #[derive(Serialize, Deserialize)]
 enum Trouble {
     Unstable,
     Panicked(String),
 }
 
-/// Calls the model. `None` means that a step is no longer there.
+/// Calls the model, and turns a panic or `None` into an error. `None` means that a replayed step no longer exists.
 fn attempt<T>(call: impl FnOnce() -> Option<T>) -> Result<T, Trouble> {
     let result = catch_unwind(AssertUnwindSafe(call));
     let result = result.map_err(|panic| Trouble::Panicked(panic_message(&*panic)))?;
     result.ok_or(Trouble::Unstable)
 }
 
-/// Returns the result of every process. If one had trouble, all fail alike.
+/// Returns the result of every process. If one failed, all return the same error.
 fn gather_all<T: Serialize + DeserializeOwned>(
     process: &Process,
     own: &Result<T, Trouble>,
@@ -199,16 +200,16 @@ struct Search<'a> {
     process: &'a Process,
     store: Option<Store<'a>>,
     budget: Option<Budget>,
-    /// States that all processes together expand in the next round.
+    /// The number of states that all processes together expand in the next round.
     round_length: u32,
     explored: Explored,
     expansion: Expansion,
-    /// For liveness: the id for each number of its table.
+    /// For liveness: the state id for each index of the expansion's table.
     ids: Vec<u32>,
     owned: Owned,
-    /// By the labels that all processes have for them.
+    /// The action instances, indexed by the labels that all processes share.
     instances: IndexSet<Option<Instance>>,
-    /// Of the spanning tree.
+    /// The index of the spanning tree.
     index: Vec<u32>,
     sums: Sums,
     saved: Instant,
@@ -296,7 +297,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Expands its share of these states, and gives the sum of their fingerprints.
+    /// Expands this process's share of `states`, and returns the sum of their fingerprints.
     fn expand(&mut self, states: Range<u32>, is_kept: bool) -> Option<u64> {
         let border = |process| states.start + (states.len() * process / self.process.count) as u32;
         let own = border(self.process.index)..border(self.process.index + 1);
@@ -374,7 +375,7 @@ impl Search<'_> {
         Err(End::Limit(Stop::Memory))
     }
 
-    /// A round after which so many families have ended.
+    /// Completes a round, after which `families` parents have all their children.
     fn round(
         &mut self,
         families: u32,
@@ -432,7 +433,7 @@ impl Search<'_> {
         Ok((self.by_candidate(answers), looked_up))
     }
 
-    /// The answers of the owners in the order of the candidates.
+    /// Reorders the owners' answers into the order of the candidates.
     fn by_candidate<T>(&self, answers: Vec<Vec<T>>) -> Vec<T> {
         let mut answers: Vec<_> = answers.into_iter().map(Vec::into_iter).collect();
         let owners = self
@@ -456,7 +457,7 @@ impl Search<'_> {
         } = &self.expansion;
         let found = found.iter().zip(&self.explored.found).map(|(now, before)| {
             let at = now.filter(|_| before.is_none())? as usize - (table.len() - candidates.len());
-            // If it is not new, a process before this one has found it.
+            // If the state is not new, a process with a lower index has found it.
             are_new[at].then(|| are_new[..at].iter().filter(|is_new| **is_new).count())
         });
         let mut findings = Findings {
@@ -565,7 +566,7 @@ impl Search<'_> {
             |store: &mut Store<'_>| store.written().and_then(|()| store.save(standing)).err();
         let failure = self.store.as_mut().and_then(save);
         self.saved = Instant::now();
-        // Nobody saves again before all have saved.
+        // No process saves again before all have saved.
         let failures = self
             .process
             .gather(&failure.map(|error| error.to_string()))?;

@@ -28,7 +28,8 @@ use recorder::Recorder;
 pub(crate) use speculation::Speculation;
 use turn::{Leaf, Leaves, Stack, Turn};
 
-/// The expansions that each expansion on demand pays for. A shallow state is reached at most so many times later.
+/// The number of depth-first expansions allowed per on-demand expansion. It bounds the factor by which a shallow state
+/// is delayed.
 const BUDGET: usize = if cfg!(test) { 8 } else { 256 };
 /// A space of up to this many states is searched breadth first.
 const MIN_STATES: usize = if cfg!(test) { 16 } else { 1024 };

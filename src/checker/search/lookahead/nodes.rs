@@ -10,7 +10,7 @@ use crate::search::numbers::{SHARDS, Shards, prefetch};
 use crate::search::pool::ThreadPool;
 use crate::search::visited::FULL;
 
-/// The nodes that a thread reserves at once.
+/// The number of node ids that a thread reserves at once.
 const RESERVED: u32 = 1024;
 
 /// The node of each fingerprint.

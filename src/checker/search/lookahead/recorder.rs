@@ -6,7 +6,7 @@ use super::nodes::Nodes;
 use crate::search::edges::{push_varint, zigzag};
 use crate::search::numbers::NONE;
 
-/// The successors that a thread remembers. Most steps lead where others just led.
+/// The size of a thread's cache of recent successors. Most steps lead to a recently reached state.
 const RECENT: usize = 1 << 13;
 
 /// One thread's results since they were last added to the graph.

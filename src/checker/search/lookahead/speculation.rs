@@ -1,4 +1,4 @@
-//! How far the searches of one check may depart from breadth-first order.
+//! Controls whether the searches of one check may depart from breadth-first order.
 
 use std::any::Any;
 use std::panic::resume_unwind;

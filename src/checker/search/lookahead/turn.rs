@@ -16,9 +16,9 @@ use crate::search::frontier::StateSpace;
 use crate::search::limits::{Clock, Stop};
 use crate::search::numbers::NONE;
 
-/// The successors that are looked up together, so that their cache misses overlap.
+/// The number of successors that are looked up together, so that their cache misses overlap.
 const BATCH: usize = 24;
-/// The expansions between two checks of the limits and of the budget.
+/// The number of expansions between two checks of the limits and of the budget.
 const STRIDE: usize = 32;
 
 /// A state that is not expanded yet.
@@ -34,7 +34,7 @@ pub(super) struct Leaf<S> {
 pub(super) type Leaves<S> = IndexMap<u32, Leaf<S>, FixedState>;
 pub(super) type Stack<S> = Vec<(u32, Leaf<S>)>;
 
-/// Everything that the threads share during a turn.
+/// The data that the threads share during a turn.
 pub(super) struct Turn<'a, M: StateSpace> {
     pub(super) space: M,
     pub(super) speculation: &'a Speculation,

@@ -63,15 +63,15 @@ impl StoredMove<'_> {
 /// Marks an [`Entry::List`] in [`Machine::code`].
 const LIST: u32 = 1 << 31;
 
-/// How far the moves of a state are listed, so that a miss does not restart the listing.
+/// The progress of listing a state's moves, so that a miss does not restart the listing.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// Complete lists of [`Machine::first`].
+    /// The number of completed lists of [`Machine::first`].
     lists: usize,
-    /// Moves from these lists, and from all complete lists.
+    /// The number of moves from these lists. `moves` counts those from all completed lists.
     first: usize,
     moves: usize,
-    /// First moves whose later ones are listed.
+    /// The number of first moves whose later moves are listed.
     later: usize,
 }
 
@@ -80,7 +80,7 @@ pub(super) struct Group {
     pub(super) bits: u64,
     /// The parts that they read, one bit each.
     pub(super) parts: u64,
-    /// Answered by an index of [`Machine::values`].
+    /// The question whose answer is an index into [`Machine::values`].
     pub(super) question: Question,
 }
 

@@ -1,4 +1,4 @@
-//! A memoized model as the signature of a search samples it.
+//! Samples a memoized model for the signature of a search.
 
 use super::expanded::Expanded;
 use super::frontier::Memoized;

@@ -12,7 +12,7 @@ use crate::search::numbers::{NONE, Shards};
 /// The index of a decision tree.
 pub(crate) type Question = u32;
 
-/// Something that can be read of a state: a part, or a function of parts that has fewer values.
+/// A readable aspect of a state: a part, or a function of parts that has fewer values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum View {
     /// The part with this index.
@@ -48,10 +48,10 @@ pub(super) const OPEN: u32 = NONE;
 
 /// The first branches are the roots of the questions that every state is asked, so they are worth an array each.
 const ARRAYS: usize = 64;
-/// Greater values are no indices of an array.
+/// The maximum value that can index a branch's array.
 const MAX_INDEX: u32 = 1 << 24;
 
-/// A state while questions about it are answered.
+/// A state's row, with a cache of the answers that were looked up for it.
 pub(crate) struct Asked<'a> {
     pub(crate) row: &'a [u32],
     /// The values of [`View::Answer`] views, each looked up at most once.

@@ -15,7 +15,7 @@ use crate::search::visited::{Recent, UNKNOWN, Visited};
 /// The number of slots in a thread's cache of rows.
 const REMEMBERED: usize = 1 << 15;
 
-/// Everything that the threads share.
+/// The read-only data that the threads share.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) machine: &'a Machine,

@@ -83,7 +83,7 @@ struct Frame {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Header {
     Unseen,
-    /// It follows the children and was read in advance.
+    /// The header follows the children, and was read in advance.
     Ahead,
     Read,
 }
