@@ -43,7 +43,7 @@ pub use crate::search::limits::{Limits, Notice, Observer, Progress, Stop};
 pub use crate::search::progress::Estimate;
 
 /// The earlier name of [`SearchError`].
-#[deprecated(note = "it is named `SearchError` now")]
+#[deprecated(note = "renamed to `SearchError`")]
 pub type DiskError = SearchError;
 
 /// Checks every property of `model`.

@@ -187,7 +187,7 @@ impl TextLine<'_> {
 fn too_long() -> Flaw {
     let most = LONGEST_LINE >> 20;
     Flaw::of_line(format!(
-        "longer than {most} MiB, which is the most for one line"
+        "longer than {most} MiB, the maximum length of a line"
     ))
 }
 
@@ -246,7 +246,7 @@ fn not_json(line: &[u8], error: &serde_json::Error, first: Option<&str>, is_last
     let column = column(line, error.column());
     Flaw::of_line(match message {
         "recursion limit exceeded" => {
-            format!("nested too deeply at column {column}: {MAX_DEPTH} levels are the most")
+            format!("nested too deeply at column {column}: the maximum depth is {MAX_DEPTH}")
         }
         _ => format!("not JSON at column {column}: {message}"),
     })

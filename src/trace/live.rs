@@ -93,7 +93,7 @@ impl Seek for Live<'_> {
         };
         let place = place.filter(|place| !self.goes_on && *place <= self.header.len());
         let place = place.ok_or_else(|| {
-            let message = "a log that is still being written is read on only";
+            let message = "cannot seek in a log that is still being written";
             io::Error::new(ErrorKind::Unsupported, message)
         })?;
         if place != self.at {

@@ -163,7 +163,7 @@ fn symmetry_is_refused_with_liveness() {
     let check = Check::new(TwoPhase::new(3)).symmetry();
     let checked = check.eventually("ends", |_, _| true).run();
     let is_refusal =
-        |why: &str| why.starts_with("symmetry cannot be used with claims about liveness");
+        |why: &str| why.starts_with("symmetry cannot be used with liveness properties");
     assert!(
         !checked.holds() && checked.error().is_some_and(is_refusal),
         "{checked}"

@@ -39,7 +39,7 @@ fn a_fault_that_escapes_gives_1() {
     assert_eq!(ran.code, 1);
     assert!(
         ran.output
-            .contains("never_overflows holds: the fault escaped"),
+            .contains("never_overflows holds: the variant was not caught"),
         "{ran:?}"
     );
 }

@@ -113,7 +113,7 @@ fn workers_resume_after_a_full_disk() {
         "check tank --workers 2 --disk 10 --checkpoint {directory}"
     ));
     assert!(
-        cut.code == 3 && cut.errors.contains("cannot go on on disk: process"),
+        cut.code == 3 && cut.errors.contains("on disk cannot continue: process"),
         "{cut:?}"
     );
     let resumed = toys(&format!("resume {directory} --disk 1G --format json"));

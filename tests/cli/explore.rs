@@ -60,7 +60,7 @@ fn the_address_that_is_printed_serves_the_explorer() {
         ),
         (
             r#"{"variant":"correct","actions":["burst"]}"#,
-            "no action of the model",
+            "not an action of the model",
         ),
         (
             r#"{"variant":"correct","beginning":9}"#,

@@ -259,7 +259,7 @@ fn a_line_has_a_greatest_length_and_depth() {
     assert_eq!(told(&replay(system, nested(126))).0, "conforms");
     let (verdict, _, line, message) = told(&replay(system, nested(127)));
     assert_eq!((verdict, line), ("unusable", 2));
-    assert!(message.contains("127 levels are the most"), "{message}");
+    assert!(message.contains("the maximum depth is 127"), "{message}");
 
     let longest = 64 << 20;
     let short = with(r#","x":"""#).lines().nth(1).unwrap().len();

@@ -57,7 +57,8 @@ fn a_limit_of_the_disk_gives_3_and_is_named() {
     let ran = toys("check big --disk 10k");
     assert_eq!(ran.code, 3);
     assert!(
-        ran.errors.contains("the files have reached their limit"),
+        ran.errors
+            .contains("the files have reached their maximum size"),
         "{ran:?}"
     );
 }
@@ -107,10 +108,10 @@ fn liveness_that_does_not_fit_is_given_up_and_safety_goes_on() {
     let ran = toys("check big --memory 200M --disk 15M --threads 1");
     let (_, later) = ran
         .errors
-        .split_once("liveness needs more memory")
+        .split_once("not enough memory to check liveness")
         .unwrap_or_default();
     assert!(
-        ran.code == 3 && later.contains("the files have reached their limit"),
+        ran.code == 3 && later.contains("the files have reached their maximum size"),
         "{ran:?}"
     );
 }

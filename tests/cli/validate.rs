@@ -229,7 +229,7 @@ fn what_cannot_be_used_is_named() {
         (
             NONE,
             "{\"trace\":\"concord/1\"}",
-            "judge it with `concord replay`",
+            "check it with `concord replay`",
         ),
         (NONE, "{\"msg\":1}", "other logs need a mapping"),
         (

@@ -97,11 +97,23 @@ impl<P: Protocol> Cluster<P> {
             "at most 8 replicas are supported, got {}",
             bounds.replicas
         );
-        assert!(crash_points.len() <= 31, "crash points are bits of a word");
-        assert!(bounds.clients.len() <= 255, "clients are counted by a byte");
+        assert!(
+            crash_points.len() <= 31,
+            "at most 31 crash points are supported"
+        );
+        assert!(
+            bounds.clients.len() <= 255,
+            "at most 255 clients are supported"
+        );
         for client in &bounds.clients {
-            assert!(client.node < bounds.replicas, "a client of no node");
-            assert!(client.calls.len() <= 255, "calls are counted by a byte");
+            assert!(
+                client.node < bounds.replicas,
+                "a client calls a node that does not exist"
+            );
+            assert!(
+                client.calls.len() <= 255,
+                "at most 255 calls per client are supported"
+            );
         }
         Self {
             protocol,

@@ -372,7 +372,7 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Returns the size of a machine's heap allocations in bytes.
-    #[deprecated(note = "the checker asks the system what the process has")]
+    #[deprecated(note = "the checker measures the process's memory instead")]
     fn heap_bytes(&self, _machine: &Self::Machine) -> usize {
         0
     }

@@ -106,7 +106,7 @@ impl View {
     }
 }
 
-const _: () = assert!(View::COUNT <= 64, "views are bits of a word");
+const _: () = assert!(View::COUNT <= 64, "the views must fit into a u64 mask");
 
 thread_local! {
     static NOTED: Cell<u64> = const { Cell::new(0) };

@@ -365,7 +365,7 @@ impl<P: Protocol> Cluster<P> {
             match effect {
                 Effect::Send { to, message } => {
                     let exists = *to < self.bounds.replicas;
-                    assert!(exists, "a message to nobody: {message:?}");
+                    assert!(exists, "a message has an invalid receiver: {message:?}");
                     traffic.sent.push(packet(*to as u8, node, message));
                 }
                 Effect::Broadcast(message) => traffic.sent.extend(self.to_others(node, message)),
@@ -501,7 +501,10 @@ impl<P: Protocol> Cluster<P> {
     pub(super) fn step(&self, state: &State<P>, action: &Action<P>) -> Option<Step<P>> {
         let (node, cause) = self.cause(state, action)?;
         let (machine, effects) = self.react(&state.hosts[node], node, &cause);
-        assert!(effects.len() <= 255, "effects are counted by a byte");
+        assert!(
+            effects.len() <= 255,
+            "at most 255 effects per step are supported"
+        );
         Some(Step {
             node,
             cause,
@@ -757,7 +760,7 @@ impl<P: Protocol> Cluster<P> {
         }
         debug_assert!(
             self.believes_its_disk(host, &machine, &effects),
-            "node {node} believes in another disk than it wrote, after {cause:?}: {effects:?}",
+            "the disk image of node {node} differs from its writes, after {cause:?}: {effects:?}",
         );
         (machine, effects)
     }

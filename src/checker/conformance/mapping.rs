@@ -220,7 +220,7 @@ impl Rules {
             Value::Object(own) if self.line.is_empty() => {
                 check_form(own).map_err(|why| match own.contains_key("trace") {
                     true => {
-                        "this is a trace of one of the six systems: judge it with `concord replay`"
+                        "this is a trace of one of the six systems: check it with `concord replay`"
                             .to_owned()
                     }
                     false => format!("{why}; other logs need a mapping with rules"),

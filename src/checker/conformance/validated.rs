@@ -277,10 +277,10 @@ impl Display for Validated {
         match self.stop {
             Some(Stop::States) => writeln!(
                 f,
-                "  the system can be in more states at once than the maximum: let lines say more, join the logs of nodes, or hide fewer steps"
+                "  the system can be in more states at once than the maximum: log more detail, merge the nodes' logs, or hide fewer steps"
             ),
-            Some(Stop::Time) => writeln!(f, "  the time is up"),
-            Some(Stop::Memory) => writeln!(f, "  the limit of memory is reached"),
+            Some(Stop::Time) => writeln!(f, "  the timeout was reached"),
+            Some(Stop::Memory) => writeln!(f, "  the memory limit was reached"),
             Some(Stop::Interrupt) => writeln!(f, "  interrupted"),
             None => Ok(()),
         }

@@ -582,7 +582,7 @@ impl<M: Model + 'static> Check<M> {
 
 impl<M: Searchable> Check<M> {
     /// Searches every reachable state, unless a limit or a panic of the model comes first.
-    #[must_use = "a check that nobody looks at proves nothing"]
+    #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
         let checked = self.search(&|search, model| Ok(search.run_in_memory(model)));
         checked.expect("errors of a search in memory are part of its result")

@@ -123,7 +123,7 @@ impl Run {
                     failures.push(format!("{name} is never reached"));
                 }
                 (Some(Verdict::Violated), Verdict::Holds) => {
-                    failures.push(format!("{name} holds: the fault escaped"));
+                    failures.push(format!("{name} holds: the variant was not caught"));
                 }
                 _ => {}
             }

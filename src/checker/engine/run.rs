@@ -25,7 +25,8 @@ const STARVES_CUT_ACTION: &str =
     "this path is fair only without a transition that leads beyond the boundary";
 
 /// The reason reported when a path cannot be replayed to produce its counterexample.
-pub(super) const DIVERGED: &str = "the same steps lead elsewhere when they are taken again";
+pub(super) const DIVERGED: &str =
+    "the model is nondeterministic: replaying the same steps reached a different state";
 
 const USE_ACTORS: &str =
     "`Check::actors(model)` usually searches an `ActorModel` faster than `Check::new(model)`";

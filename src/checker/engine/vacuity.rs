@@ -27,7 +27,7 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
             .chain(&schema.skipped)
             .chain(&schema.omitted);
         let why = match all.find(|p| p.doc.name == *name).map(|p| p.kind) {
-            None if *name != COMPUTABLE => "which is none of its properties",
+            None if *name != COMPUTABLE => "which is not one of its properties",
             Some(Kind::Sometimes) => "but no path violates a `sometimes`",
             _ => continue,
         };

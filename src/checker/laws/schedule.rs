@@ -16,7 +16,9 @@ use super::broken::{Broken, OMITTED, ensure};
 pub fn every_order(updates: usize) -> impl Iterator<Item = Vec<usize>> {
     let orders = (1..=updates as u64).try_fold(1_u64, u64::checked_mul);
     let orders = orders.unwrap_or_else(|| {
-        panic!("{updates} updates have too many orders to try each: `some_orders` gives a sample")
+        panic!(
+            "{updates} updates have too many orders to enumerate: use `some_orders` for a sample"
+        )
     });
     (0..orders).flat_map(move |number| {
         let order = nth_order(number, updates);

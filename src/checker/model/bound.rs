@@ -53,7 +53,7 @@ pub(super) fn set_by_name(
             "it has no parameter `{name}`; declare one with `Check::parameter`"
         )),
         None => Err(format!(
-            "`{name}` is no bound that can be changed; these are: {}",
+            "`{name}` is not a changeable bound; expected one of: {}",
             names.join(", ")
         )),
     }

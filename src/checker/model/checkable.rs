@@ -200,7 +200,7 @@ pub trait Checkable:
     }
 
     /// Returns the size of a state's heap allocations in bytes.
-    #[deprecated(note = "the checker asks the system what the process has")]
+    #[deprecated(note = "the checker measures the process's memory instead")]
     fn heap_bytes(&self, _state: &Self::State) -> usize {
         0
     }

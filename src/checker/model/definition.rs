@@ -258,7 +258,7 @@ fn declared_schema<M: Model>(model: &M, hooks: &Hooks<M>) -> (Schema, Vec<Predic
         if let Some(kind) = fair.find(|kind| !(hooks.declared)(model).knows(kind)) {
             let name = claim.name;
             schema.mistake = Some(format!(
-                "property `{name}` is fair to `{kind}`, which is no action kind"
+                "property `{name}` assumes fairness for `{kind}`, which is not an action kind"
             ));
         }
         schema.properties.push(PropertyInfo {

@@ -24,8 +24,8 @@ use crate::search::signature::{Sampler, Signer};
 pub(crate) const COMPUTABLE: &str = "every step can be computed";
 
 /// The reason why a model with both symmetry reduction and liveness properties is rejected.
-pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with claims about liveness: among \
-    representatives, a cycle does not tell whether one node is starved or all take turns. Check these claims without it";
+pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with liveness properties: a cycle \
+    of representatives does not show whether one node is starved or all take turns. Check these properties without it";
 
 /// How far the engine trusts a model's code. Each mode is slower than the one before.
 #[derive(Clone, Copy, Default, PartialEq, PartialOrd)]

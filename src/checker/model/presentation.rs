@@ -74,7 +74,7 @@ impl Description<'_> {
             Some(_) if value.is_number() && !self.schema().is_strict => position(),
             Some(model) => model.decode(value).map(RecordedAction::Value),
         };
-        decoded.map_err(|error| format!("{value} is no action of the model: {error}"))
+        decoded.map_err(|error| format!("{value} is not an action of the model: {error}"))
     }
 
     pub(crate) fn digest(&self, state: &State) -> String {

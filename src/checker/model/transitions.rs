@@ -153,7 +153,7 @@ impl Description<'_> {
     fn repeat_actions(&self, state: &dyn AnyValue, repeats: usize) -> Result<Vec<Action>, String> {
         let actions = self.model.actions(self, state);
         if (0..repeats).any(|_| self.model.actions(self, state) != actions) {
-            let why = "`actions` gives other actions, or another order, when it is asked again";
+            let why = "`actions` is nondeterministic: a second call returned different actions, or a different order";
             return Err(format!("{why} in {state:?}"));
         }
         Ok(actions)
@@ -167,7 +167,7 @@ impl Description<'_> {
     ) -> Result<Option<State>, String> {
         let next = self.model.successor(state, action);
         if (0..repeats).any(|_| self.model.successor(state, action) != next) {
-            let why = "`next_state` gives another state when it is asked again";
+            let why = "`next_state` is nondeterministic: a second call returned a different state";
             return Err(format!("{why} for {action:?} in {state:?}"));
         }
         // One discriminant can hide several names, as in a boxed enum.

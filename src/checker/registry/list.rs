@@ -119,7 +119,7 @@ fn list_property(subject: &dyn Subject, claims: &[Claimed], property: &Property)
     let claim = claims.iter().find(|claim| claim.name == property.name);
     let claim = claim.unwrap_or_else(|| {
         refuse(format_args!(
-            "{} documents {}, which it never claims",
+            "{} documents {}, which is not one of its properties",
             subject.name(),
             property.name
         ))

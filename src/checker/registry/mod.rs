@@ -158,7 +158,7 @@ pub struct Variant {
 }
 
 /// The earlier name of [`Variant`].
-#[deprecated(note = "it is named `Variant` now")]
+#[deprecated(note = "renamed to `Variant`")]
 pub type Fault = Variant;
 
 impl Variant {

@@ -228,7 +228,7 @@ impl Named {
             let best = results
                 .into_iter()
                 .min_by_key(|result| !is_confirmed(result));
-            best.ok_or_else(|| format!("{} has these bounds under no budget", self.name))
+            best.ok_or_else(|| format!("no budget of {} has these bounds", self.name))
         };
         let result = best(recorded).unwrap_or_else(Reproduction::unusable);
         if is_confirmed(&result) {

@@ -61,8 +61,8 @@ pub enum SearchError {
     InUse { path: PathBuf },
     /// The checkpoint belongs to a different search.
     #[error(
-        "the checkpoint {} has the {what} {found}, expected {expected}; nothing was changed. Resume it with what \
-         wrote it, or begin anew in another directory",
+        "the checkpoint {} has the {what} {found}, expected {expected}; nothing was changed. Resume it with the \
+         program and arguments that wrote it, or start again in another directory",
         path.display()
     )]
     Foreign {
@@ -72,12 +72,12 @@ pub enum SearchError {
         expected: String,
     },
     /// A file of the checkpoint is corrupt.
-    #[error("{} is damaged: {why}; nothing was changed. Begin anew in another directory", path.display())]
+    #[error("{} is damaged: {why}; nothing was changed. Start again in another directory", path.display())]
     Damaged { path: PathBuf, why: String },
     /// The model is nondeterministic, or differs from the one that wrote the checkpoint.
     #[error(
-        "the same steps lead to other states when they are taken again: such a search needs `actions`, \
-         `next_state` and `Hash` to give the same at every call and in every process, with equal parameters"
+        "replaying the same steps reached different states: this search needs `actions`, `next_state` and \
+         `Hash` to be deterministic across calls and processes, with equal parameters"
     )]
     Unstable,
     /// The model implements its own search, and does not support this backend.

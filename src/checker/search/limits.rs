@@ -103,12 +103,12 @@ impl fmt::Display for Notice {
                 write!(f, "resumed at depth {depth} with {states} states")
             }
             Notice::LivenessGivenUp => {
-                f.write_str("liveness needs more memory and stays open; safety is still checked")
+                f.write_str("not enough memory to check liveness; safety is still checked")
             }
             Notice::MemoizationGivenUp => {
                 f.write_str("memoization needs more memory, so the search starts again without it")
             }
-            Notice::DiskFailed(why) => write!(f, "cannot go on on disk: {why}"),
+            Notice::DiskFailed(why) => write!(f, "the search on disk cannot continue: {why}"),
             Notice::Collision(states) => write!(
                 f,
                 "`Hash` does not tell these states apart, so all states were kept and compared:\n{states}"

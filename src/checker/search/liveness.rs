@@ -73,7 +73,7 @@ fn violation(
     let edges = explored
         .edges
         .as_ref()
-        .expect("a run with a liveness claim keeps its steps");
+        .expect("a search for liveness stores its edges");
     let bit = |state: u32, bit: u32| explored.bits.get(state, bit);
     let initial = |state| explored.is_initial(state);
     let (region, goal) = match question.compiled {
@@ -87,7 +87,7 @@ fn violation(
         }
         Expectation::Stays(goal) => (Region::reach(explored, edges, initial, |_| true), goal),
         Expectation::Always(_) | Expectation::Sometimes(_) => {
-            unreachable!("safety is judged during the search")
+            unreachable!("safety is checked during the search")
         }
     };
     let constraints = Constraints::new(&question.by_kind, &explored.instances);

@@ -238,7 +238,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             (None, _) => cluster.outside(action),
             (Some((node, _)), None) => {
                 let change = cluster.at_rest(&self.loaded.state.hosts[node], action);
-                change.expect("only what is possible is asked about")
+                change.expect("only enabled actions are memoized")
             }
             (Some((node, _)), Some(step)) => {
                 cluster.whole(&self.loaded.state.hosts[node], action, step)
@@ -340,7 +340,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
 
     fn event(&self, number: u32) -> Rc<Event<P>> {
         let event = self.events[number as usize].as_ref();
-        Rc::clone(event.expect("only what nodes do is asked about"))
+        Rc::clone(event.expect("the move is a node's transition"))
     }
 
     /// Returns the interned history variables after a move, and the views that were read.
@@ -362,7 +362,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                     let mut counts = state.counts();
                     let programs: &[ClientProgram<P>] = &cluster.bounds.clients;
                     let abandoned = event.tally.apply(programs, &mut counts);
-                    abandoned.expect("the budgets suffice for what is possible")
+                    abandoned.expect("an enabled action is within the budgets")
                 }
                 None => Vec::new(),
             };
@@ -480,7 +480,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             }
             Asks::Act(action) => {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
-                let step = step.expect("only what is possible is asked about");
+                let step = step.expect("only enabled actions are memoized");
                 let change = cluster.whole(&state.hosts[step.node], action, &step);
                 let effects = step.effects.len();
                 let step = Some(Rc::new(step));
@@ -525,7 +525,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let number = row[usize::from(self.parts.count())];
                 let mut counts = self.parts.counts[number].clone();
                 let given_up = tally.apply(&cluster.bounds.clients, &mut counts);
-                given_up.expect("the budgets suffice for what is possible");
+                given_up.expect("an enabled action is within the budgets");
                 let counts = self.parts.number_counts(counts, machine);
                 (counts, vec![View::COUNTS.number()])
             }

@@ -675,7 +675,7 @@ fn without_repetition_a_failed_publication_is_never_made_good() {
 }
 
 #[test]
-#[should_panic(expected = "believes in another disk")]
+#[should_panic(expected = "differs from its writes")]
 #[cfg_attr(not(debug_assertions), ignore = "only debug assertions check this")]
 fn a_machine_that_changes_its_image_without_a_write_is_rejected() {
     let protocol = Register {

@@ -188,7 +188,7 @@ fn steps_that_differ_from_call_to_call_are_found_out() {
     let text = checked.to_string();
     assert!(!checked.holds(), "{text}");
     assert!(
-        text.contains("gives other actions, or another order"),
+        text.contains("different actions, or a different order"),
         "{text}"
     );
 }
@@ -206,7 +206,7 @@ fn a_step_that_differs_once_is_found_out() {
     let text = checked.to_string();
     assert!(!checked.holds(), "{text}");
     assert!(
-        text.contains("gives other actions, or another order"),
+        text.contains("different actions, or a different order"),
         "{text}"
     );
 }

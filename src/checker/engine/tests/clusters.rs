@@ -171,7 +171,7 @@ fn memoized_predicates_may_read_the_state_in_any_way() {
 
 #[test]
 fn panics_and_nondeterminism_of_a_replica_are_counterexamples() {
-    for (call, why) in [(PANICS, "unexpected message"), (VARIES, "another state")] {
+    for (call, why) in [(PANICS, "unexpected message"), (VARIES, "different state")] {
         let named = register(gossip(2, &[call], 0));
         let outcome = outcome(&named);
         let found = counterexample(&outcome, "every step can be computed");

@@ -136,7 +136,7 @@ fn variant_whose_space_holds_no_violation_has_escaped() {
     assert_eq!(outcome.run.judgement(), Judgement::Fail);
     assert_eq!(
         outcome.run.failures(),
-        ["below_three holds: the fault escaped"]
+        ["below_three holds: the variant was not caught"]
     );
 }
 

@@ -244,6 +244,6 @@ fn verified(file: File, extent: Extent, path: &Path) -> Result<Log, SearchError>
 #[inline]
 fn append(log: &mut Log, bytes: &[u8], room: &mut u64) -> io::Result<()> {
     let left = room.checked_sub(bytes.len() as u64);
-    *room = left.ok_or_else(|| io::Error::other("the files have reached their limit"))?;
+    *room = left.ok_or_else(|| io::Error::other("the files have reached their maximum size"))?;
     log.append(bytes)
 }

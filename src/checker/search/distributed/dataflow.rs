@@ -207,9 +207,9 @@ impl Mailbox {
                     .enumerate()
                     .map(|(from, message)| match loss.get() {
                         Some((process, why)) => Err(lost(*process, why)),
-                        None => {
-                            message.ok_or_else(|| lost(from, "it has left, and says itself why"))
-                        }
+                        None => message.ok_or_else(|| {
+                            lost(from, "it has left; see its own output for the reason")
+                        }),
                     });
             // The sender of the messages is waiting for this reply.
             let _ = self.incoming.send(received.collect());

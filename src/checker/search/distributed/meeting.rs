@@ -31,7 +31,7 @@ pub(super) fn meet(
     let absent = |process, why| SearchError::Absent { process, why };
     if index >= hosts.len() || hosts.len() > Process::MOST {
         let why = format!(
-            "there are {} hosts, counted from 0; {} are the most",
+            "there are {} hosts, numbered from 0; the maximum is {} hosts",
             hosts.len(),
             Process::MOST
         );
@@ -48,7 +48,7 @@ pub(super) fn meet(
     let last = (hosts.len() - 1) as u8;
     let mut sockets: Vec<io::Result<TcpStream>> = hosts
         .iter()
-        .map(|_| Err(io::Error::other("it has not called")))
+        .map(|_| Err(io::Error::other("it has not connected")))
         .collect();
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -66,7 +66,7 @@ pub(super) fn meet(
             {
                 return Err(absent(
                     caller,
-                    "it has other hosts, or was started twice".to_owned(),
+                    "it has a different list of hosts, or was started twice".to_owned(),
                 ));
             }
             sockets[caller] = Ok(socket);
@@ -83,7 +83,7 @@ pub(super) fn meet(
         if Instant::now() >= deadline || interrupt.load(Ordering::Relaxed) {
             return Err(absent(
                 process,
-                format!("it was awaited in vain at {}: {error}", hosts[process]),
+                format!("no connection to it at {}: {error}", hosts[process]),
             ));
         }
         sleep(RETRY);

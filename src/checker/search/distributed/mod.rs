@@ -164,7 +164,7 @@ impl Process {
         let decoded = received.iter().enumerate().map(|(process, message)| {
             bincode::deserialize(message).map_err(|error| SearchError::Lost {
                 process,
-                why: format!("what it sends cannot be read: {error}"),
+                why: format!("its message cannot be decoded: {error}"),
             })
         });
         decoded.collect()

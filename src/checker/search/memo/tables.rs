@@ -305,7 +305,10 @@ impl Tables {
     /// Panics if a state that agreed in all earlier reads led to another read or answer, since the computation then
     /// depends on something that is not recorded.
     pub(crate) fn learn(&mut self, question: Question, row: &[u32], reads: &[u8], answer: u32) {
-        assert!(answer & BRANCH == 0, "answers are numbers of 31 bits");
+        assert!(
+            answer & BRANCH == 0,
+            "a memoized result must fit into 31 bits"
+        );
         let (mut asked, mut parent) = (Asked::about(row), None);
         for read in reads.iter().copied() {
             if self.views[usize::from(read)] == View::Nothing {
@@ -320,14 +323,14 @@ impl Tables {
             }
             assert!(
                 node & BRANCH != 0 && self.tests[branch as usize] == read,
-                "a question was answered by other reads than before, though all that it had read is the same",
+                "a memoized computation read a different part than before, although its earlier reads were equal",
             );
             let value = self.view(read, &mut asked);
             parent = Some((branch, value.expect("a view that was read is known")));
         }
         assert!(
             self.settle(question, parent, answer) == answer,
-            "a question has two answers, though all that was read is the same",
+            "a memoized computation returned two different results for equal reads",
         );
     }
 
