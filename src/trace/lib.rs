@@ -305,7 +305,7 @@ pub fn configured(source: &mut (impl BufRead + Seek), member: &str) -> io::Resul
 }
 
 /// A line number with its parse error.
-type Bad = (u64, Flaw);
+type LineError = (u64, Flaw);
 
 /// One pass over a trace from its first line.
 struct Pass<'a, V> {
@@ -321,7 +321,7 @@ struct Step<S> {
 }
 
 impl<'a, V: Vocabulary> Pass<'a, V> {
-    fn begin(source: impl BufRead + 'a) -> io::Result<Result<Self, Bad>> {
+    fn begin(source: impl BufRead + 'a) -> io::Result<Result<Self, LineError>> {
         let mut lines = Objects::open(source)?;
         let header = match lines.next()? {
             Some(line) => line,
@@ -341,7 +341,7 @@ impl<'a, V: Vocabulary> Pass<'a, V> {
         })
     }
 
-    fn next(&mut self) -> io::Result<Option<Result<Step<V::Step>, Bad>>> {
+    fn next(&mut self) -> io::Result<Option<Result<Step<V::Step>, LineError>>> {
         let Some(Parsed { line, object }) = self.lines.next()? else {
             return Ok(None);
         };

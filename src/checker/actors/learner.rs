@@ -12,7 +12,7 @@ use super::scratch::Scratch;
 use super::{Action, HISTORY, STATES, SearchableActor, SearchableHistory};
 use crate::model::{Condition, Tabling, Wanted};
 use crate::search::memo::{
-    Becomes, Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, Question, Sample, View,
+    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
 
 /// The bits of a [rank](Move::rank) that order senders. The kind of action is above them.
@@ -164,7 +164,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         };
         let mut changes = vec![(
             actor as u8,
-            Becomes::Value(parts.node(actor, next, machine)),
+            NewValue::Value(parts.node(actor, next, machine)),
         )];
         let mut change = |part: usize, becomes| changes.push((part as u8, becomes));
         for (owner, inbox) in inboxes.into_iter().enumerate() {
@@ -173,7 +173,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
                 let query = Query::Post(owner, taken, inbox.into());
                 change(
                     self.parts.actors() + owner,
-                    Becomes::Answer(self.ask(query, machine)),
+                    NewValue::Answer(self.ask(query, machine)),
                 );
             }
         }
@@ -181,10 +181,13 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             && (received.is_some() || !sent.is_empty())
         {
             let query = Query::Record(received, sent);
-            change(part, Becomes::Answer(self.ask(query, machine)));
+            change(part, NewValue::Answer(self.ask(query, machine)));
         }
         if let Some(part) = self.parts.delivery_part.filter(|_| received.is_some()) {
-            change(part, Becomes::Value(self.parts.deliveries.intern(received)));
+            change(
+                part,
+                NewValue::Value(self.parts.deliveries.intern(received)),
+            );
         }
         let more = match action {
             ActorModelAction::Crash(_) => Some(1),
@@ -194,7 +197,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         if let Some((part, more)) = self.parts.crashes_part.zip(more) {
             change(
                 part,
-                Becomes::Answer(self.ask(Query::Crashed(more), machine)),
+                NewValue::Answer(self.ask(Query::Crashed(more), machine)),
             );
         }
         let label = machine.labels.label(instance);
@@ -205,7 +208,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         &self,
         action: &Action<A>,
         (kind, label): (u16, u32),
-        changes: &[(u8, Becomes)],
+        changes: &[(u8, NewValue)],
         machine: &mut Machine,
     ) -> Entry {
         let rank = self.rank(action);
@@ -248,7 +251,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         let question = self.ask(Query::Post(owner, Some(envelope), Rc::new([])), machine);
         let change = (
             (self.parts.actors() + owner) as u8,
-            Becomes::Answer(question),
+            NewValue::Answer(question),
         );
         let class = self.wanted.kind_and_label(&action, machine);
         let entry = self.add_move(&action, class, &[change], machine);

@@ -43,12 +43,12 @@ pub(super) struct Tally {
     /// The bit mask of the nodes that become isolated; `heals` has those that are reconnected.
     pub(super) isolates: u8,
     pub(super) heals: u8,
-    pub(super) strikes: Strikes,
+    pub(super) strikes: CrashUpdate,
 }
 
 /// A change to the record of crash points, [`State::struck`](super::State::struck).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) enum Strikes {
+pub(super) enum CrashUpdate {
     #[default]
     Kept,
     /// A node starts, which clears the record.
@@ -59,10 +59,10 @@ pub(super) enum Strikes {
     AtRest { is_busy: bool, bit: u32 },
 }
 
-impl Strikes {
+impl CrashUpdate {
     /// Returns whether the change is a crash.
     pub(super) fn is_crash(self) -> bool {
-        matches!(self, Strikes::During(_) | Strikes::AtRest { .. })
+        matches!(self, CrashUpdate::During(_) | CrashUpdate::AtRest { .. })
     }
 }
 
@@ -122,10 +122,10 @@ impl Tally {
         counts.left = counts.left.less(&self.cost)?;
         counts.isolated = (counts.isolated | self.isolates) & !self.heals;
         match self.strikes {
-            Strikes::Kept => {}
-            Strikes::Forgotten => counts.struck = 0,
-            Strikes::During(bit) => counts.struck |= bit,
-            Strikes::AtRest { is_busy, bit } => {
+            CrashUpdate::Kept => {}
+            CrashUpdate::Forgotten => counts.struck = 0,
+            CrashUpdate::During(bit) => counts.struck |= bit,
+            CrashUpdate::AtRest { is_busy, bit } => {
                 let mut clients = programs.iter().zip(&counts.clients);
                 let stopped = |node| Some(node as u8) == self.stopped;
                 if is_busy || clients.any(|(program, at)| stopped(program.node) && at.waiting) {

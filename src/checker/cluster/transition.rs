@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Cluster;
 use super::actions::{Action, ActionOf, budget};
 use super::bounds::{Faults, Links, Publications};
-use super::change::{Change, Strikes, Tally, Traffic};
+use super::change::{Change, CrashUpdate, Tally, Traffic};
 use super::network::{Network, Packet};
 use super::outage::{BACK_UP, Outage};
 use super::protocol::{Cause, Effect, Event, Protocol, Seen, token};
@@ -43,7 +43,7 @@ pub(super) struct Interruption {
 }
 
 /// The details of a transition that the history variables observe.
-pub(super) struct Told<'a, P: Protocol> {
+pub(super) struct Observation<'a, P: Protocol> {
     pub(super) cause: &'a Cause<P>,
     pub(super) crashed: bool,
     /// The effects that were executed.
@@ -219,7 +219,7 @@ impl<P: Protocol> Cluster<P> {
                 if self.outages.backups > 0 {
                     wiped = wiped.with_backup(None);
                 }
-                (*node, wiped, Strikes::Kept)
+                (*node, wiped, CrashUpdate::Kept)
             }
             (ActionOf::Crash { node, kept }, Some(machine)) => {
                 let kept = usize::from(*kept);
@@ -229,7 +229,7 @@ impl<P: Protocol> Cluster<P> {
                 let after = host.after(&self.protocol, machine, host.lives, &[], end);
                 let is_busy = self.has_begun(host);
                 let bit = self.struck_bit("crash");
-                (*node, after, Strikes::AtRest { is_busy, bit })
+                (*node, after, CrashUpdate::AtRest { is_busy, bit })
             }
             _ => return None,
         };
@@ -262,8 +262,8 @@ impl<P: Protocol> Cluster<P> {
             _ => End::Runs,
         };
         let strikes = match step.cause {
-            Cause::Start => Strikes::Forgotten,
-            _ => Strikes::Kept,
+            Cause::Start => CrashUpdate::Forgotten,
+            _ => CrashUpdate::Kept,
         };
         self.conclude(host, action, step, &step.effects, end, strikes)
     }
@@ -287,7 +287,7 @@ impl<P: Protocol> Cluster<P> {
             });
             return change;
         }
-        let strikes = Strikes::During(self.struck_bit(interruption.point));
+        let strikes = CrashUpdate::During(self.struck_bit(interruption.point));
         let end = End::Crashed(interruption.kept);
         let mut change = self.conclude(host, action, step, effects, end, strikes);
         change.tally.cost.crashes += 1;
@@ -337,7 +337,7 @@ impl<P: Protocol> Cluster<P> {
         step: &Step<P>,
         effects: &[Effect<P>],
         end: End,
-        strikes: Strikes,
+        strikes: CrashUpdate,
     ) -> Change<P> {
         let node = step.node as u8;
         let mut traffic = Traffic::default();
@@ -424,7 +424,7 @@ impl<P: Protocol> Cluster<P> {
             let Some(cause) = cause else {
                 return Some(state);
             };
-            let told = Told {
+            let told = Observation {
                 cause,
                 crashed,
                 effects,
@@ -461,7 +461,7 @@ impl<P: Protocol> Cluster<P> {
         node: usize,
         before: &Host<P>,
         hosts: &[Arc<Host<P>>],
-        told: &Told<'_, P>,
+        told: &Observation<'_, P>,
     ) -> P::Ghost {
         let after = &hosts[node];
         let mut ghost = ghost.clone();

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::graph::StateGraph;
 use super::model::Trail;
 use super::search::{Goal, Search};
-use super::stepper::Ways;
+use super::stepper::PathSummary;
 use super::{Log, LogError, Specification};
 use crate::search::identifier::restarting;
 use crate::search::properties::Expectation;
@@ -71,7 +71,7 @@ impl Specification {
         for log in logs {
             let (_, stop) = self.for_each_partition(log, |partition, clock| {
                 let search = Search::run(self, partition, clock, Goal::Path)?;
-                paths.extend(search.simplest().map(Ways::trail));
+                paths.extend(search.simplest().map(PathSummary::trail));
                 is_whole &= search.stop.is_none();
                 Ok(true)
             })?;

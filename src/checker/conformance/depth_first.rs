@@ -16,7 +16,7 @@ use super::LogError;
 use super::order::Cut;
 use super::read::Line;
 use super::search::Search;
-use super::stepper::{Interruption, States, Ways};
+use super::stepper::{Interruption, PathSummary, States};
 use crate::model::State;
 use crate::search::fingerprint::{Fingerprint, Hashing};
 
@@ -44,7 +44,7 @@ struct Successor {
     /// The chain whose line led here, or `None` for an initial state.
     chain: Option<usize>,
     state: State,
-    ways: Ways,
+    ways: PathSummary,
 }
 
 /// The configurations that were visited.
@@ -233,7 +233,7 @@ impl Search<'_> {
         let successor = |(index, state)| Successor {
             chain: None,
             state,
-            ways: Ways::initial(index),
+            ways: PathSummary::initial(index),
         };
         states.map(successor).collect()
     }

@@ -12,7 +12,7 @@ use super::partition::Partition;
 use super::pattern::View;
 use super::search::{Goal, Search};
 use super::space::{Space, Step};
-use super::stepper::{States, Stepper, Ways};
+use super::stepper::{PathSummary, States, Stepper};
 use super::{LogError, Place, Specification};
 use crate::counterexample::explanation::Saved;
 use crate::counterexample::format::{Counterexample, Origin};
@@ -84,7 +84,7 @@ pub(crate) fn is_explained(model: &Description<'_>, state: &State, unexplained: 
         let limits = Limits::default();
         let clock = Clock::start(&limits);
         let mut stepper = Stepper::new(model, &hidden, &clock, None, Goal::Verdict);
-        let states = stepper.states([(state.clone(), Ways::initial(0))]);
+        let states = stepper.states([(state.clone(), PathSummary::initial(0))]);
         explains(&mut stepper, &states, hidden.most, &line)
             .is_some_and(|(is_explained, _)| is_explained)
     })

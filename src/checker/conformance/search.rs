@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use super::order::{Cut, Order};
 use super::partition::{Halt, Partition, Partitions};
 use super::read::Reading;
-use super::stepper::{Interruption, States, Stepper, Ways};
+use super::stepper::{Interruption, PathSummary, States, Stepper};
 use super::{Log, LogError, Specification};
 use crate::model::NO_SYMMETRY;
 use crate::search::limits::{Clock, Stop};
@@ -128,7 +128,12 @@ impl<'a> Search<'a> {
         {
             return Err(LogError::new(specification.name(), NO_SYMMETRY));
         }
-        let initial = stepper.states(model.initial().into_iter().zip((0..).map(Ways::initial)));
+        let initial = stepper.states(
+            model
+                .initial()
+                .into_iter()
+                .zip((0..).map(PathSummary::initial)),
+        );
         Ok(Search {
             stepper,
             order,
@@ -234,7 +239,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the path to the reported cut with the fewest hidden steps, or `None` if the model has no initial state.
-    pub(super) fn simplest(&self) -> Option<&Ways> {
+    pub(super) fn simplest(&self) -> Option<&PathSummary> {
         self.layer[self.end().0]
             .values()
             .min_by_key(|ways| ways.hidden)

@@ -22,11 +22,11 @@ use crate::search::limits::{Clock, Stop};
 const CHECK_EVERY: usize = 64;
 
 /// States by their ids in a [`Space`].
-pub(super) type States = IndexMap<u32, Ways, FixedState>;
+pub(super) type States = IndexMap<u32, PathSummary, FixedState>;
 
 /// The ways in which the system can have reached a state.
 #[derive(Clone)]
-pub(super) struct Ways {
+pub(super) struct PathSummary {
     /// The number of ways, saturating.
     pub(super) count: u64,
     /// The fewest hidden steps of any way.
@@ -52,9 +52,9 @@ impl Drop for Link {
     }
 }
 
-impl Ways {
+impl PathSummary {
     pub(super) fn initial(initial: u32) -> Self {
-        Ways {
+        PathSummary {
             count: 1,
             hidden: 0,
             exceeded: None,
@@ -72,7 +72,7 @@ impl Ways {
     }
 }
 
-pub(super) fn join(states: &mut States, state: u32, ways: Ways) {
+pub(super) fn join(states: &mut States, state: u32, ways: PathSummary) {
     match states.entry(state) {
         Entry::Vacant(new) => _ = new.insert(ways),
         Entry::Occupied(known) => {
@@ -145,7 +145,10 @@ impl<'a> Stepper<'a> {
         }
     }
 
-    pub(super) fn states(&mut self, states: impl IntoIterator<Item = (State, Ways)>) -> States {
+    pub(super) fn states(
+        &mut self,
+        states: impl IntoIterator<Item = (State, PathSummary)>,
+    ) -> States {
         (states.into_iter())
             .map(|(state, ways)| (self.space.add(state), ways))
             .collect()
@@ -252,7 +255,7 @@ impl<'a> Stepper<'a> {
                     join(
                         next,
                         target,
-                        Ways {
+                        PathSummary {
                             last,
                             exceeded,
                             ..*ways

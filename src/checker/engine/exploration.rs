@@ -4,7 +4,7 @@ use super::findings::Job;
 use crate::digest::digest;
 use crate::model::Description;
 use crate::search::backend::{Backend, SearchError};
-use crate::search::bfs::{Explored, Setting};
+use crate::search::bfs::{Explored, SearchContext};
 use crate::search::disk::{Identity, Reloading};
 #[cfg(feature = "distributed")]
 use crate::search::distributed;
@@ -26,7 +26,7 @@ pub(super) fn explore(
     model: &Description<'_>,
     job: Job<'_>,
     backend: &Backend,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     speculation: &Speculation,
 ) -> Searched {
     let exploration = Exploration {
@@ -55,7 +55,7 @@ pub(super) fn explore(
 struct Exploration<'a> {
     model: &'a Description<'a>,
     job: Job<'a>,
-    setting: &'a Setting<'a>,
+    setting: &'a SearchContext<'a>,
     detail: Detail,
 }
 

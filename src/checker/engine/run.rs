@@ -11,7 +11,7 @@ use crate::model::{Beyond, Description, Kind, Mode, PropertyInfo, State, Verdict
 use crate::readable;
 use crate::search::assurance::{Assurance, Comparison};
 use crate::search::backend::{Backend, SearchError};
-use crate::search::bfs::{Explored, Setting};
+use crate::search::bfs::{Explored, SearchContext};
 use crate::search::disk::Disk;
 use crate::search::identifier::{SMALL_SPACE, restarting};
 use crate::search::invalid::{panic_message, refusal};
@@ -319,7 +319,7 @@ impl Phases<'_> {
         let (clock, goes_on) = (&self.clock, job.variant.is_none() && enough.is_empty());
         let speculation = &self.speculation;
         ThreadPool::run(limits.threads, observer, |pool, observer| {
-            let setting = Setting {
+            let setting = SearchContext {
                 compiled: &model.compiled,
                 enough: &enough,
                 fails_fast,

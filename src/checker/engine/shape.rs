@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::digest::first_digits;
 use crate::model::Description;
-use crate::search::bfs::{Setting, explore};
+use crate::search::bfs::{SearchContext, explore};
 use crate::search::frontier::{Detail, Frontier, Steps};
 use crate::search::identifier::restarting;
 use crate::search::limits::{Clock, Limits};
@@ -19,7 +19,7 @@ fn search(model: &Description<'_>) -> String {
     let limits = Limits::default();
     let clock = Clock::start(&limits);
     let mut sum = Sum::default();
-    let setting = Setting {
+    let setting = SearchContext {
         compiled: &model.compiled,
         max_depth: None,
         notes: &model.notes,

@@ -30,7 +30,7 @@ use crate::search::values::SMALL;
 
 /// A model with its definition.
 pub(crate) struct Typed<'a, M: Model> {
-    model: Held<'a, M>,
+    model: ModelRef<'a, M>,
     definition: Definition<M>,
     schema: Schema,
     conditions: Vec<Condition<M>>,
@@ -45,40 +45,40 @@ pub(crate) struct Typed<'a, M: Model> {
     was_reduced: bool,
 }
 
-enum Held<'a, M> {
+enum ModelRef<'a, M> {
     Owned(Arc<M>),
     Borrowed(&'a M),
 }
 
-impl<M> Held<'_, M> {
+impl<M> ModelRef<'_, M> {
     fn get(&self) -> &M {
         match self {
-            Held::Owned(model) => model,
-            Held::Borrowed(model) => model,
+            ModelRef::Owned(model) => model,
+            ModelRef::Borrowed(model) => model,
         }
     }
 
     fn get_mut(&mut self) -> Option<&mut M> {
         match self {
-            Held::Owned(model) => Arc::get_mut(model),
-            Held::Borrowed(_) => None,
+            ModelRef::Owned(model) => Arc::get_mut(model),
+            ModelRef::Borrowed(_) => None,
         }
     }
 }
 
 impl<'a, M: Searchable> Typed<'a, M> {
     pub(crate) fn owned(model: M, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
-        Self::erase(Held::Owned(Arc::new(model)), definition)
+        Self::erase(ModelRef::Owned(Arc::new(model)), definition)
     }
 
     pub(crate) fn borrowed(model: &'a M) -> Arc<dyn DynModel + 'a>
     where
         M: Checkable,
     {
-        Self::erase(Held::Borrowed(model), Definition::declared())
+        Self::erase(ModelRef::Borrowed(model), Definition::declared())
     }
 
-    fn erase(model: Held<'a, M>, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
+    fn erase(model: ModelRef<'a, M>, definition: Definition<M>) -> Arc<dyn DynModel + 'a> {
         let hooks = definition.hooks.as_ref();
         let mut typed = Typed {
             restore: hooks.and_then(|hooks| (hooks.snapshot_bounds)(model.get())),
@@ -392,7 +392,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
 
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
     fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer {
-        let Held::Owned(model) = &self.model else {
+        let ModelRef::Owned(model) = &self.model else {
             unreachable!("the registry owns its models");
         };
         super::baseline::Baseline::of(Arc::clone(model), &self.definition).search(traversal)

@@ -7,7 +7,7 @@ use super::reads::Reads;
 use super::rows::Rows;
 use crate::model::{Tabling, Wanted};
 use crate::search::memo::{
-    Becomes, Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, Question, Sample, View,
+    Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
 
 /// The subject of a question.
@@ -20,7 +20,7 @@ enum Subject {
 }
 
 /// The kind, fairness label and changes of a move.
-type Step = (u16, u32, Vec<(u8, Becomes)>);
+type Step = (u16, u32, Vec<(u8, NewValue)>);
 
 struct ProcessLearner<'a, M: Processes> {
     model: &'a M,
@@ -93,7 +93,7 @@ impl<M: Processes> ProcessLearner<'_, M> {
             machine.is_bounded |= !self.model.within_boundary(&next);
             let mut changes = Vec::new();
             self.rows.changes(next, &recording, |part, value| {
-                changes.push((part, Becomes::Value(value)));
+                changes.push((part, NewValue::Value(value)));
             });
             let (kind, label) = self.wanted.kind_and_label(&action, machine);
             steps.push((kind, label, changes));

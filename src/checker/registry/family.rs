@@ -23,12 +23,12 @@ pub struct Family<M: Checkable> {
 }
 
 /// Turns the correct model into a variant.
-type Make<M> = Box<dyn Fn(&mut M) + Send + Sync>;
+type Mutation<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 
 /// A variant of a model of type `M`, with the function that derives it from the correct model.
 pub struct VariantOf<M> {
     pub(super) variant: Variant,
-    pub(super) make: Make<M>,
+    pub(super) make: Mutation<M>,
 }
 
 impl<M> VariantOf<M> {

@@ -11,12 +11,12 @@ use super::defects::{Defect, has};
 use super::edges::Edges;
 use super::fairness::Instance;
 use super::fingerprint::Fingerprint;
-use super::frontier::{Ahead, Frontier, Steps};
+use super::frontier::{Frontier, LookaheadResults, Steps};
 use super::limits::{Clock, Limits, Notice, Observer, Stop};
 use super::notes::SharedNotes;
 use super::pool::ThreadPool;
-use super::predicates::Kept;
-use super::progress::Reports;
+use super::predicates::PackedBits;
+use super::progress::ProgressReporter;
 use super::properties::CompiledProperties;
 use super::visited::{UNKNOWN, Visited};
 
@@ -34,10 +34,10 @@ pub(crate) struct Explored {
     /// The action instance of each fairness label.
     pub(crate) instances: Vec<Option<Instance>>,
     /// The values of the liveness predicates in each state, recorded together with `edges`.
-    pub(crate) bits: Kept,
+    pub(crate) bits: PackedBits,
     /// For each property, the first state that violates an `always`, satisfies a `sometimes`, or triggers a `leads_to`.
     pub(crate) found: Vec<Option<u32>>,
-    pub(crate) ahead: Ahead,
+    pub(crate) ahead: LookaheadResults,
     pub(crate) transitions: u64,
     /// Transitions that the boundary cut off.
     pub(crate) cut: u64,
@@ -58,9 +58,9 @@ impl Explored {
             layers: Vec::new(),
             edges: compiled.has_liveness().then(Edges::new),
             instances: Vec::new(),
-            bits: Kept::of(compiled.live()),
+            bits: PackedBits::of(compiled.live()),
             found: vec![None; compiled.claims.len()],
-            ahead: Ahead::default(),
+            ahead: LookaheadResults::default(),
             transitions: 0,
             cut: 0,
             actions: vec![0; compiled.kinds],
@@ -84,7 +84,7 @@ impl Explored {
 }
 
 /// The goals, limits and shared resources of a search.
-pub(crate) struct Setting<'a> {
+pub(crate) struct SearchContext<'a> {
     pub(crate) compiled: &'a CompiledProperties,
     /// The indices of invariants: the search ends with the layer in which all are violated. An empty list never ends
     /// it.
@@ -103,7 +103,7 @@ pub(crate) struct Setting<'a> {
     pub(crate) pool: ThreadPool,
 }
 
-impl Setting<'_> {
+impl SearchContext<'_> {
     /// Returns whether the search can end without expanding the last, fully generated layer.
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
         let is_deep = self.max_depth.is_some_and(|most| explored.depth() >= most);
@@ -134,7 +134,7 @@ impl Setting<'_> {
 /// Searches until the space is covered, a limit is reached, or enough is found.
 pub(crate) fn explore<'a>(
     frontier: &mut dyn Frontier,
-    setting: &'a Setting<'a>,
+    setting: &'a SearchContext<'a>,
     note: Option<Note<'a>>,
 ) -> Explored {
     let explored = Explored::new(setting.compiled);
@@ -142,7 +142,7 @@ pub(crate) fn explore<'a>(
         note,
         setting,
         max_states: setting.limits.state_limit(),
-        reports: Reports::after(&explored),
+        reports: ProgressReporter::after(&explored),
         next: 0,
         explored,
     };
@@ -156,9 +156,9 @@ type Note<'a> = &'a mut dyn FnMut(&Steps, Range<usize>);
 
 struct Search<'a> {
     note: Option<Note<'a>>,
-    setting: &'a Setting<'a>,
+    setting: &'a SearchContext<'a>,
     max_states: usize,
-    reports: Reports,
+    reports: ProgressReporter,
     /// The number of states in the next layer.
     next: usize,
     explored: Explored,

@@ -85,8 +85,8 @@ pub(crate) trait Frontier {
     /// Reports the predicates that are still open, before further states are expanded.
     fn narrow(&mut self, _open: u64) {}
 
-    fn ahead(&self) -> Ahead {
-        Ahead::default()
+    fn ahead(&self) -> LookaheadResults {
+        LookaheadResults::default()
     }
 
     /// Returns the action instance of each fairness label.
@@ -95,7 +95,7 @@ pub(crate) trait Frontier {
 
 /// The findings of a frontier that it has not reported as steps.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Ahead {
+pub(crate) struct LookaheadResults {
     pub(crate) states: usize,
     /// If no steps will follow: the greatest depth, and the bits of the `sometimes` properties that were reached.
     pub(crate) depth: usize,

@@ -37,28 +37,28 @@ pub struct Identifier {
     is_shared: bool,
     /// A fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
-    kept: RwLock<HashMap<Fingerprint, Box<dyn Kept>>>,
+    kept: RwLock<HashMap<Fingerprint, Box<dyn StoredValue>>>,
     /// The number of values that were ever kept.
     count: AtomicUsize,
     collision: OnceLock<String>,
 }
 
-trait Kept: Any + Debug + Send + Sync {}
+trait StoredValue: Any + Debug + Send + Sync {}
 
-impl<T: Any + Debug + Send + Sync> Kept for T {}
+impl<T: Any + Debug + Send + Sync> StoredValue for T {}
 
 /// A borrowed value of any type.
 trait Probe: Debug {
     fn equals(&self, kept: &dyn Any) -> bool;
-    fn keep(&self) -> Box<dyn Kept>;
+    fn keep(&self) -> Box<dyn StoredValue>;
 }
 
-impl<S: PartialEq + Debug + ToOwned<Owned: Kept> + ?Sized> Probe for &S {
+impl<S: PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe for &S {
     fn equals(&self, kept: &dyn Any) -> bool {
         kept.downcast_ref::<S::Owned>().map(Borrow::borrow) == Some(*self)
     }
 
-    fn keep(&self) -> Box<dyn Kept> {
+    fn keep(&self) -> Box<dyn StoredValue> {
         Box::new(S::to_owned(self))
     }
 }
@@ -146,7 +146,7 @@ impl Identifier {
     }
 
     /// Returns false if another thread took the fingerprint first.
-    fn insert(&self, fingerprint: Fingerprint, value: Box<dyn Kept>) -> bool {
+    fn insert(&self, fingerprint: Fingerprint, value: Box<dyn StoredValue>) -> bool {
         let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
         let Entry::Vacant(entry) = table.entry(fingerprint) else {
             return false;

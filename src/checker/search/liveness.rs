@@ -220,9 +220,9 @@ impl FairComponents {
             };
             partition.divide(&states, edges, cut, |partition, component| {
                 match tally.judge(partition, edges, &component) {
-                    Judgement::Fair => fair.push(partition.set(component[0])),
-                    Judgement::Unfair => {}
-                    Judgement::Without(rest) => undivided.push(rest),
+                    ComponentVerdict::Fair => fair.push(partition.set(component[0])),
+                    ComponentVerdict::Unfair => {}
+                    ComponentVerdict::Without(rest) => undivided.push(rest),
                 }
             });
             if let Some(stop) = stop {
@@ -246,7 +246,7 @@ impl FairComponents {
     }
 }
 
-enum Judgement {
+enum ComponentVerdict {
     /// A path can stay in the component and be fair by visiting all of it.
     Fair,
     /// No path that stays in the component is fair.
@@ -275,12 +275,17 @@ impl<'a> Tally<'a> {
         }
     }
 
-    fn judge(&mut self, partition: &mut Partition, edges: &Edges, states: &[u32]) -> Judgement {
+    fn judge(
+        &mut self,
+        partition: &mut Partition,
+        edges: &Edges,
+        states: &[u32],
+    ) -> ComponentVerdict {
         let set = partition.set(states[0]);
         let inner = |edge: Edge| partition.is_in(edge.target, set);
         let is_cyclic = states.len() > 1 || edges.row(states[0]).any(inner);
         if !is_cyclic {
-            return Judgement::Unfair;
+            return ComponentVerdict::Unfair;
         }
         self.count(partition, edges, states, set);
         let is_untaken = |it: u32| !self.taken[it as usize];
@@ -289,7 +294,7 @@ impl<'a> Tally<'a> {
             |it: &u32| is_untaken(*it) && self.enabled[*it as usize] as usize == states.len();
         let judgement = if self.touched.iter().any(starves) {
             // It stays enabled and untaken in every part of the component.
-            Judgement::Unfair
+            ComponentVerdict::Unfair
         } else if self.touched.iter().copied().any(is_due) {
             let mut rest = Vec::new();
             for state in states {
@@ -299,9 +304,9 @@ impl<'a> Tally<'a> {
                     rest.push(*state);
                 }
             }
-            Judgement::Without(rest)
+            ComponentVerdict::Without(rest)
         } else {
-            Judgement::Fair
+            ComponentVerdict::Fair
         };
         self.clear();
         judgement

@@ -1,18 +1,18 @@
 //! Compact storage of predicate values for every state.
 
 /// A vector of words that stores only selected bits, in as few bytes as possible.
-pub(crate) struct Kept {
+pub(crate) struct PackedBits {
     /// The indices of the stored bits, ascending.
     kept: Vec<u32>,
     stride: usize,
     bytes: Vec<u8>,
 }
 
-impl Kept {
+impl PackedBits {
     /// Creates a vector that stores the bits in `mask`.
     pub(crate) fn of(mask: u64) -> Self {
         let kept: Vec<u32> = (0..u64::BITS).filter(|bit| mask >> bit & 1 == 1).collect();
-        Kept {
+        PackedBits {
             stride: kept.len().div_ceil(8),
             kept,
             bytes: Vec::new(),

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::bfs::{Explored, Setting};
+use super::bfs::{Explored, SearchContext};
 use super::limits::Progress;
 
 /// The minimum time between two reports.
@@ -55,17 +55,17 @@ fn extrapolate(starts: &[u32]) -> Option<(f64, Option<RangeInclusive<usize>>)> {
 }
 
 /// Sends periodic progress reports to an observer.
-pub(crate) struct Reports {
+pub(crate) struct ProgressReporter {
     last: Duration,
     /// The number of states that were expanded before this process resumed the search.
     inherited: u32,
-    /// The properties that [`Setting::on_found`] was called with, one bit each.
+    /// The properties that [`SearchContext::on_found`] was called with, one bit each.
     announced: u64,
 }
 
-impl Reports {
+impl ProgressReporter {
     pub(crate) fn after(explored: &Explored) -> Self {
-        Reports {
+        ProgressReporter {
             last: Duration::ZERO,
             announced: 0,
             inherited: explored.ancestry.families().saturating_sub(1),
@@ -73,7 +73,7 @@ impl Reports {
     }
 
     /// Reports progress if a report is due. `queue` is the number of states that are found but not expanded.
-    pub(crate) fn tell(&mut self, explored: &Explored, queue: usize, setting: &Setting<'_>) {
+    pub(crate) fn tell(&mut self, explored: &Explored, queue: usize, setting: &SearchContext<'_>) {
         for (property, found) in explored.found.iter().enumerate() {
             if found.is_some() && self.announced >> property & 1 == 0 {
                 self.announced |= 1 << property;

@@ -19,10 +19,11 @@ use super::change::{Change, Tally, Traffic};
 use super::protocol::Protocol;
 use super::reads::{View, note, parts_read_by, reads_of};
 use super::state::Host;
-use super::transition::{Step, Told, first_pair};
+use super::transition::{Observation, Step, first_pair};
 use crate::model::{Condition, Wanted};
 use crate::search::memo::{
-    Asked, Becomes, Decoder, Entry, Learner, Machine, Missing, Move, Question, Sample, View as Seen,
+    Decoder, Entry, Learner, Machine, Missing, Move, NewValue, Question, RowLookup, Sample,
+    View as Seen,
 };
 use parts::{Loaded, Parts};
 
@@ -36,7 +37,7 @@ pub(super) struct Memoized<'a, P: Protocol> {
     read: Vec<u64>,
     parts: Parts<P>,
     loaded: Loaded<P>,
-    asks: HashMap<Question, Rc<Asks<P>>>,
+    asks: HashMap<Question, Rc<Computation<P>>>,
     questions: HashMap<KeyOf<P>, Question, FixedState>,
     /// The moves, keyed by action, host and number of calls made. A node's step depends on nothing else, unless it
     /// receives a query's answer.
@@ -46,7 +47,7 @@ pub(super) struct Memoized<'a, P: Protocol> {
 }
 
 /// The computation that a memoized question stands for.
-enum Asks<P: Protocol> {
+enum Computation<P: Protocol> {
     /// The list of a node's own actions and faults.
     Node(u8),
     /// The list of the actions that end a query.
@@ -125,21 +126,23 @@ impl<'a, P: Protocol> Memoized<'a, P> {
             events: Vec::new(),
             survey: 0,
         };
-        memo.survey = memo.ask(Asks::Survey, machine);
+        memo.survey = memo.ask(Computation::Survey, machine);
         let each = || 0..nodes as u8;
         for node in each() {
-            let takes = memo.ask(Asks::Takes(node), machine);
+            let takes = memo.ask(Computation::Takes(node), machine);
             memo.show(View::takes(usize::from(node)), takes, machine);
         }
-        let senders = memo.ask(Asks::Senders, machine);
+        let senders = memo.ask(Computation::Senders, machine);
         memo.show(View::SENDERS, senders, machine);
-        let pair = memo.ask(Asks::NextPair, machine);
+        let pair = memo.ask(Computation::NextPair, machine);
         memo.show(View::NEXT_PAIR, pair, machine);
-        let first = each().map(Asks::Node);
-        let first = first.chain([Asks::Calls]).chain(each().map(Asks::Arrivals));
+        let first = each().map(Computation::Node);
+        let first = first
+            .chain([Computation::Calls])
+            .chain(each().map(Computation::Arrivals));
         machine.first = first.map(|asks| memo.ask(asks, machine)).collect();
         if memo.has_interruptions() {
-            machine.has_later = Some(memo.ask(Asks::MayCrash, machine));
+            machine.has_later = Some(memo.ask(Computation::MayCrash, machine));
         }
         memo
     }
@@ -148,7 +151,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         self.cluster.bounds.faults.crashes > 0 || self.cluster.outages.backups > 0
     }
 
-    fn ask(&mut self, asks: Asks<P>, machine: &mut Machine) -> Question {
+    fn ask(&mut self, asks: Computation<P>, machine: &mut Machine) -> Question {
         let question = machine.tables.question();
         self.asks.insert(question, Rc::new(asks));
         question
@@ -161,10 +164,12 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         }
         let question = self.ask(
             match &key {
-                Key::Query(node, query, gives_up) => Asks::Query(*node, query.clone(), *gives_up),
-                Key::Act(action) => Asks::Act(action.clone()),
-                Key::Inbox(node, traffic) => Asks::Inbox(*node, traffic.clone()),
-                Key::Counts(tally) => Asks::Counts(tally.clone()),
+                Key::Query(node, query, gives_up) => {
+                    Computation::Query(*node, query.clone(), *gives_up)
+                }
+                Key::Act(action) => Computation::Act(action.clone()),
+                Key::Inbox(node, traffic) => Computation::Inbox(*node, traffic.clone()),
+                Key::Counts(tally) => Computation::Counts(tally.clone()),
             },
             machine,
         );
@@ -179,14 +184,15 @@ impl<'a, P: Protocol> Memoized<'a, P> {
     /// Groups the predicates by the parts that they read.
     fn group(&mut self, machine: &mut Machine) {
         for (bits, question) in machine.group(&self.read, self.open) {
-            self.asks.insert(question, Rc::new(Asks::Holds(bits)));
+            self.asks
+                .insert(question, Rc::new(Computation::Holds(bits)));
         }
     }
 
     /// Returns the answer to a question, computing it if it is not memoized.
     fn answer(&mut self, question: Question, row: &[u32], machine: &mut Machine) -> u32 {
         loop {
-            match machine.tables.answer(question, &mut Asked::about(row)) {
+            match machine.tables.answer(question, &mut RowLookup::about(row)) {
                 Ok(answer) => return answer,
                 Err(missing) => self.learn(&missing, machine),
             }
@@ -265,12 +271,12 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         for node in 0..self.cluster.bounds.replicas {
             if let Some(traffic) = change.traffic.to(node as u8) {
                 let question = self.ask_again(Key::Inbox(node as u8, traffic), machine);
-                changes.push((self.parts.inbox(node), Becomes::Answer(question)));
+                changes.push((self.parts.inbox(node), NewValue::Answer(question)));
             }
         }
         if !change.tally.is_none() {
             let question = self.ask_again(Key::Counts(change.tally.clone()), machine);
-            changes.push((self.parts.count(), Becomes::Answer(question)));
+            changes.push((self.parts.count(), NewValue::Answer(question)));
         }
         let number = self.events.len() as u32;
         let mut later = None;
@@ -278,20 +284,20 @@ impl<'a, P: Protocol> Memoized<'a, P> {
         if let Some((node, after)) = change.host {
             let protocol = &self.cluster.protocol;
             let after = self.parts.number_host(protocol, node, after, machine);
-            changes.push((self.parts.host(node), Becomes::Value(after)));
+            changes.push((self.parts.host(node), NewValue::Value(after)));
             let at_rest = self.cluster.at_rest_cause(&cause);
             let observed = step.as_ref().map(|it| (&it.cause, &it.effects[..effects]));
             if let Some((why, done)) = observed.or(at_rest.as_ref().map(|why| (why, &[][..]))) {
-                let ghost = self.ask(Asks::Ghost(number), machine);
-                changes.push((self.parts.ghost(), Becomes::Answer(ghost)));
+                let ghost = self.ask(Computation::Ghost(number), machine);
+                changes.push((self.parts.ghost(), NewValue::Answer(ghost)));
                 let crashed = change.tally.strikes.is_crash();
                 if self.cluster.protocol.surveys(why, crashed, done) {
-                    changes.push((self.parts.ghost(), Becomes::Then(self.survey)));
+                    changes.push((self.parts.ghost(), NewValue::Then(self.survey)));
                 }
             }
             let is_whole = !matches!(action, ActionOf::CrashDuring { .. });
             if step.is_some() && is_whole && self.has_interruptions() {
-                later = Some(self.ask(Asks::Crashes(number), machine));
+                later = Some(self.ask(Computation::Crashes(number), machine));
             }
             event = Some(Rc::new(Event {
                 action: cause,
@@ -366,7 +372,7 @@ impl<'a, P: Protocol> Memoized<'a, P> {
                 }
                 None => Vec::new(),
             };
-            let told = Told {
+            let told = Observation {
                 cause,
                 crashed: event.tally.strikes.is_crash(),
                 effects,
@@ -445,14 +451,17 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
         let asks = Rc::clone(&self.asks[&question]);
         if matches!(
             *asks,
-            Asks::Node(_) | Asks::Arrivals(_) | Asks::Takes(_) | Asks::Holds(_)
+            Computation::Node(_)
+                | Computation::Arrivals(_)
+                | Computation::Takes(_)
+                | Computation::Holds(_)
         ) {
             self.loaded.load_network(&self.parts, row);
         }
         let state = &self.loaded.state;
         let mut actions = Vec::new();
         let (answer, reads) = match &*asks {
-            Asks::Node(node) => {
+            Computation::Node(node) => {
                 let (queries, reads) = reads_of(|| {
                     cluster.own_actions(state, *node, &mut actions);
                     cluster.outstanding(state, *node)
@@ -467,7 +476,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let own = self.entries(actions, machine);
                 (machine.add_list(&[queries, own].concat()), reads)
             }
-            Asks::Query(node, query, gives_up) => {
+            Computation::Query(node, query, gives_up) => {
                 let query = query.clone();
                 let ((), reads) = reads_of(|| {
                     cluster.query_actions(state, *node, query, *gives_up, &mut actions);
@@ -478,7 +487,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let list = Vec::from_iter(list);
                 (machine.add_list(&list), reads)
             }
-            Asks::Act(action) => {
+            Computation::Act(action) => {
                 let (step, reads) = reads_of(|| cluster.step(state, action));
                 let step = step.expect("only enabled actions are memoized");
                 let change = cluster.whole(&state.hosts[step.node], action, &step);
@@ -487,12 +496,12 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let added = self.add(action, action.clone(), change, step, effects, machine);
                 (machine.add_list(&[Entry::Move(added)]), reads)
             }
-            Asks::Calls => {
+            Computation::Calls => {
                 let ((), reads) = reads_of(|| cluster.call_actions(state, &mut actions));
                 let list = self.entries(actions, machine);
                 (machine.add_list(&list), reads)
             }
-            Asks::Arrivals(to) => {
+            Computation::Arrivals(to) => {
                 let pair = match cluster.bounds.links {
                     Links::Concurrent => None,
                     Links::InTurn => self.next_pair(row, machine),
@@ -506,12 +515,12 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let list = self.entries(actions, machine);
                 (machine.add_list(&list), reads)
             }
-            Asks::MayCrash => {
+            Computation::MayCrash => {
                 let (is_open, reads) = reads_of(|| cluster.may_interrupt(state));
                 (is_open.into(), reads)
             }
-            Asks::Crashes(number) => self.crashes(*number, machine),
-            Asks::Inbox(node, traffic) => {
+            Computation::Crashes(number) => self.crashes(*number, machine),
+            Computation::Inbox(node, traffic) => {
                 let node = usize::from(*node);
                 let number = row[usize::from(self.parts.inbox(node))];
                 let mut inbox = Arc::clone(&self.parts.inboxes[node][number]);
@@ -521,7 +530,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 });
                 (self.parts.number_inbox(node, inbox, machine), reads)
             }
-            Asks::Counts(tally) => {
+            Computation::Counts(tally) => {
                 let number = row[usize::from(self.parts.count())];
                 let mut counts = self.parts.counts[number].clone();
                 let given_up = tally.apply(&cluster.bounds.clients, &mut counts);
@@ -529,8 +538,8 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let counts = self.parts.number_counts(counts, machine);
                 (counts, vec![View::COUNTS.number()])
             }
-            Asks::Ghost(number) => self.ghost(*number),
-            Asks::Survey => {
+            Computation::Ghost(number) => self.ghost(*number),
+            Computation::Survey => {
                 let (ghost, reads) = reads_of(|| {
                     let mut ghost = state.ghost().clone();
                     cluster.protocol.survey(&mut ghost, &state.hosts);
@@ -538,7 +547,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 });
                 (self.number_ghost(ghost), reads)
             }
-            Asks::Senders => {
+            Computation::Senders => {
                 let inboxes = (0..nodes).map(|node| {
                     let number = row[usize::from(self.parts.inbox(node))];
                     self.parts.inboxes[node][number].senders()
@@ -547,11 +556,11 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 let reads = (0..nodes).map(|node| View::senders(node).number());
                 (senders.into(), reads.collect())
             }
-            Asks::Takes(to) => {
+            Computation::Takes(to) => {
                 let (takes, reads) = reads_of(|| cluster.takes(state, *to));
                 (takes.into(), reads)
             }
-            Asks::NextPair => {
+            Computation::NextPair => {
                 let takes = (0..nodes).map(|node| self.view(View::takes(node), row, machine) as u8);
                 let takes: Vec<u8> = takes.collect();
                 let state = &self.loaded.state;
@@ -565,7 +574,7 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                 reads.splice(0..0, takes);
                 (answer, reads)
             }
-            Asks::Holds(bits) => match self.holds(*bits, machine) {
+            Computation::Holds(bits) => match self.holds(*bits, machine) {
                 Some((values, reads)) => (machine.add_values(values), reads),
                 None => return,
             },

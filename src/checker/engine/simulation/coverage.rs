@@ -10,7 +10,7 @@ use crate::search::visited::Visited;
 /// The maximum number of states counted, which bounds the memory of a simulation.
 const MAX_STATES: usize = 10_000_000;
 
-pub(super) struct Covered {
+pub(super) struct WalkCoverage {
     walks: u64,
     states: Visited,
     /// The number of steps per action kind.
@@ -21,9 +21,9 @@ pub(super) struct Covered {
     pub(super) longest: usize,
 }
 
-impl Covered {
+impl WalkCoverage {
     pub(super) fn new(kinds: usize) -> Self {
-        Covered {
+        WalkCoverage {
             walks: 0,
             states: Visited::default(),
             actions: vec![0; kinds],

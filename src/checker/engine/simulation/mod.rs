@@ -19,7 +19,7 @@ use crate::model::{Description, Kind, Verdict};
 use crate::search::backend::SearchError;
 use crate::search::limits::{Clock, Limits, Observer, Progress, Stop};
 use crate::search::pool::ThreadPool;
-use coverage::Covered;
+use coverage::WalkCoverage;
 use random_walk::{Policy, RandomWalk};
 
 /// The approximate maximum number of steps in one batch of walks.
@@ -79,7 +79,7 @@ pub(crate) fn simulate(
         let error = SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic));
         Simulated {
             outcome: Findings::invalid(model, job, &error).outcome(model, job, observer),
-            coverage: Covered::new(0).coverage(),
+            coverage: WalkCoverage::new(0).coverage(),
         }
     })
 }
@@ -100,7 +100,7 @@ fn make_walks(
         job,
         walks,
         clock,
-        covered: Covered::new(model.compiled.kinds),
+        covered: WalkCoverage::new(model.compiled.kinds),
         deciding: vec![None; model.properties.len()],
     };
     let stop = simulation.run(limits.threads, observer);
@@ -132,7 +132,7 @@ struct Simulation<'a> {
     job: Job<'a>,
     walks: Walks,
     clock: &'a Clock<'a>,
-    covered: Covered,
+    covered: WalkCoverage,
     /// For each property, the first [`RandomWalk::choices`] that decided it.
     deciding: Vec<Option<Vec<u32>>>,
 }

@@ -4,7 +4,7 @@ use rand::distr::weighted::WeightedIndex;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use super::coverage::Covered;
+use super::coverage::WalkCoverage;
 use crate::model::Description;
 use crate::search::frontier::StateSpace as _;
 use crate::search::limits::Clock;
@@ -30,11 +30,11 @@ pub(super) struct Policy<'a> {
     /// Swarm testing: the walk has its own weight for each kind, so some walks have many crashes and no losses.
     mix: Option<Vec<(u16, f64)>>,
     /// The coverage so far, if the walk is guided: it prefers action kinds that rarely followed its last step.
-    guide: Option<&'a Covered>,
+    guide: Option<&'a WalkCoverage>,
 }
 
 impl<'a> Policy<'a> {
-    pub(super) fn new(seed: u64, number: u64, covered: &'a Covered) -> Self {
+    pub(super) fn new(seed: u64, number: u64, covered: &'a WalkCoverage) -> Self {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         random.set_stream(number);
         Policy {

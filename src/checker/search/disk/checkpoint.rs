@@ -39,7 +39,7 @@ pub(crate) struct Identity {
 
 /// The progress of a search that its logs do not record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct SavedProgress {
     pub(crate) actions: Vec<u64>,
     pub(crate) found: Vec<Option<u32>>,
     /// The action instance of each fairness label, or `None` without liveness properties.
@@ -64,14 +64,14 @@ pub(crate) struct Sums {
 pub(super) struct Checkpoint {
     pub(super) known: Extent,
     pub(super) journal: Extent,
-    pub(super) standing: Standing,
+    pub(super) standing: SavedProgress,
     /// The number of saves so far, including this one.
     pub(super) saves: u64,
     /// The previous checkpoint, kept because another process may be one save behind.
     pub(super) before: Option<Box<Checkpoint>>,
 }
 
-impl Standing {
+impl SavedProgress {
     pub(crate) fn of(
         explored: &Explored,
         instances: Vec<Option<Instance>>,
@@ -79,7 +79,7 @@ impl Standing {
         signature: Signature,
         notes: Notes,
     ) -> Self {
-        Standing {
+        SavedProgress {
             actions: explored.actions.clone(),
             found: explored.found.clone(),
             instances: explored.edges.is_some().then_some(instances),
@@ -219,7 +219,7 @@ mod tests {
         let original = Checkpoint {
             known: Extent::default(),
             journal: Extent::default(),
-            standing: Standing {
+            standing: SavedProgress {
                 actions: vec![3, 4],
                 found: vec![Some(1), None],
                 instances: None,

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 use super::backend::SearchError;
 
-pub(crate) use checkpoint::{Identity, Standing, Sums};
+pub(crate) use checkpoint::{Identity, SavedProgress, Sums};
 pub(crate) use expansion::Expansion;
 pub(crate) use journal::Entry;
 pub(crate) use replayed::{Reloading, Replay, Replayed, Tree};

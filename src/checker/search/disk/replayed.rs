@@ -61,7 +61,7 @@ pub(crate) struct Replay<S> {
     /// The current layer so far, if it is kept.
     kept: Option<Layer<S>>,
     /// One cached ancestor path per thread.
-    ways: Vec<Way<S>>,
+    ways: Vec<AncestorPath<S>>,
     /// The ancestors that were expanded since a layer was last kept.
     replayed: usize,
 }
@@ -72,7 +72,7 @@ pub(crate) struct Layer<S> {
 }
 
 /// The ancestors of a state, the parent first.
-pub(crate) struct Way<S> {
+pub(crate) struct AncestorPath<S> {
     ancestors: Vec<Ancestor<S>>,
     expansions: usize,
 }
@@ -90,7 +90,7 @@ struct Ancestor<S> {
 
 impl<S> Replay<S> {
     pub(crate) fn new(threads: usize) -> Self {
-        let way = |_| Way {
+        let way = |_| AncestorPath {
             ancestors: Vec::new(),
             expansions: 0,
         };
@@ -123,7 +123,7 @@ impl<S> Replay<S> {
         self.ways.iter_mut().for_each(|way| way.ancestors.clear());
     }
 
-    pub(crate) fn ways(&mut self) -> (&mut [Way<S>], Option<&Layer<S>>) {
+    pub(crate) fn ways(&mut self) -> (&mut [AncestorPath<S>], Option<&Layer<S>>) {
         (&mut self.ways, self.base.as_ref())
     }
 
@@ -139,7 +139,7 @@ impl<S> Replay<S> {
     }
 }
 
-impl<S> Way<S> {
+impl<S> AncestorPath<S> {
     /// Returns the state with this id, which comes after the last one in the same layer.
     ///
     /// `expand` lists the successors of a state or, without one, the initial states. `successor` takes the action at a

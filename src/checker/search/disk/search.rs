@@ -4,16 +4,16 @@
 use std::io;
 use std::time::Instant;
 
-use super::checkpoint::{Identity, Standing, Sums};
+use super::checkpoint::{Identity, SavedProgress, Sums};
 use super::replayed::{Reloading, Tree};
 use super::round::Round;
 use super::store::{SAVE_EVERY, Store};
 use super::{Disk, SearchError};
-use crate::search::bfs::{Explored, Setting};
+use crate::search::bfs::{Explored, SearchContext};
 use crate::search::frontier::NO_POSITION;
 use crate::search::limits::{Clock, Notice, Stop};
 use crate::search::liveness;
-use crate::search::progress::Reports;
+use crate::search::progress::ProgressReporter;
 use crate::search::signature::Signer;
 
 /// The bytes budgeted per state that is being expanded, and per state of a kept layer. They are generous because the
@@ -37,7 +37,7 @@ const TURN: usize = 1024;
 pub(crate) fn explore(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     disk: &Disk,
     identity: &Identity,
 ) -> Result<Explored, SearchError> {
@@ -54,7 +54,7 @@ pub(crate) fn explore(
         setting,
         store,
         round: Round::after(&explored, 0),
-        reports: Reports::after(&explored),
+        reports: ProgressReporter::after(&explored),
         explored,
         index: Vec::new(),
         positions: Vec::new(),
@@ -66,12 +66,12 @@ pub(crate) fn explore(
     };
     search.explored.stop = match search.run(standing) {
         Ok(()) => search.lacks_liveness().then_some(Stop::Memory),
-        Err(End::Limit(stop)) => Some(stop),
-        Err(End::Disk(error)) => {
+        Err(EarlyExit::Limit(stop)) => Some(stop),
+        Err(EarlyExit::Disk(error)) => {
             search.tell(Notice::DiskFailed(error.to_string()));
             Some(Stop::Memory)
         }
-        Err(End::Failed(error)) => return Err(error),
+        Err(EarlyExit::Failed(error)) => return Err(error),
     };
     search.explored.instances = search.model.frontier().instances();
     Ok(search.explored)
@@ -86,22 +86,22 @@ pub(crate) fn room(memory: usize, clock: &Clock<'_>) -> usize {
 }
 
 /// The reason why a search ends early.
-enum End {
+enum EarlyExit {
     Limit(Stop),
     Disk(io::Error),
     Failed(SearchError),
 }
 
-impl From<io::Error> for End {
+impl From<io::Error> for EarlyExit {
     fn from(error: io::Error) -> Self {
-        End::Disk(error)
+        EarlyExit::Disk(error)
     }
 }
 
 struct Search<'a> {
     model: &'a mut dyn Reloading,
     signer: &'a mut dyn Signer,
-    setting: &'a Setting<'a>,
+    setting: &'a SearchContext<'a>,
     store: Store<'a>,
     round: Round,
     /// The results up to the last completed round.
@@ -116,11 +116,11 @@ struct Search<'a> {
     room: usize,
     max_in_memory: usize,
     saved: Option<Instant>,
-    reports: Reports,
+    reports: ProgressReporter,
 }
 
 impl Search<'_> {
-    fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
+    fn run(&mut self, standing: Option<SavedProgress>) -> Result<(), EarlyExit> {
         match standing {
             Some(standing) => self.resume(standing)?,
             None => self.begin()?,
@@ -137,7 +137,7 @@ impl Search<'_> {
         self.save()
     }
 
-    fn begin(&mut self) -> Result<(), End> {
+    fn begin(&mut self) -> Result<(), EarlyExit> {
         self.spill();
         self.round
             .expansion
@@ -145,7 +145,7 @@ impl Search<'_> {
         self.end_round(true)
     }
 
-    fn resume(&mut self, standing: Standing) -> Result<(), End> {
+    fn resume(&mut self, standing: SavedProgress) -> Result<(), EarlyExit> {
         self.model
             .recall(standing.instances.as_deref().unwrap_or_default());
         self.sums = standing.sums;
@@ -155,8 +155,8 @@ impl Search<'_> {
         // An unverified checkpoint decides nothing.
         let own = own.inspect_err(|_| self.explored.found.fill(None));
         self.store
-            .verify(saved, own.map_err(End::Limit)?)
-            .map_err(End::Failed)?;
+            .verify(saved, own.map_err(EarlyExit::Limit)?)
+            .map_err(EarlyExit::Failed)?;
         self.spill();
         self.model.retain(0, &[], self.room / RETAINED);
         self.tell(Notice::Resumed {
@@ -170,14 +170,14 @@ impl Search<'_> {
     }
 
     /// Expands the rest of the layer that ends before the id `end`.
-    fn expand_layer(&mut self, end: u32) -> Result<(), End> {
+    fn expand_layer(&mut self, end: u32) -> Result<(), EarlyExit> {
         let at_once = (self.memory / FOR_EXPANDED).min(self.max_in_memory);
         let at_once = at_once.clamp(1, TURN * self.setting.pool.threads()) as u32;
         loop {
             if let Some(stop) = self.stop() {
                 self.end_round(false)?;
                 self.save()?;
-                return Err(End::Limit(stop));
+                return Err(EarlyExit::Limit(stop));
             }
             self.expand(at_once.min(end - self.round.expansion.expanded()))?;
             let ends_layer = self.round.expansion.expanded() == end;
@@ -195,7 +195,7 @@ impl Search<'_> {
     }
 
     /// Expands the next states.
-    fn expand(&mut self, states: u32) -> Result<(), End> {
+    fn expand(&mut self, states: u32) -> Result<(), EarlyExit> {
         let tree = Tree {
             ancestry: &self.explored.ancestry,
             index: &self.index,
@@ -208,19 +208,19 @@ impl Search<'_> {
         self.sums.current = self
             .sums
             .current
-            .wrapping_sub(sum.ok_or(End::Failed(SearchError::Unstable))?);
+            .wrapping_sub(sum.ok_or(EarlyExit::Failed(SearchError::Unstable))?);
         Ok(())
     }
 
-    fn end_round(&mut self, ends_layer: bool) -> Result<(), End> {
+    fn end_round(&mut self, ends_layer: bool) -> Result<(), EarlyExit> {
         if ends_layer && self.sums.current != 0 {
-            return Err(End::Failed(SearchError::Unstable));
+            return Err(EarlyExit::Failed(SearchError::Unstable));
         }
         let pool = self.setting.pool;
         let are_new = self.round.look_up(&mut self.store, pool)?;
         let new = are_new.iter().filter(|is_new| **is_new).count();
         if self.explored.states() + new > self.setting.limits.state_limit() {
-            return Err(End::Limit(Stop::States));
+            return Err(EarlyExit::Limit(Stop::States));
         }
         let first = self.explored.states() as u32;
         self.model.retain(first, &are_new, self.room / RETAINED);
@@ -270,16 +270,18 @@ impl Search<'_> {
         self.round = Round::after(&self.explored, self.room_for_round());
     }
 
-    fn save(&mut self) -> Result<(), End> {
+    fn save(&mut self) -> Result<(), EarlyExit> {
         if !self.store.is_checkpoint() {
             return Ok(());
         }
         let instances = self.model.frontier().instances();
-        self.store.save(Standing::of(
+        self.store.save(SavedProgress::of(
             &self.explored,
             instances,
             self.sums,
-            self.signer.sign(&self.explored, None).map_err(End::Limit)?,
+            self.signer
+                .sign(&self.explored, None)
+                .map_err(EarlyExit::Limit)?,
             self.setting.notes.lock().clone(),
         ))?;
         self.saved = Some(Instant::now());

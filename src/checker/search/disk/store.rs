@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::checkpoint::{Checkpoint, Identity, Standing};
+use super::checkpoint::{Checkpoint, Identity, SavedProgress};
 use super::journal::{self, Entry};
 use super::log::{Extent, Log};
 use super::{Disk, SearchError, known};
@@ -49,7 +49,7 @@ impl<'a> Store<'a> {
         identity: &'a Identity,
         explored: &mut Explored,
         agree: impl FnOnce(u64) -> Result<u64, SearchError>,
-    ) -> Result<(Self, Option<Standing>), SearchError> {
+    ) -> Result<(Self, Option<SavedProgress>), SearchError> {
         let Some(directory) = &disk.directory else {
             let file = tempfile::tempfile().map_err(SearchError::io(tempfile::env::temp_dir()))?;
             return Ok((
@@ -196,7 +196,7 @@ impl<'a> Store<'a> {
     }
 
     /// Saves a checkpoint of everything added so far, if the store is resumable.
-    pub(crate) fn save(&mut self, standing: Standing) -> io::Result<()> {
+    pub(crate) fn save(&mut self, standing: SavedProgress) -> io::Result<()> {
         let Some(resumable) = &mut self.resumable else {
             return Ok(());
         };

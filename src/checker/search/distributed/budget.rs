@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Process;
-use crate::search::bfs::{Explored, Setting};
+use crate::search::bfs::{Explored, SearchContext};
 use crate::search::disk::{self, Disk};
 use crate::search::limits::Limits;
 
@@ -66,7 +66,7 @@ pub(super) fn memory(limits: &Limits) -> usize {
 
 impl Budget {
     /// Returns `None` if the process has no disk.
-    pub(super) fn of(process: &Process, setting: &Setting<'_>) -> Option<Self> {
+    pub(super) fn of(process: &Process, setting: &SearchContext<'_>) -> Option<Self> {
         let disk = process.disk.as_ref()?;
         Some(Budget {
             room: disk::room(memory(setting.limits), setting.clock) / process.local_workers,

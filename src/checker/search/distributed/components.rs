@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::End;
+use super::EarlyExit;
 use super::graph::Graph;
 use crate::search::fairness::Constraints;
 
@@ -24,7 +24,7 @@ pub(super) fn fair_components(
     graph: &Graph<'_>,
     region: &[bool],
     constraints: &Constraints,
-) -> Result<Vec<u32>, End> {
+) -> Result<Vec<u32>, EarlyExit> {
     let mut trimming = Trimming {
         graph,
         constraints,
@@ -85,7 +85,7 @@ impl Trimming<'_> {
     }
 
     /// Repeatedly trims the states that have no predecessor.
-    fn eliminate(&mut self) -> Result<(), End> {
+    fn eliminate(&mut self) -> Result<(), EarlyExit> {
         let mut predecessors = vec![0_u32; self.colours.len()];
         let count = |predecessors: &mut Vec<u32>, active: Vec<usize>, change: i32| {
             self.graph.flood(
@@ -119,7 +119,7 @@ impl Trimming<'_> {
 
     /// Colours each state with the greatest id that reaches it. Ids grow along most transitions, so most colours are
     /// small.
-    fn colour(&mut self) -> Result<(), End> {
+    fn colour(&mut self) -> Result<(), EarlyExit> {
         // Each colour is paired with whether it must still be sent to the successors.
         let mut greatest = vec![(NONE, true); self.colours.len()];
         self.left()
@@ -147,7 +147,7 @@ impl Trimming<'_> {
         Ok(())
     }
 
-    fn arrivals(&self) -> Result<Vec<Arrival>, End> {
+    fn arrivals(&self) -> Result<Vec<Arrival>, EarlyExit> {
         let mut arrivals = Vec::new();
         self.graph.flood(
             &mut arrivals,
@@ -180,7 +180,7 @@ impl Trimming<'_> {
     }
 
     /// Returns the local states that reach their colour's root, and so are in its component, sorted by colour.
-    fn reaching_roots(&self, arrivals: &[Arrival]) -> Result<Vec<usize>, End> {
+    fn reaching_roots(&self, arrivals: &[Arrival]) -> Result<Vec<usize>, EarlyExit> {
         let is_root = |place: usize| self.colours[place] == self.graph.id(place);
         let mut reaches: Vec<bool> = (0..self.colours.len()).map(is_root).collect();
         self.graph.flood(
@@ -195,7 +195,7 @@ impl Trimming<'_> {
     }
 
     /// Checks each component for fairness at its root's home, and trims the states that this decides.
-    fn judge(&mut self, members: &[usize], arrivals: &[Arrival]) -> Result<(), End> {
+    fn judge(&mut self, members: &[usize], arrivals: &[Arrival]) -> Result<(), EarlyExit> {
         let process = self.graph.process;
         let (mut parts, mut tallies) = (process.lists(), process.lists());
         for part in members.chunk_by(|a, b| self.colours[*a] == self.colours[*b]) {
@@ -216,15 +216,15 @@ impl Trimming<'_> {
                 .map(|root| wholes[root].judge(self.constraints))
                 .collect()
         });
-        let judged: Vec<Vec<Judgement>> = process.exchange(&judged.collect::<Vec<_>>())?;
+        let judged: Vec<Vec<ComponentVerdict>> = process.exchange(&judged.collect::<Vec<_>>())?;
         for (part, judgement) in parts.iter().flatten().zip(judged.iter().flatten()) {
             for &place in *part {
                 match judgement {
-                    Judgement::Fair => self.fair[place] = self.colours[place],
-                    Judgement::Without(due) if self.enabled(place).is_disjoint(due) => {
+                    ComponentVerdict::Fair => self.fair[place] = self.colours[place],
+                    ComponentVerdict::Without(due) if self.enabled(place).is_disjoint(due) => {
                         continue;
                     }
-                    Judgement::Without(_) | Judgement::Unfair => {}
+                    ComponentVerdict::Without(_) | ComponentVerdict::Unfair => {}
                 }
                 self.colours[place] = NONE;
             }
@@ -267,7 +267,7 @@ struct Tally {
 }
 
 #[derive(Serialize, Deserialize)]
-enum Judgement {
+enum ComponentVerdict {
     Fair,
     Unfair,
     /// A fair path can stay only in states where none of these constraints is enabled.
@@ -284,21 +284,21 @@ impl Tally {
         }
     }
 
-    fn judge(&self, constraints: &Constraints) -> Judgement {
+    fn judge(&self, constraints: &Constraints) -> ComponentVerdict {
         let untaken = || {
             self.enabled
                 .iter()
                 .filter(|(constraint, _)| !self.taken.contains(constraint))
         };
         if !self.is_cyclic || untaken().any(|(_, states)| *states == self.states) {
-            return Judgement::Unfair;
+            return ComponentVerdict::Unfair;
         }
         let starved = untaken()
             .map(|(constraint, _)| *constraint)
             .filter(|constraint| constraints.is_strong(*constraint));
         match starved.collect::<BTreeSet<_>>() {
-            due if due.is_empty() => Judgement::Fair,
-            due => Judgement::Without(due),
+            due if due.is_empty() => ComponentVerdict::Fair,
+            due => ComponentVerdict::Without(due),
         }
     }
 }

@@ -47,7 +47,7 @@ struct Mailbox {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-struct Letter {
+struct Envelope {
     epoch: u64,
     from: usize,
     to: u64,
@@ -172,8 +172,8 @@ impl Mailbox {
 
     /// Runs exchanges until all processes have left, or one is lost.
     fn serve(&self, worker: &mut Worker, loss: &Loss) {
-        let (mut input, probe) = (InputHandleVec::<u64, Letter>::new(), ProbeHandle::new());
-        let arrived: Rc<RefCell<Vec<Letter>>> = Rc::default();
+        let (mut input, probe) = (InputHandleVec::<u64, Envelope>::new(), ProbeHandle::new());
+        let arrived: Rc<RefCell<Vec<Envelope>>> = Rc::default();
         worker.dataflow(|scope| {
             let arrived = Rc::clone(&arrived);
             let letters = input.to_stream(scope).exchange(|letter| letter.to);
@@ -183,7 +183,7 @@ impl Mailbox {
         });
         for (epoch, messages) in (0..).zip(&self.outgoing) {
             for (to, message) in (0..).zip(messages) {
-                input.send(Letter {
+                input.send(Envelope {
                     epoch,
                     from: worker.index(),
                     to,

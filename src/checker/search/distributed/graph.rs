@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{End, Process};
+use super::{EarlyExit, Process};
 use crate::search::edges::{Edges, Row};
 use crate::search::limits::Clock;
 
@@ -58,7 +58,7 @@ impl Graph<'_> {
         active: impl IntoIterator<Item = usize>,
         send: impl Fn(&mut V, usize, &mut Outbox<'_, M>),
         receive: impl Fn(&mut V, usize, M) -> bool,
-    ) -> Result<(), End> {
+    ) -> Result<(), EarlyExit> {
         let (mut active, mut woken) = (active.into_iter().fuse(), VecDeque::new());
         loop {
             let mut outbox = Outbox {
@@ -80,7 +80,7 @@ impl Graph<'_> {
                 .map(|list| (list, is_busy, stop))
                 .collect();
             for (list, is_sender_busy, stop) in self.process.exchange(&sent)? {
-                stop.map_or(Ok(()), |stop| Err(End::Limit(stop)))?;
+                stop.map_or(Ok(()), |stop| Err(EarlyExit::Limit(stop)))?;
                 is_busy |= is_sender_busy;
                 for (state, message) in list {
                     let place = state as usize / self.process.count;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::components::{NONE, fair_components};
 use super::graph::Graph;
-use super::{End, Process};
+use super::{EarlyExit, Process};
 use crate::search::backend::SearchError;
 use crate::search::bfs::Explored;
 use crate::search::cycle::fair_cycle;
@@ -33,7 +33,7 @@ pub(super) fn violations(
     };
     let answers = questions.iter().map(|question| {
         let constraints = Constraints::new(&question.by_kind, &explored.instances);
-        End::apart(
+        EarlyExit::apart(
             Question {
                 graph,
                 explored,
@@ -56,7 +56,7 @@ struct Question<'a> {
 /// The way in which the search of a region reaches a state. The least value is the one that a single process would
 /// take.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Way {
+enum Predecessor {
     /// By a step of the state `from`, which has this rank in the previous layer.
     Step {
         rank: u32,
@@ -67,7 +67,7 @@ enum Way {
 }
 
 impl Question<'_> {
-    fn violation(&self) -> Result<Option<Lasso>, End> {
+    fn violation(&self) -> Result<Option<Lasso>, EarlyExit> {
         let graph = self.graph;
         let places = || 0..graph.places();
         let mut region: Vec<bool> = places().map(|place| self.is_start(place)).collect();
@@ -113,7 +113,10 @@ impl Question<'_> {
     }
 
     /// Searches the region breadth-first up to the first entry state, which must exist.
-    fn nearest(&self, is_entry: impl Fn(usize) -> bool) -> Result<(u32, Vec<Option<Way>>), End> {
+    fn nearest(
+        &self,
+        is_entry: impl Fn(usize) -> bool,
+    ) -> Result<(u32, Vec<Option<Predecessor>>), EarlyExit> {
         let graph = self.graph;
         let mut ways = vec![None; graph.places()];
         let mut starts = (0..graph.places())
@@ -122,10 +125,10 @@ impl Question<'_> {
         let mut ends = self.explored.layers.iter().skip(1);
         let mut ranks: BTreeMap<usize, u32> = BTreeMap::new();
         loop {
-            let mut next: BTreeMap<usize, Way> = BTreeMap::new();
+            let mut next: BTreeMap<usize, Predecessor> = BTreeMap::new();
             let end = ends.next().copied().unwrap_or(NONE);
             while let Some(place) = starts.next_if(|place| graph.id(*place) < end) {
-                next.extend(ways[place].is_none().then_some((place, Way::Start)));
+                next.extend(ways[place].is_none().then_some((place, Predecessor::Start)));
             }
             graph.flood(
                 &mut next,
@@ -133,7 +136,7 @@ impl Question<'_> {
                 |_, place, out| {
                     let (rank, from) = (ranks[&place], graph.id(place));
                     (0..).zip(graph.row(place)).for_each(|(step, edge)| {
-                        out.send(edge.target, Way::Step { rank, step, from })
+                        out.send(edge.target, Predecessor::Step { rank, step, from })
                     });
                 },
                 |next, place, way| {
@@ -163,9 +166,15 @@ impl Question<'_> {
         }
     }
 
-    fn stem(&self, mut state: u32, ways: &[Option<Way>]) -> Result<Vec<(u32, u32)>, End> {
+    fn stem(
+        &self,
+        mut state: u32,
+        ways: &[Option<Predecessor>],
+    ) -> Result<Vec<(u32, u32)>, EarlyExit> {
         let mut inside = Vec::new();
-        while let Some(Way::Step { step, from, .. }) = self.ask(state, |place| ways[place])? {
+        while let Some(Predecessor::Step { step, from, .. }) =
+            self.ask(state, |place| ways[place])?
+        {
             inside.push((step, state));
             state = from;
         }
@@ -175,7 +184,11 @@ impl Question<'_> {
     }
 
     /// Sends the component of `entry` to all processes, each of which finds the same cycle in it.
-    fn cycle(&self, entry: u32, members: impl Iterator<Item = usize>) -> Result<Vec<u32>, End> {
+    fn cycle(
+        &self,
+        entry: u32,
+        members: impl Iterator<Item = usize>,
+    ) -> Result<Vec<u32>, EarlyExit> {
         let row = |place| {
             self.graph
                 .row(place)
@@ -211,7 +224,7 @@ impl Question<'_> {
         });
         let stops = process.gather(&cycle.as_ref().err().copied())?;
         let stop = stops.into_iter().flatten().next();
-        stop.map_or(cycle, Err).map_err(End::Limit)
+        stop.map_or(cycle, Err).map_err(EarlyExit::Limit)
     }
 
     /// Evaluates `of` at a state's home, and returns the result in every process.
@@ -219,7 +232,7 @@ impl Question<'_> {
         &self,
         state: u32,
         of: impl Fn(usize) -> T,
-    ) -> Result<T, End> {
+    ) -> Result<T, EarlyExit> {
         let answers = self
             .graph
             .process

@@ -23,7 +23,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::backend::SearchError;
-use super::bfs::{Explored, Setting};
+use super::bfs::{Explored, SearchContext};
 use super::disk::{Disk, Identity, Reloading};
 use super::fingerprint::Fingerprint;
 use super::limits::Stop;
@@ -189,7 +189,7 @@ impl Process {
 /// Returns whether any process has begun this search in its checkpoint.
 pub(crate) fn has_begun(
     process: &Process,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     identity: &Identity,
 ) -> Result<bool, SearchError> {
     let Some(disk) = process.disk.as_ref().filter(|disk| disk.is_checkpoint()) else {
@@ -206,7 +206,7 @@ pub(crate) fn has_begun(
 pub(crate) fn search(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     questions: &[Liveness],
     process: &Process,
     identity: Identity,
@@ -230,24 +230,24 @@ fn encode(message: &impl Serialize) -> bytes::Bytes {
 struct ModelPanicked(String);
 
 /// The reason why all processes end early.
-enum End {
+enum EarlyExit {
     Limit(Stop),
     Failed(SearchError),
 }
 
-impl From<SearchError> for End {
+impl From<SearchError> for EarlyExit {
     fn from(error: SearchError) -> Self {
-        End::Failed(error)
+        EarlyExit::Failed(error)
     }
 }
 
-impl End {
+impl EarlyExit {
     /// Separates a reached limit, which is a result, from a failure, which is an error.
-    fn apart<R>(result: Result<R, End>) -> Result<Result<R, Stop>, SearchError> {
+    fn apart<R>(result: Result<R, EarlyExit>) -> Result<Result<R, Stop>, SearchError> {
         match result {
             Ok(result) => Ok(Ok(result)),
-            Err(End::Limit(stop)) => Ok(Err(stop)),
-            Err(End::Failed(error)) => Err(error),
+            Err(EarlyExit::Limit(stop)) => Ok(Err(stop)),
+            Err(EarlyExit::Failed(error)) => Err(error),
         }
     }
 }

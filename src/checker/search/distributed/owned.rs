@@ -11,7 +11,7 @@ use crate::search::visited::{UNKNOWN, Visited};
 /// The number of fingerprints whose slots are prefetched together.
 const AT_ONCE: usize = 2048;
 
-pub(super) struct Owned {
+pub(super) struct OwnedFingerprints {
     table: Visited,
     /// The state id for each number of the table. Only liveness keeps those of earlier rounds.
     ids: Vec<AtomicU32>,
@@ -24,10 +24,10 @@ pub(super) struct Owned {
     asked: Vec<Vec<u32>>,
 }
 
-impl Owned {
+impl OwnedFingerprints {
     /// Starts with an empty table. All fingerprints so far are in `store`.
     pub(super) fn after(store: Option<&Store<'_>>, keeps_ids: bool) -> Self {
-        Owned {
+        OwnedFingerprints {
             table: Visited::default(),
             ids: Vec::new(),
             keeps_ids,
@@ -109,7 +109,7 @@ impl Owned {
         }
     }
 
-    /// For liveness, after [`Owned::commit`]: returns the state id for each question.
+    /// For liveness, after [`OwnedFingerprints::commit`]: returns the state id for each question.
     pub(super) fn ids(&self) -> Vec<Vec<u32>> {
         self.answers(|number| self.known_id(number))
     }

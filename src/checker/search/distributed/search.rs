@@ -13,19 +13,19 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::budget::{self, Budget, Share};
-use super::owned::Owned;
-use super::{End, ModelPanicked, Process};
+use super::owned::OwnedFingerprints;
+use super::{EarlyExit, ModelPanicked, Process};
 use crate::search::backend::SearchError;
-use crate::search::bfs::{Explored, Setting};
+use crate::search::bfs::{Explored, SearchContext};
 use crate::search::disk::{
-    Disk, Entry, Expansion, Identity, Reloading, SAVE_EVERY, Standing, Store, Sums, Tree,
+    Disk, Entry, Expansion, Identity, Reloading, SAVE_EVERY, SavedProgress, Store, Sums, Tree,
 };
 use crate::search::edges::Edges;
 use crate::search::fairness::Instance;
 use crate::search::invalid::panic_message;
 use crate::search::limits::{Clock, Notice, Stop};
 use crate::search::notes::Notes;
-use crate::search::progress::Reports;
+use crate::search::progress::ProgressReporter;
 use crate::search::signature::{Signature, Signer};
 
 /// The number of states that a process expands at once.
@@ -39,7 +39,7 @@ const REMEMBERED: usize = 1 << 20;
 pub(super) fn explore(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     process: &Process,
     identity: Identity,
 ) -> Result<Explored, SearchError> {
@@ -61,7 +61,7 @@ pub(super) fn explore(
         signer,
         setting,
         process,
-        owned: Owned::after(store.as_ref(), explored.edges.is_some()),
+        owned: OwnedFingerprints::after(store.as_ref(), explored.edges.is_some()),
         store,
         budget,
         round_length: 0,
@@ -71,10 +71,10 @@ pub(super) fn explore(
         index: Vec::new(),
         sums: Sums::default(),
         saved: Instant::now(),
-        reports: Reports::after(&explored),
+        reports: ProgressReporter::after(&explored),
         explored,
     };
-    search.explored.stop = End::apart(search.run(standing))?.err();
+    search.explored.stop = EarlyExit::apart(search.run(standing))?.err();
     search.explored.complete &= search.explored.stop.is_none();
     search.explored.instances = search.instances.into_iter().collect();
     Ok(search.explored)
@@ -82,7 +82,7 @@ pub(super) fn explore(
 
 pub(super) fn agree_on_search(
     process: &Process,
-    setting: &Setting<'_>,
+    setting: &SearchContext<'_>,
     identity: &Identity,
 ) -> Result<(), SearchError> {
     let fields = identity
@@ -169,34 +169,34 @@ struct Child {
 
 /// The reason why a process could not expand its share.
 #[derive(Serialize, Deserialize)]
-enum Trouble {
+enum ExpandError {
     Unstable,
     Panicked(String),
 }
 
 /// Calls the model, and turns a panic or `None` into an error. `None` means that a replayed step no longer exists.
-fn attempt<T>(call: impl FnOnce() -> Option<T>) -> Result<T, Trouble> {
+fn attempt<T>(call: impl FnOnce() -> Option<T>) -> Result<T, ExpandError> {
     let result = catch_unwind(AssertUnwindSafe(call));
-    let result = result.map_err(|panic| Trouble::Panicked(panic_message(&*panic)))?;
-    result.ok_or(Trouble::Unstable)
+    let result = result.map_err(|panic| ExpandError::Panicked(panic_message(&*panic)))?;
+    result.ok_or(ExpandError::Unstable)
 }
 
 /// Returns the result of every process. If one failed, all return the same error.
 fn gather_all<T: Serialize + DeserializeOwned>(
     process: &Process,
-    own: &Result<T, Trouble>,
+    own: &Result<T, ExpandError>,
 ) -> Result<Vec<T>, SearchError> {
     match process.gather(own)?.into_iter().collect() {
         Ok(all) => Ok(all),
-        Err(Trouble::Unstable) => Err(SearchError::Unstable),
-        Err(Trouble::Panicked(message)) => resume_unwind(Box::new(ModelPanicked(message))),
+        Err(ExpandError::Unstable) => Err(SearchError::Unstable),
+        Err(ExpandError::Panicked(message)) => resume_unwind(Box::new(ModelPanicked(message))),
     }
 }
 
 struct Search<'a> {
     model: &'a mut dyn Reloading,
     signer: &'a mut dyn Signer,
-    setting: &'a Setting<'a>,
+    setting: &'a SearchContext<'a>,
     process: &'a Process,
     store: Option<Store<'a>>,
     budget: Option<Budget>,
@@ -206,32 +206,32 @@ struct Search<'a> {
     expansion: Expansion,
     /// For liveness: the state id for each index of the expansion's table.
     ids: Vec<u32>,
-    owned: Owned,
+    owned: OwnedFingerprints,
     /// The action instances, indexed by the labels that all processes share.
     instances: IndexSet<Option<Instance>>,
     /// The index of the spanning tree.
     index: Vec<u32>,
     sums: Sums,
     saved: Instant,
-    reports: Reports,
+    reports: ProgressReporter,
 }
 
 impl Search<'_> {
-    fn run(&mut self, standing: Option<Standing>) -> Result<(), End> {
+    fn run(&mut self, standing: Option<SavedProgress>) -> Result<(), EarlyExit> {
         if let Some(standing) = standing {
             // An unverified checkpoint decides nothing.
             self.resume(standing)
                 .inspect_err(|_| self.explored.found.fill(None))?;
         }
-        let expanded = End::apart(self.expand_layers())?;
+        let expanded = EarlyExit::apart(self.expand_layers())?;
         self.save()?;
         if self.explored.complete {
             self.agree_on_signature(Some(self.setting.clock))?;
         }
-        expanded.map_err(End::Limit)
+        expanded.map_err(EarlyExit::Limit)
     }
 
-    fn expand_layers(&mut self) -> Result<(), End> {
+    fn expand_layers(&mut self) -> Result<(), EarlyExit> {
         if self.explored.ancestry.families() == 0 {
             self.round(1, true, |search| {
                 if search.process.index == 0 {
@@ -262,14 +262,14 @@ impl Search<'_> {
     }
 
     /// Returns the signature of the explored states, unless another process has a model that behaves differently.
-    fn agree_on_signature(&mut self, clock: Option<&Clock<'_>>) -> Result<Signature, End> {
+    fn agree_on_signature(&mut self, clock: Option<&Clock<'_>>) -> Result<Signature, EarlyExit> {
         let own = attempt(|| Some(self.signer.sign(&self.explored, clock)));
         let all: Result<Vec<_>, _> = gather_all(self.process, &own)?.into_iter().collect();
-        let all = all.map_err(End::Limit)?;
+        let all = all.map_err(EarlyExit::Limit)?;
         let own = all[self.process.index];
         match all.iter().position(|theirs| *theirs != own) {
             None => Ok(own),
-            Some(process) => Err(End::Failed(SearchError::Unlike {
+            Some(process) => Err(EarlyExit::Failed(SearchError::Unlike {
                 process,
                 what: Signature::NAME.to_owned(),
                 found: all[process].to_string(),
@@ -278,7 +278,7 @@ impl Search<'_> {
         }
     }
 
-    fn resume(&mut self, mut standing: Standing) -> Result<(), End> {
+    fn resume(&mut self, mut standing: SavedProgress) -> Result<(), EarlyExit> {
         self.instances
             .extend(standing.instances.take().unwrap_or_default());
         self.sums = standing.sums;
@@ -336,7 +336,8 @@ impl Search<'_> {
         let is_full = |budget: &Budget| budget.is_full(entries, &self.explored);
         let spills = self.budget.as_ref().is_some_and(is_full);
         if spills {
-            self.owned = Owned::after(self.store.as_ref(), self.explored.edges.is_some());
+            self.owned =
+                OwnedFingerprints::after(self.store.as_ref(), self.explored.edges.is_some());
         }
         if spills || self.expansion.table.len() >= REMEMBERED {
             self.expansion = Expansion::after(&self.explored);
@@ -363,7 +364,7 @@ impl Search<'_> {
     fn check_disks<'f>(
         &mut self,
         failures: impl Iterator<Item = &'f Option<String>>,
-    ) -> Result<(), End> {
+    ) -> Result<(), EarlyExit> {
         let mut failures = failures.enumerate();
         let Some((process, why)) = failures.find_map(|(at, why)| Some((at, why.as_ref()?))) else {
             return Ok(());
@@ -372,7 +373,7 @@ impl Search<'_> {
         self.store = None;
         let notice = Notice::DiskFailed(format!("process {process}: {why}"));
         self.setting.tell(notice, &mut self.explored);
-        Err(End::Limit(Stop::Memory))
+        Err(EarlyExit::Limit(Stop::Memory))
     }
 
     /// Completes a round, after which `families` parents have all their children.
@@ -381,7 +382,7 @@ impl Search<'_> {
         families: u32,
         ends_layer: bool,
         expand: impl FnOnce(&mut Self) -> Option<u64>,
-    ) -> Result<(), End> {
+    ) -> Result<(), EarlyExit> {
         let expanded = attempt(|| expand(self));
         let (are_new, looked_up) = self.ask_owners()?;
         let findings = expanded.map(|sum| Findings {
@@ -393,7 +394,7 @@ impl Search<'_> {
         self.round_length = Share::round_length(all.iter().map(|findings| findings.share));
         let new: usize = all.iter().map(|findings| findings.children.len()).sum();
         if self.explored.states() + new > self.setting.limits.state_limit() {
-            return Err(End::Limit(Stop::States));
+            return Err(EarlyExit::Limit(Stop::States));
         }
         let mut owned = Vec::new();
         all.iter()
@@ -412,7 +413,7 @@ impl Search<'_> {
             self.sums.current = std::mem::take(&mut self.sums.next);
         }
         if let Some(stop) = all.iter().find_map(|findings| findings.stop) {
-            return Err(End::Limit(stop));
+            return Err(EarlyExit::Limit(stop));
         }
         if ends_layer && all.iter().any(|findings| findings.wants_save) {
             self.save()?;
@@ -553,7 +554,7 @@ impl Search<'_> {
         }
     }
 
-    fn save(&mut self) -> Result<(), End> {
+    fn save(&mut self) -> Result<(), EarlyExit> {
         let is_checkpoint = self.store.as_ref().is_some_and(Store::is_checkpoint);
         if !is_checkpoint || self.explored.ancestry.families() == 0 {
             return Ok(());
@@ -561,7 +562,7 @@ impl Search<'_> {
         let signature = self.agree_on_signature(None)?;
         let instances = self.instances.iter().cloned().collect();
         let notes = self.setting.notes.lock().clone();
-        let standing = Standing::of(&self.explored, instances, self.sums, signature, notes);
+        let standing = SavedProgress::of(&self.explored, instances, self.sums, signature, notes);
         let save =
             |store: &mut Store<'_>| store.written().and_then(|()| store.save(standing)).err();
         let failure = self.store.as_mut().and_then(save);

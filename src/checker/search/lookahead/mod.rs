@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 
 use super::fairness::Instance;
-use super::frontier::{Ahead, Frontier, StateSpace, Steps};
+use super::frontier::{Frontier, LookaheadResults, StateSpace, Steps};
 use super::limits::Clock;
 use super::numbers::NONE;
 use super::pool::ThreadPool;
@@ -214,10 +214,10 @@ impl<M: StateSpace> Frontier for Lookahead<'_, M> {
         vec![bits]
     }
 
-    fn ahead(&self) -> Ahead {
-        let mut ahead = Ahead {
+    fn ahead(&self) -> LookaheadResults {
+        let mut ahead = LookaheadResults {
             states: self.graph.ahead(),
-            ..Ahead::default()
+            ..LookaheadResults::default()
         };
         if self.speculation.is_depth_first() {
             ahead.reached = self.graph.settled();

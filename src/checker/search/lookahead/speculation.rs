@@ -4,7 +4,7 @@ use std::any::Any;
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::search::bfs::Setting;
+use crate::search::bfs::SearchContext;
 use crate::search::identifier::Restart;
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ impl Speculation {
     }
 
     /// Returns whether looking ahead is allowed, and wastes nothing: the search is for safety, and covers the space.
-    pub(crate) fn suits(&self, setting: &Setting<'_>) -> bool {
+    pub(crate) fn suits(&self, setting: &SearchContext<'_>) -> bool {
         let is_limited = setting.max_depth.or(setting.limits.max_states).is_some();
         let is_whole = setting.enough.is_empty() && !is_limited;
         is_whole && !setting.compiled.has_liveness() && !self.is_withdrawn.load(Ordering::Relaxed)

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::machine::Listing;
 use super::tables::{Batch, OPEN};
-use super::{Asked, Becomes, Machine, Missing, Question, Sample};
+use super::{Machine, Missing, NewValue, Question, RowLookup, Sample};
 use crate::search::defects::{Defect, has};
 use crate::search::fairness::PLAIN;
 
@@ -36,7 +36,7 @@ pub(super) struct Expanded {
     moves: Vec<u32>,
     /// The changes that are not made yet: answers in any order, and then the others in their order.
     answers: Vec<Pending>,
-    ordered: Vec<(Pending, Becomes)>,
+    ordered: Vec<(Pending, NewValue)>,
     done: usize,
 }
 
@@ -102,7 +102,7 @@ impl Expanded {
             self.unlisted.pop();
         }
         while let Some(pending) = self.answers.last() {
-            self.change(*pending, Becomes::Answer(pending.question), machine, width)?;
+            self.change(*pending, NewValue::Answer(pending.question), machine, width)?;
             self.answers.pop();
         }
         while let Some((pending, becomes)) = self.ordered.get(self.done) {
@@ -143,8 +143,8 @@ impl Expanded {
                     place: (start + part) as u32,
                 };
                 match becomes {
-                    Becomes::Value(value) if !is_ordered => self.targets[start + part] = value,
-                    Becomes::Answer(question) if !is_ordered => {
+                    NewValue::Value(value) if !is_ordered => self.targets[start + part] = value,
+                    NewValue::Answer(question) if !is_ordered => {
                         self.answers.push(pending(question))
                     }
                     _ => {
@@ -166,18 +166,18 @@ impl Expanded {
     fn change(
         &mut self,
         pending: Pending,
-        becomes: Becomes,
+        becomes: NewValue,
         machine: &Machine,
         width: usize,
     ) -> Result<(), Box<Missing>> {
-        let answer = |question, row| machine.tables.answer(question, &mut Asked::about(row));
+        let answer = |question, row| machine.tables.answer(question, &mut RowLookup::about(row));
         let place = pending.place as usize;
         self.targets[place] = match becomes {
-            Becomes::Value(value) => value,
-            Becomes::Answer(question) => {
+            NewValue::Value(value) => value,
+            NewValue::Answer(question) => {
                 answer(question, self.source(pending.source as usize, width))?
             }
-            Becomes::Then(question) => answer(question, self.target(place / width, width))?,
+            NewValue::Then(question) => answer(question, self.target(place / width, width))?,
         };
         Ok(())
     }

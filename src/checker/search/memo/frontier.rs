@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::digests::Digests;
 use super::expanded::{Expanded, Piece};
 use super::worker::{Context, Worker};
-use super::{Asked, Inspector, Learner, Machine, Missing};
+use super::{Inspector, Learner, Machine, Missing, RowLookup};
 use crate::search::audit;
 use crate::search::fairness::Instance;
 use crate::search::fingerprint::Fingerprint;
@@ -269,7 +269,7 @@ impl Frontier for Memoized<'_> {
             for (question, state) in missed {
                 let row = &piece.rows[state as usize * width..][..width];
                 let answer =
-                    (self.model).learn(|it| it.tables.answer(question, &mut Asked::about(row)));
+                    (self.model).learn(|it| it.tables.answer(question, &mut RowLookup::about(row)));
                 piece.bits[state as usize] |= self.model.machine.values(answer);
             }
             let count = piece.bits.len().min(self.room.unwrap_or(usize::MAX));

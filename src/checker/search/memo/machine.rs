@@ -1,6 +1,6 @@
 //! The memoized steps and predicates of a model.
 
-use super::tables::{Asked, Missing, OPEN, Question, Tables};
+use super::tables::{Missing, OPEN, Question, RowLookup, Tables};
 use crate::search::fairness::Labels;
 use crate::search::numbers::{NONE, prefetch};
 
@@ -15,18 +15,18 @@ pub(crate) struct Move<'a> {
     /// The moves of a state are sorted by rank, and otherwise keep the order of their lists.
     pub(crate) rank: u16,
     /// The new value of each part that changes.
-    pub(crate) changes: &'a [(u8, Becomes)],
+    pub(crate) changes: &'a [(u8, NewValue)],
     /// A list of further moves, which follow all those of [`Machine::first`].
     pub(crate) later: Option<Question>,
 }
 
 /// The new value of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Becomes {
+pub(crate) enum NewValue {
     Value(u32),
     /// The answer to a question about the source state.
     Answer(Question),
-    /// The answer to a question about the state with all earlier changes. Slower than [`Becomes::Answer`].
+    /// The answer to a question about the state with all earlier changes. Slower than [`NewValue::Answer`].
     Then(Question),
 }
 
@@ -48,12 +48,12 @@ pub(super) struct StoredMove<'a> {
 
 impl StoredMove<'_> {
     #[inline(always)]
-    pub(super) fn changes(&self) -> impl ExactSizeIterator<Item = (usize, Becomes)> {
+    pub(super) fn changes(&self) -> impl ExactSizeIterator<Item = (usize, NewValue)> {
         self.changes.iter().map(|&[head, number]| {
             let becomes = match head >> 8 {
-                0 => Becomes::Value(number),
-                1 => Becomes::Answer(number),
-                _ => Becomes::Then(number),
+                0 => NewValue::Value(number),
+                1 => NewValue::Answer(number),
+                _ => NewValue::Then(number),
             };
             (usize::from(head as u8), becomes)
         })
@@ -121,9 +121,9 @@ impl Machine {
             .changes
             .iter()
             .flat_map(|&(part, becomes)| match becomes {
-                Becomes::Value(value) => [part.into(), value],
-                Becomes::Answer(question) => [1 << 8 | u32::from(part), question],
-                Becomes::Then(question) => [2 << 8 | u32::from(part), question],
+                NewValue::Value(value) => [part.into(), value],
+                NewValue::Answer(question) => [1 << 8 | u32::from(part), question],
+                NewValue::Then(question) => [2 << 8 | u32::from(part), question],
             });
         self.append([head, step.label, later, count].into_iter().chain(changes))
     }
@@ -209,7 +209,7 @@ impl Machine {
         moves: &mut Vec<u32>,
         listing: &mut Listing,
     ) -> Result<(), Box<Missing>> {
-        let asked = &mut Asked::about(row);
+        let asked = &mut RowLookup::about(row);
         moves.truncate(listing.moves);
         while let Some(question) = self.first.get(listing.lists) {
             match known(listing.lists) {
@@ -260,7 +260,7 @@ impl Machine {
     fn gather(
         &self,
         list: u32,
-        asked: &mut Asked<'_>,
+        asked: &mut RowLookup<'_>,
         moves: &mut Vec<u32>,
     ) -> Result<(), Box<Missing>> {
         let list = list as usize;
@@ -277,7 +277,7 @@ impl Machine {
     fn look_up_and_gather(
         &self,
         list: Question,
-        asked: &mut Asked<'_>,
+        asked: &mut RowLookup<'_>,
         moves: &mut Vec<u32>,
     ) -> Result<(), Box<Missing>> {
         self.gather(self.tables.answer(list, asked)?, asked, moves)
@@ -308,7 +308,7 @@ impl Machine {
 
     /// Returns the values of all grouped predicates.
     pub(super) fn evaluate(&self, row: &[u32]) -> Result<u64, Box<Missing>> {
-        let asked = &mut Asked::about(row);
+        let asked = &mut RowLookup::about(row);
         let values = |group: &Group| Ok(self.values(self.tables.answer(group.question, asked)?));
         self.groups.iter().map(values).sum()
     }

@@ -19,9 +19,9 @@ use std::hash::Hash;
 
 pub(crate) use frontier::Memoized;
 pub(crate) use interner::Interner;
-pub(crate) use machine::{Becomes, Entry, MAX_PARTS, Machine, Move};
+pub(crate) use machine::{Entry, MAX_PARTS, Machine, Move, NewValue};
 pub(crate) use reloading::ReloadedRows;
-pub(crate) use tables::{Asked, Missing, Question, View};
+pub(crate) use tables::{Missing, Question, RowLookup, View};
 
 use super::fingerprint::{Fingerprint, Hashing};
 

@@ -52,7 +52,7 @@ const ARRAYS: usize = 64;
 const MAX_INDEX: u32 = 1 << 24;
 
 /// A state's row, with a cache of the answers that were looked up for it.
-pub(crate) struct Asked<'a> {
+pub(crate) struct RowLookup<'a> {
     pub(crate) row: &'a [u32],
     /// The values of [`View::Answer`] views, each looked up at most once.
     known: Option<[u32; 64]>,
@@ -95,10 +95,10 @@ fn key(branch: u32, value: u32) -> u64 {
     key ^ key >> 32
 }
 
-impl<'a> Asked<'a> {
+impl<'a> RowLookup<'a> {
     #[inline]
     pub(crate) fn about(row: &'a [u32]) -> Self {
-        Asked { row, known: None }
+        RowLookup { row, known: None }
     }
 
     #[cold]
@@ -120,7 +120,7 @@ impl Tables {
     pub(crate) fn answer(
         &self,
         question: Question,
-        asked: &mut Asked<'_>,
+        asked: &mut RowLookup<'_>,
     ) -> Result<u32, Box<Missing>> {
         let mut node = self.roots[question as usize];
         while node & BRANCH != 0 {
@@ -213,7 +213,7 @@ impl Tables {
     fn derived(&self, branch: u32, row: &[u32], last: &mut Option<(u8, u32)>) -> u32 {
         let view = self.tests[branch as usize];
         last.take_if(|(other, _)| *other != view);
-        let look_up = || self.view(view, &mut Asked::about(row)).unwrap_or(OPEN);
+        let look_up = || self.view(view, &mut RowLookup::about(row)).unwrap_or(OPEN);
         last.get_or_insert_with(|| (view, look_up())).1
     }
 
@@ -274,7 +274,7 @@ impl Tables {
     }
 
     #[inline(always)]
-    fn view(&self, number: u8, asked: &mut Asked<'_>) -> Result<u32, Box<Missing>> {
+    fn view(&self, number: u8, asked: &mut RowLookup<'_>) -> Result<u32, Box<Missing>> {
         Ok(match self.views[usize::from(number)] {
             View::Part(part) => asked.row[usize::from(part)],
             View::Class(part, class) => {
@@ -290,7 +290,7 @@ impl Tables {
         &self,
         view: usize,
         question: Question,
-        asked: &mut Asked<'_>,
+        asked: &mut RowLookup<'_>,
     ) -> Result<u32, Box<Missing>> {
         if let Some(known) = asked.known.as_ref().filter(|known| known[view] != OPEN) {
             return Ok(known[view]);
@@ -309,7 +309,7 @@ impl Tables {
             answer & BRANCH == 0,
             "a memoized result must fit into 31 bits"
         );
-        let (mut asked, mut parent) = (Asked::about(row), None);
+        let (mut asked, mut parent) = (RowLookup::about(row), None);
         for read in reads.iter().copied() {
             if self.views[usize::from(read)] == View::Nothing {
                 continue;
