@@ -85,7 +85,7 @@ fn skip_comments(text: &str) -> &str {
     text
 }
 
-/// Text logs also begin with brackets, as in `[INFO]` and `[2024-01-01]`.
+/// Returns whether the text begins a JSON array, and not a text log with `[INFO]` or `[2024-01-01]`.
 fn is_json_array(head: &str) -> bool {
     head.strip_prefix('[').is_some_and(|rest| {
         rest.trim_start().starts_with('{')
@@ -103,7 +103,7 @@ fn is_jepsen(line: &str) -> bool {
         || line.split_whitespace().any(is_logger)
 }
 
-/// Prose has commas too, so unquoted cells must be single words.
+/// Returns whether a line looks like CSV. Prose has commas too, so unquoted cells must be single words.
 fn is_csv(line: &str) -> bool {
     let is_cell = |cell: &str| cell.is_empty() || is_name(cell) || cell.contains('"');
     let is_quoted = line.starts_with('"') && line.ends_with('"');

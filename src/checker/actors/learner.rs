@@ -18,18 +18,18 @@ use crate::search::memo::{
 /// The bits of a [rank](Move::rank) that order senders. The kind of action is above them.
 const SENDER_BITS: u32 = 13;
 
-/// The meaning of a question.
+/// The computation that a memoized lookup stands for.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Query {
     /// The moves of this inbox and of its actor.
     Moves(usize),
-    /// The crash of this actor, if it runs and another one may crash.
+    /// The crash move of this actor, if it is running and the crash limit is not reached.
     Crash(usize),
     /// The number of crashed actors after this change.
     Crashed(i32),
-    /// This inbox without a removed envelope, and with some sent ones.
+    /// This inbox after removing an envelope and adding the sent ones.
     Post(usize, Option<u32>, Rc<[u32]>),
-    /// The history after a received envelope and some sent ones.
+    /// The history after recording a received envelope and the sent ones.
     Record(Option<u32>, Rc<[u32]>),
     /// The values of these predicates, which read the same components.
     Predicates(u64),

@@ -195,7 +195,8 @@ impl Trials<'_> {
         self.with_model(bounds, |model| model.is_small()) == Some(true)
     }
 
-    /// Returns `None` if the model does not work with these bounds. A guess gets little more room than the refusal needed.
+    /// Returns whether the model explains more lines with these bounds, or `None` if it does not work with them. A
+    /// guess gets limits only slightly above those that the refusal needed.
     fn passes(&mut self, bounds: &[Bound], is_guess: bool) -> Result<Option<bool>, Stop> {
         let (log, refused) = (self.log, self.refused);
         let passes = self.with_model(bounds, |mut model| {

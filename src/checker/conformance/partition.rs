@@ -72,7 +72,7 @@ struct Event {
     line: Line,
     node: usize,
     time: Time,
-    /// The position in the log.
+    /// The event's position in the log.
     position: usize,
     /// The positions of its parent span and its links.
     causes: Vec<usize>,
@@ -90,7 +90,7 @@ enum Time {
 }
 
 impl Partition<'_> {
-    /// Returns the lines of each chain.
+    /// Returns a reader for the lines of each chain.
     pub(super) fn readers(&self) -> Result<Vec<Reader<'_, Rc<Line>>>, LogError> {
         let Some((chains, torn)) = &self.loaded else {
             return self.reading.streams();

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::records::SET;
 use crate::readable::{self, short};
 
-/// Above it, a number with a fraction or an exponent is not exact.
+/// The magnitude (2^53) above which a number with a fraction or an exponent is not exact.
 const EXACT: f64 = (1_u64 << 53) as f64;
 
 /// A state or an action's arguments, as patterns are matched against it.

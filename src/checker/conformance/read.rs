@@ -30,14 +30,14 @@ const MAX_WARNINGS: usize = 100;
 pub(super) struct Line {
     pub(super) place: Place,
     constraint: Option<Stored>,
-    /// Whether it describes a state without a step.
+    /// Whether the line describes a state without a step.
     pub(super) is_observation: bool,
-    /// Message ids.
+    /// The ids of the messages that the line sends.
     pub(super) sends: Vec<Value>,
     pub(super) receives: Vec<Value>,
     /// Other chains, each with the number of its lines that come before this one.
     pub(super) after: Vec<(u32, u32)>,
-    /// Lines with lower ranks are tried first.
+    /// The line's priority: lower ranks are tried first.
     pub(super) rank: u64,
     /// A hash of the set of lines that come after this one, if the log is held in memory.
     pub(super) successors: Option<u128>,
@@ -118,7 +118,7 @@ impl Line {
         }
     }
 
-    /// Returns a copy that only orders other lines.
+    /// Returns a copy of the line without its constraint, which serves only to order other lines.
     pub(super) fn silenced(&self) -> Self {
         Line {
             constraint: None,

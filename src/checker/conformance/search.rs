@@ -15,7 +15,7 @@ use super::{Log, LogError, Specification};
 use crate::model::NO_SYMMETRY;
 use crate::search::limits::{Clock, Stop};
 
-/// The number of states that the breadth-first search may step from: once, and for each line.
+/// The initial number of states that the breadth-first search may expand. The next constant is added per line.
 const VISITS: usize = 10_000;
 const VISITS_PER_LINE: usize = 64;
 
@@ -37,9 +37,9 @@ pub(super) struct Search<'a> {
     pub(super) order: Order<'a>,
     pub(super) goal: Goal,
     pub(super) is_symmetric: bool,
-    /// The deepest layer. It has a cut.
+    /// The deepest layer reached, which always has at least one cut.
     pub(super) layer: Layer,
-    /// The number of lines in each cut of that layer.
+    /// The number of lines in each cut of `layer`.
     pub(super) depth: usize,
     /// The maximum number of lines of each chain in any cut so far.
     pub(super) furthest: Cut,

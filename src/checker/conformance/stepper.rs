@@ -24,17 +24,17 @@ const CHECK_EVERY: usize = 64;
 /// States by their ids in a [`Space`].
 pub(super) type States = IndexMap<u32, PathSummary, FixedState>;
 
-/// The ways in which the system can have reached a state.
+/// A summary of the paths by which the system can have reached a state.
 #[derive(Clone)]
 pub(super) struct PathSummary {
-    /// The number of ways, saturating.
+    /// The number of paths, saturating.
     pub(super) count: u64,
-    /// The fewest hidden steps of any way.
+    /// The minimum number of hidden steps on any path.
     pub(super) hidden: usize,
-    /// A bound that this way exceeds.
+    /// A bound that the representative path exceeds, if any.
     pub(super) exceeded: Option<&'static str>,
     initial: u32,
-    /// The last action of this way, if paths are kept.
+    /// The last action of the representative path, if paths are kept.
     last: Option<Rc<Link>>,
 }
 
@@ -43,7 +43,7 @@ struct Link {
     before: Option<Rc<Link>>,
 }
 
-/// Recursion would overflow the stack.
+/// Drops the list iteratively, because recursion would overflow the stack.
 impl Drop for Link {
     fn drop(&mut self) {
         while let Some(mut before) = self.before.take().and_then(Rc::into_inner) {
@@ -154,7 +154,7 @@ impl<'a> Stepper<'a> {
             .collect()
     }
 
-    /// Returns these states, and those that up to `most` hidden steps lead to.
+    /// Returns `states` and all states that are reachable from them in up to `most` hidden steps.
     pub(super) fn with_hidden<'s>(
         &mut self,
         states: &'s States,

@@ -20,7 +20,7 @@ use crate::search::liveness::{Answer, Lasso};
 use crate::search::lookahead::Speculation;
 use crate::search::pool::ThreadPool;
 
-/// Why a liveness violation is withdrawn.
+/// The reason reported when a liveness violation depends on the boundary, and is withdrawn.
 const STARVES_CUT_ACTION: &str =
     "this path is fair only without a transition that leads beyond the boundary";
 

@@ -8,7 +8,7 @@ use std::fmt::{self, Debug, Display};
 pub struct Broken {
     /// The law or the requirement.
     pub law: &'static str,
-    /// The values that break it, each with its name.
+    /// The values that violate the law, each with its name.
     pub values: Vec<(&'static str, String)>,
 }
 

@@ -19,7 +19,7 @@ use crate::search::fingerprint::hash;
 use crate::search::identifier::SHARED;
 use crate::search::invalid::refuse;
 
-/// An action with a new text is compared with this many of the latest ones. Comparing all is quadratic.
+/// The number of recent actions that an action with a new text is compared with. Comparing all would be quadratic.
 const WINDOW: usize = 2048;
 
 type Table = IndexMap<u64, Action, FixedState>;
@@ -36,7 +36,8 @@ pub(super) struct ActionNumbers {
     is_unstable: AtomicBool,
 }
 
-/// Where the action with this number was first listed. A memoized search has no state, and numbers on one thread.
+/// The state and position at which a numbered action was first listed. A memoized search has no state, and assigns
+/// numbers on one thread.
 struct Origin {
     number: u64,
     state: Option<State>,

@@ -15,7 +15,7 @@ use super::{Bound, Bounds, Claim, Lane, Mark, Restore, Tabling, Wanted};
 use crate::readable;
 use crate::search::identifier::Identifier;
 
-/// Why a model without a symmetry refuses symmetry reduction.
+/// The error for symmetry reduction on a model that declares no symmetry.
 pub(crate) const NO_SYMMETRY: &str = "it declares no interchangeable nodes";
 
 /// A [`Model`] that also declares liveness properties with fairness, its action kinds, and its bounds. Check it with

@@ -66,12 +66,12 @@ pub(crate) struct Options {
 /// The treatment of transitions across the boundary.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum Beyond {
-    /// They are disabled.
+    /// Transitions across the boundary are disabled.
     #[default]
     Cut,
-    /// They lead to a pseudo-state that meets no goal, so a pass does not depend on them.
+    /// The transitions lead to a pseudo-state that meets no goal, so a pass does not depend on them.
     Pessimistic,
-    /// They lead to a pseudo-state that meets every goal, so a violation does not depend on them.
+    /// The transitions lead to a pseudo-state that meets every goal, so a violation does not depend on them.
     Optimistic,
 }
 
@@ -93,7 +93,7 @@ pub(crate) struct Description<'a> {
     /// Numbers the keys of fairness constraints.
     pub(super) keys: Identifier,
     pub(super) action_numbers: ActionNumbers,
-    /// Guarded calls into the model so far.
+    /// The number of guarded calls into the model so far.
     pub(super) calls: AtomicUsize,
 }
 

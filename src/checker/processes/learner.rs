@@ -10,7 +10,7 @@ use crate::search::memo::{
     Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
 
-/// The subject of a question.
+/// The computation that a memoized lookup stands for.
 #[derive(Clone, Copy)]
 enum Subject {
     /// The list of moves of a process.
@@ -105,7 +105,8 @@ impl<M: Processes> ProcessLearner<'_, M> {
         )
     }
 
-    /// Returns `None` if a predicate read a part for the first time, because that regroups the predicates.
+    /// Evaluates the predicates in `bits`. Returns `None` if one read a part for the first time, which regroups the
+    /// predicates.
     fn predicates(&mut self, bits: u64, machine: &mut Machine) -> Option<(u32, Reads)> {
         let recording = self.rows.record();
         let (mut values, mut all, mut has_grown) = (0, Reads::NONE, false);

@@ -43,7 +43,7 @@ pub(super) const DECLARED: Models<'_> = &|system| (system.models)();
 // For `concord-cli`; not part of the public API.
 #[doc(hidden)]
 impl Target {
-    /// [`resolve`] over the given models.
+    /// As [`resolve`], but builds each system's models with `models`.
     pub fn resolve(
         systems: &'static [System],
         models: Models<'_>,
@@ -65,7 +65,7 @@ impl Target {
         (!targets.is_empty()).then_some(targets)
     }
 
-    /// [`targets`] over the given models.
+    /// As [`targets`], but builds each system's models with `models`.
     pub fn matching(
         systems: &'static [System],
         models: Models<'_>,
@@ -92,7 +92,7 @@ impl Target {
         targets
     }
 
-    /// [`names()`] over the given models.
+    /// As [`names()`], but builds each system's models with `models`.
     pub fn names(systems: &[System], models: Models<'_>) -> Vec<String> {
         let mut names = Vec::new();
         for system in systems {

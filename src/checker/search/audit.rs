@@ -1,7 +1,7 @@
 //! Chooses the transitions that are computed again to detect nondeterminism.
 
-/// The first calls into a model are repeated often: a small model makes no others, and two random results are often
-/// equal.
+/// The number of initial calls into a model that are repeated many times: a small model makes no others, and two random
+/// results are often equal.
 const EARLY_CALLS: usize = 100;
 const EARLY_REPEATS: usize = 16;
 /// Up to this many calls, each is repeated once. After that, one sample in `INTERVAL` is.

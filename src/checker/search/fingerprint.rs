@@ -44,7 +44,8 @@ impl Hashing {
         })
     }
 
-    /// XXH3 only adds the seed to its key, so small seeds would give closely related functions.
+    /// Returns the scrambled seed. XXH3 only adds the seed to its key, so small seeds would give closely related
+    /// functions.
     #[inline(always)]
     fn spread_seed(self) -> u64 {
         self.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15)

@@ -27,7 +27,7 @@ const SAMPLES: usize = 2048;
 /// The part of an error message that says why a collision cannot be resolved.
 pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot resolve that";
 
-/// A table of values by fingerprint.
+/// A table that assigns distinct fingerprints to unequal values, by storing and comparing all or a sample of them.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct Identifier {
@@ -35,7 +35,7 @@ pub struct Identifier {
     is_exact: bool,
     /// Whether a collision is an error: its resolution depends on the order in which values arrive.
     is_shared: bool,
-    /// A fingerprint is in the sample if it has none of these bits.
+    /// The sampling mask: a fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
     kept: RwLock<HashMap<Fingerprint, Box<dyn StoredValue>>>,
     /// The number of values that were ever kept.
@@ -63,7 +63,7 @@ impl<S: PartialEq + Debug + ToOwned<Owned: StoredValue> + ?Sized> Probe for &S {
     }
 }
 
-/// Unwinds a search that must begin again. After a collision, states outside the sample may have been merged.
+/// The panic payload that restarts a search. After a collision, states outside the sample may have been merged.
 pub(super) struct Restart;
 
 impl Identifier {
@@ -145,7 +145,7 @@ impl Identifier {
         }
     }
 
-    /// Returns false if another thread took the fingerprint first.
+    /// Stores a value under a fingerprint. Returns false if another thread took the fingerprint first.
     fn insert(&self, fingerprint: Fingerprint, value: Box<dyn StoredValue>) -> bool {
         let mut table = self.kept.write().unwrap_or_else(PoisonError::into_inner);
         let Entry::Vacant(entry) = table.entry(fingerprint) else {

@@ -16,8 +16,8 @@ pub(crate) fn refuse(why: impl Display) -> ! {
     resume_unwind(Box::new(format!("{INVALID}{why}")))
 }
 
-/// Ends the running check with an error instead of a verdict. Call it from a model that cannot go on, for example because
-/// a process that it drives has failed. It unwinds, so the program must not abort on panics.
+/// Ends the running check with an error instead of a verdict. Call it from a model that cannot continue, for example
+/// because a process that it drives has failed. It unwinds, so the program must not abort on panics.
 pub fn abort_check(why: impl Display) -> ! {
     refuse(why)
 }

@@ -18,7 +18,7 @@ impl Limits {
     }
 }
 
-/// Leaves headroom, because a cgroup is also charged for dirty file pages and for its other processes.
+/// Caps a limit below the cgroup's, which is also charged for dirty file pages and for other processes.
 fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
     let usable = cgroup_limit.and_then(|limit| usize::try_from(limit / 4 * 3).ok());
     usable.map_or(preferred, |usable| usable.min(preferred))

@@ -10,7 +10,7 @@ const PAGE: usize = 64;
 /// A hash table from uniformly distributed keys to numbers. Buckets are probed linearly.
 #[derive(Default)]
 pub(crate) struct Numbers {
-    /// Pages have one size, so a table that grows reuses those that others have freed. Only a single page can be smaller.
+    /// The buckets, in pages of equal size so that growing tables reuse freed pages. Only a sole page can be smaller.
     pages: Vec<Box<[Bucket]>>,
     buckets: usize,
     len: usize,
@@ -34,7 +34,7 @@ impl Bucket {
         overflow: 0,
     };
 
-    /// Compares all slots, because a branch on each would be unpredictable.
+    /// Returns a key's number, or [`NONE`]. Compares all slots, because a branch on each would be unpredictable.
     #[inline(always)]
     fn get(&self, key: u64) -> u32 {
         let matches = (0..SLOTS).map(|slot| u32::from(self.keys[slot] == key) << slot);
@@ -43,7 +43,7 @@ impl Bucket {
     }
 }
 
-/// The lowest bits of a key choose among several tables, and the highest ones a bucket.
+/// Returns a key's bit in a bucket's Bloom filter. It avoids the bits that select the shard and the bucket.
 #[inline(always)]
 fn overflow_bit(key: u64) -> u16 {
     1 << (key >> 8 & 15)
@@ -101,7 +101,7 @@ impl Numbers {
         if known == NONE { number } else { known }
     }
 
-    /// Puts a key into the first bucket with room, unless `find` returns its number on the way. Returns that, or [`NONE`].
+    /// Inserts a key into the first bucket with room and returns [`NONE`], unless `find` returns its number on the way.
     #[inline(always)]
     fn place(&mut self, key: u64, number: u32, find: impl Fn(&Bucket) -> u32) -> u32 {
         let mut at = self.home(key);

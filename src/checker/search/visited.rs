@@ -131,7 +131,8 @@ impl Visited {
     }
 }
 
-/// A direct-mapped cache of the 64-bit fingerprints that one thread has reported. Most steps lead where others just led.
+/// A direct-mapped cache of the 64-bit fingerprints that one thread has reported. Most steps lead to a recently reached
+/// state.
 #[derive(Clone)]
 pub(crate) struct Recent(Box<[u64; Recent::SLOTS]>);
 
@@ -144,7 +145,7 @@ impl Default for Recent {
 impl Recent {
     const SLOTS: usize = 1 << 15;
 
-    /// Returns false only if the fingerprint was inserted before.
+    /// Caches a fingerprint, and returns false only if it was inserted before.
     #[inline(always)]
     pub(crate) fn insert(&mut self, Fingerprint { low, high }: Fingerprint) -> bool {
         let last = std::mem::replace(&mut self.0[(low >> 32) as usize % Self::SLOTS], low);

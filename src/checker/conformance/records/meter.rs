@@ -1,4 +1,4 @@
-//! Refuses a record before it is parsed if its value would not fit into memory, where it can take 100 times the size of its text.
+//! Rejects a record before parsing if it would not fit into memory, where it can take 100 times the size of its text.
 
 use std::cell::Cell;
 use std::io::{self, Read};
@@ -13,7 +13,7 @@ const BYTE: usize = 3;
 /// Estimates the memory that the text since the last record takes once it is parsed.
 pub(super) struct Meter<R> {
     text: R,
-    /// The owner resets it after each record.
+    /// The estimated size in bytes, which the owner resets after each record.
     estimate: Rc<Cell<usize>>,
     max_memory: usize,
 }

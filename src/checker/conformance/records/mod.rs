@@ -60,7 +60,7 @@ pub(crate) struct Record {
     pub(crate) number: u64,
     pub(crate) unit: &'static str,
     pub(crate) fields: Map<String, Value>,
-    /// Set for all OTLP records, whose file order is meaningless.
+    /// The record's time and causes. Set for all OTLP records, whose file order is meaningless.
     pub(crate) span: Option<Box<Span>>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Record {
 pub(crate) struct Span {
     /// The service instance or host. Times are comparable only within one instance.
     pub(crate) instance: String,
-    /// `None` for log records, span events, and spans with an empty or all-zero id.
+    /// The span's id, or `None` for log records, span events, and spans with an empty or all-zero id.
     pub(crate) id: Option<String>,
     /// The ids of the parent and the links. For a log record or span event, the id of its span.
     pub(crate) causes: Vec<String>,
@@ -179,7 +179,7 @@ struct Items<'a> {
     /// The error for a log that appears to have another format, until a record is read.
     mismatch: Option<String>,
     has_dropped: bool,
-    /// The [`Meter`]'s estimate.
+    /// The [`Meter`]'s estimate of the current record's size in memory.
     estimate: Rc<Cell<usize>>,
 }
 

@@ -83,9 +83,9 @@ pub(super) struct Matches<'a> {
     window: String,
     /// The offset in `window` of the first byte that is not consumed.
     start: usize,
-    /// The line of that byte.
+    /// The line number at `start`.
     line: u64,
-    /// Set once the window holds the last line: the outcome of the reader.
+    /// The reader's final result, which is set once the window holds the last line.
     end: Option<Result<bool, Stop>>,
 }
 

@@ -66,7 +66,7 @@ fn is_debug(text: &str) -> bool {
 struct Scanner<'a>(&'a str);
 
 impl Scanner<'_> {
-    /// Text that is nested more deeply remains a string.
+    /// The maximum nesting depth. Deeper text remains a string.
     const MAX_DEPTH: usize = 32;
 
     fn eat(&mut self, prefix: &str) -> bool {
@@ -84,7 +84,8 @@ impl Scanner<'_> {
         word
     }
 
-    /// Within a named value, which `is_named` indicates, any word is valid: UUIDs and addresses have their own form.
+    /// Consumes one value. Within a named value (`is_named`) any word is valid, because UUIDs and addresses have their
+    /// own form.
     fn value(&mut self, depth: usize, is_named: bool) -> Option<()> {
         if self.eat("\"") {
             return self.quoted("\"").map(drop);

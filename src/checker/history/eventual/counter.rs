@@ -49,7 +49,7 @@ struct Session {
 
 #[derive(Default)]
 pub(super) struct Counter {
-    /// The sums of the updates so far.
+    /// The possible sums of subsets of the updates so far.
     possible: Sums,
     /// The sums of the updates with an unknown outcome.
     unknown: Sums,
@@ -185,7 +185,8 @@ impl Counter {
         None
     }
 
-    /// Checks that the updates so far suffice for what the session of the last step has seen.
+    /// Checks the session guarantees for the last step: the updates so far must explain every value that its session
+    /// read.
     fn check_session(&mut self, steps: &[Step<'_>], options: Eventual) -> Result<(), Anomaly> {
         let index = steps.len() - 1;
         let step = &steps[index];

@@ -107,7 +107,8 @@ struct Step<'a, A> {
     action: A,
     is_read: bool,
     is_final: bool,
-    /// Whether the history asserts that updates with unknown outcomes were decided before this read. Only a mark does.
+    /// Whether this read is explicitly marked final, which asserts that updates with unknown outcomes were decided
+    /// before it.
     is_settled: bool,
     /// The index of the process, if the operation succeeded and follows the previous operation of that session. Session
     /// guarantees define no order for other operations.
@@ -132,7 +133,7 @@ impl Anomaly {
     }
 }
 
-/// The state of the pass over the steps of one key.
+/// A single-pass checker for the steps of one key.
 trait Pass<'a>: Default {
     type Action;
 

@@ -27,7 +27,7 @@ type Id = usize;
 
 #[derive(Default)]
 struct Element {
-    /// The steps that add it.
+    /// The steps that add the element.
     adds: Vec<usize>,
     removes: usize,
     removal: Option<Removal>,
@@ -46,7 +46,7 @@ struct Removal {
 /// The result of a read.
 struct Observation {
     step: usize,
-    /// The elements about which the read says anything.
+    /// The range of elements whose presence the read reports.
     scope: RangeInclusive<Id>,
     /// The elements that the read found, sorted.
     present: Vec<Id>,
@@ -76,7 +76,7 @@ struct Trail {
 #[derive(Default)]
 struct Session {
     trails: BTreeMap<Id, Trail>,
-    /// The session's own adds, unless they are known to be removable.
+    /// The adds that the session made itself, except those that may have been removed.
     added: BTreeMap<Id, usize>,
     /// The elements that were present when last read, with the read at which they appeared.
     present: BTreeMap<Id, usize>,
@@ -228,7 +228,7 @@ impl<'a> Set<'a> {
         element.removal = trail.removal;
     }
 
-    /// Returns the steps that show a removal to be definitive, if it still is.
+    /// Returns the steps that prove that a removal is final, or `None` if a later add has voided it.
     fn proof(&self, id: Id, removal: Option<Removal>) -> Option<Vec<usize>> {
         let adds = &self.elements[id].adds;
         let removal = removal.filter(|removal| removal.adds == adds.len())?;

@@ -19,7 +19,7 @@ impl Shortage {
         }
     }
 
-    /// Adds the condition of a child that was reached by one use of `used`, or by none.
+    /// Merges in the failure condition of a child node, which was reached by one use of the pool `used`, if any.
     pub(super) fn inherit(&mut self, child: &Shortage, used: Option<u32>) {
         for &(pool, uses) in &child.0 {
             self.add(pool, uses - u32::from(used == Some(pool)));

@@ -54,8 +54,8 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         answer == Some(Answer::Refused)
     }
 
-    /// Looks for a violation in ever longer stretches that end with the suspect. Refuting the whole history instead
-    /// would mean trying every linearization of all that came before.
+    /// Looks for a violation in increasingly long suffixes that end with the suspect operation. Refuting the whole
+    /// history would mean trying every linearization of all earlier operations.
     pub(super) fn localize<'v>(&mut self, view: &View<'v>, suspect: usize) -> Option<View<'v>> {
         let (spec, mut entries) = (self.spec, view.entries.iter());
         let last = entries.find(|entry| entry.operation == suspect)?;
@@ -111,7 +111,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         }
     }
 
-    /// Returns the operations that show why the last one of a refused view is impossible.
+    /// Returns the operations that show why the last operation of a non-linearizable view is impossible.
     fn causes(&mut self, whole: &View<'_>, mut view: View<'_>, culprit: &Entry) -> Vec<Entry> {
         let spec = self.spec;
         let goal = view.call(spec, culprit).ok().flatten();
@@ -149,7 +149,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         entries
     }
 
-    /// Returns how many of these ever deeper cuts leave a violation.
+    /// Returns how many of these increasingly deep cuts of the history still leave a violation.
     fn count_refused<'v>(&mut self, cuts: &[Entry], cut: impl Fn(&Entry) -> View<'v>) -> usize {
         let (mut low, mut high) = (0, cuts.len());
         // The view is usually tight already, so the shallowest cut is tried first.

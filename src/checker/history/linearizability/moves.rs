@@ -6,7 +6,7 @@ use crate::history::{Effect, Sequential};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
-    /// Ends the segment, if there is one, and passes the completion.
+    /// Ends the current segment, if any, and advances past the current completion.
     Advance,
     Apply {
         /// The step to apply. A pool is represented by its first member.
@@ -31,7 +31,7 @@ impl Node {
         matches!(self.phase, Phase::Segment(_))
     }
 
-    /// Returns the first step that was invoked too late for the next move.
+    /// Returns the exclusive upper bound of the steps that were invoked early enough to be applied next.
     pub(super) fn limit(&self) -> u32 {
         if self.in_segment() {
             self.barrier
@@ -40,7 +40,7 @@ impl Node {
         }
     }
 
-    /// Returns whether an overwrite may follow. An unproductive move before one would be wasted.
+    /// Returns whether the next move may be an overwrite, which would waste a preceding unproductive move.
     fn may_overwrite(&self) -> bool {
         self.phase == Phase::Start || self.phase == Phase::Updated && self.is_productive
     }
@@ -55,7 +55,8 @@ pub(super) enum Member {
 }
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the obvious move: a pending swap while its state lasts, or else the due step or an overwrite that it needs.
+    /// Returns the move to try first: a pending swap that the current state enables, or else the step that completes
+    /// next or an overwrite that it needs.
     pub(super) fn direct_move(&mut self, node: &Node) -> Option<Move> {
         let due = self.due();
         if self.status(due) == DONE {
@@ -94,7 +95,7 @@ impl<S: Sequential> Search<'_, S> {
         })
     }
 
-    /// Pushes all moves but the direct one, the most promising last.
+    /// Pushes all of a node's moves except [`Self::direct_move`], the most promising last.
     pub(super) fn expand(&mut self, node: Node) {
         let first = self.moves.len();
         let due = self.due();

@@ -14,13 +14,13 @@ pub(super) const NONE: u32 = u32::MAX;
 /// One operation. Steps are numbered in the order of invocation.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
-    /// The index in the history.
+    /// The operation's index in the history.
     pub(super) operation: usize,
     pub(super) call: u32,
     pub(super) effect: Effect<u32>,
-    /// The number of the completion; `NONE` if the outcome is unknown.
+    /// The step's index in the order of completions, or `NONE` if the outcome is unknown.
     pub(super) cursor: u32,
-    /// A number that no concurrent successful step has; `NONE` if the outcome is unknown.
+    /// The step's status slot, which no concurrent successful step shares, or `NONE` if the outcome is unknown.
     pub(super) slot: u32,
     /// The step's pool, or `NONE` if the step succeeded or cannot matter.
     pub(super) pool: u32,
@@ -30,14 +30,14 @@ pub(super) struct Step {
 #[derive(Clone, Copy)]
 pub(super) struct Completion {
     pub(super) step: u32,
-    /// The number of steps invoked by then.
+    /// The number of steps invoked before this completion.
     pub(super) invoked: u32,
 }
 
 /// Equal steps with unknown outcomes. Once invoked they are interchangeable, so the search only counts their uses.
 pub(super) struct Pool {
     pub(super) steps: Vec<u32>,
-    /// The last cursor at which a use can matter.
+    /// The index of the last completion at which using the pool can matter.
     pub(super) expiry: u32,
 }
 
@@ -170,7 +170,8 @@ impl<'a, S: Sequential> Plan<'a, S> {
         }
     }
 
-    /// Returns for each state the last cursor whose step requires it, directly or through swaps with unknown outcomes.
+    /// Returns for each state the last completion whose step requires it, directly or through swaps with unknown
+    /// outcomes.
     fn last_needs(&self) -> Vec<Option<u32>> {
         let mut needs = vec![None; self.states.len()];
         let mut swaps = Vec::new();

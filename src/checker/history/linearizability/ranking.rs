@@ -7,13 +7,14 @@ use super::plan::NONE;
 use super::search::Search;
 use crate::history::{Effect, Sequential};
 
-/// The cost of drawing a step from a pool, in pending steps. A shortage shows only much later, so pools are spared.
+/// The cost of using an unknown-outcome step, measured in pending steps. It is high because a pool's shortage shows
+/// only much later.
 const POOL_COST: u32 = 64;
 /// The maximum number of swaps in a route to the due step.
 const MAX_ROUTE: usize = 4;
 
 impl<S: Sequential> Search<'_, S> {
-    /// Puts the most promising move last. `steps` are all updates that are available.
+    /// Sorts moves so that the most promising is last. `steps` are all available updates.
     pub(super) fn sort(&self, moves: &mut [Move], steps: &[u32]) {
         if moves.len() < 2 {
             return;
@@ -43,7 +44,8 @@ impl<S: Sequential> Search<'_, S> {
         });
     }
 
-    /// Returns states from which swaps lead to the one that the due step requires, with their least cost, sorted.
+    /// Returns the states from which swaps reach the state that the next completion requires, each with its least cost,
+    /// sorted.
     fn distances(&self, steps: &[u32]) -> Option<Vec<(u32, u32)>> {
         let goal = self.plan.step(self.due()).effect.required();
         let mut distances = vec![(goal.filter(|_| self.plan.is_explicit)?, 0)];

@@ -19,9 +19,9 @@ use super::plan::{NONE, Plan};
 use super::window::Window;
 use crate::history::{Sequential, Stop};
 
-/// The status of a pending step that has no place yet, and of a vacant slot.
+/// The status of a pending step that is not linearized yet, and of a vacant slot.
 pub(super) const OPEN: u8 = 0;
-/// The step has a place at which it changes nothing, and may still be applied.
+/// The status of a step that is linearized where it changes nothing, but may still be applied later instead.
 pub(super) const SATISFIED: u8 = 1;
 pub(super) const DONE: u8 = 2;
 
@@ -42,9 +42,9 @@ pub(super) struct Node {
     /// The number of steps that were invoked when the latest overwrite was applied.
     pub(super) barrier: u32,
     pub(super) phase: Phase,
-    /// Whether the last move, or any move of the segment, gave the due step a place.
+    /// Whether the last move, or any move of the segment, linearized the step that completes next.
     pub(super) is_placed: bool,
-    /// Whether the last move gave a place to a step that is not total.
+    /// Whether the last move linearized a step that is not possible in every state.
     pub(super) is_productive: bool,
     /// A hash of the uses in [`Usage::recent`].
     pub(super) recent: u128,
@@ -57,16 +57,16 @@ pub(super) struct Node {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Usage {
     pub(super) total: u32,
-    /// Uses of members that were invoked after `barrier`. They leave the older members to segments.
+    /// The number of used members that were invoked after `barrier`. Using them saves the older members for segments.
     pub(super) recent: u32,
     pub(super) barrier: u32,
 }
 
 pub(super) struct Frame {
     pub(super) node: Node,
-    /// Distinguishes this visit from all others.
+    /// A unique number for this visit of the node.
     pub(super) visit: usize,
-    /// Where the node's untried moves begin in `Search::moves`.
+    /// The index in `Search::moves` of the node's first untried move.
     first_move: usize,
     is_expanded: bool,
     /// The pool that the move to this node used, and its usage before.
@@ -78,7 +78,7 @@ pub(super) struct Frame {
 pub(super) enum Answer {
     Linearizable,
     Refused,
-    /// The budget is spent. The search can continue.
+    /// The budget of moves is spent. The search can be resumed.
     Undecided,
 }
 
@@ -86,7 +86,7 @@ pub(super) enum Answer {
 pub(super) enum Successor {
     Node(Node),
     Failed(Shortage),
-    /// All completions are passed.
+    /// Every successful operation is linearized.
     End,
 }
 
@@ -98,17 +98,17 @@ pub(super) struct Search<'a, S: Sequential> {
     pub(super) statuses: Vec<u8>,
     pub(super) moves: Vec<Move>,
     pub(super) usage: Vec<Usage>,
-    /// The latest cursor whose step was found to be impossible.
+    /// The index of the latest completion whose operation was found to be impossible.
     pub(super) blamed: u32,
     memo: Memo,
-    /// By cursor, whether the memo has any entry. A search that does not backtrack hashes nothing.
+    /// For each completion, whether the memo has a failed node for it. A search that does not backtrack hashes nothing.
     has_failed: Vec<bool>,
     key: Vec<u8>,
     answer: Answer,
 }
 
 impl<'a, S: Sequential> Search<'a, S> {
-    /// Returns `None` if no operation succeeded, which is trivially linearizable.
+    /// Creates a search, or returns `None` if no operation succeeded, which is trivially linearizable.
     pub(super) fn new(plan: Plan<'a, S>) -> Option<Self> {
         plan.completions.first()?;
         let mut search = Search {
@@ -138,7 +138,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         self.plan.step(step).operation
     }
 
-    /// Returns whether the search has not got past its suspect.
+    /// Returns whether the search has not advanced past the latest operation that was found to be impossible.
     pub(super) fn is_stuck(&self) -> bool {
         self.window.cursor <= self.blamed
     }
@@ -257,7 +257,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         [hash as u64, (hash >> 64) as u64]
     }
 
-    /// Returns the step that must have a place before the window moves on.
+    /// Returns the step that completes next, which must be linearized before the search advances.
     pub(super) fn due(&self) -> u32 {
         self.plan.completions[self.window.cursor as usize].step
     }

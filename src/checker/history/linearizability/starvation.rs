@@ -9,7 +9,7 @@ use crate::history::{Effect, Sequential};
 const MAX_LOOKAHEAD: u32 = 256;
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the cursor of a step that has become impossible in the newest node, which has `left` these states.
+    /// Returns the completion index of a step that became impossible when the newest node `left` these states.
     pub(super) fn starved(
         &self,
         node: &Node,
@@ -28,7 +28,7 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Returns the first cursor that requires a state, if nothing can produce the state in time.
+    /// Returns the first completion that requires a state, if no step can produce the state in time.
     fn starved_of(&self, state: u32) -> Option<(u32, Shortage)> {
         let (plan, future) = (&self.plan, self.window.futures[state as usize]);
         let mut need = future.need;

@@ -1,4 +1,4 @@
-//! The node that a move leads to.
+//! Computes the search node that a move leads to.
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -9,7 +9,7 @@ use super::search::{DONE, Node, OPEN, Phase, SATISFIED, Search, Successor, Usage
 use crate::history::Sequential;
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the first node.
+    /// Returns the root node of the search.
     pub(super) fn start(&mut self) -> Successor {
         let node = Node {
             cursor: 0,
@@ -28,7 +28,7 @@ impl<S: Sequential> Search<'_, S> {
         self.settle(node, states)
     }
 
-    /// Makes a move. The statuses of the parent have been copied for the successor.
+    /// Applies a move, and returns its successor. The parent's step statuses must already be copied for the successor.
     pub(super) fn take(&mut self, parent: Node, next: Move) -> Successor {
         let mut node = Node { chain: 0, ..parent };
         let due = self.due();
@@ -105,7 +105,7 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Returns the hash of the chain after a use of `pool`, or `None` if the chain has been in this state.
+    /// Extends the chain of pool moves by a use of `pool`, and returns its hash, or `None` if it repeats a state.
     fn extend_chain(&self, state: u32, pool: u32) -> Option<u128> {
         for frame in self.frames.iter().rev() {
             if frame.node.state == state {
@@ -122,7 +122,7 @@ impl<S: Sequential> Search<'_, S> {
         Some(chain.wrapping_add(xxh3_128(&pool.to_le_bytes())))
     }
 
-    /// Gives an open step a place in this state if it changes nothing there, and returns whether it did.
+    /// Linearizes a pending step in this state if it leaves the state unchanged, and returns whether it did.
     fn satisfy(&mut self, state: u32, step: u32) -> bool {
         let details = self.plan.step(step);
         let fits = details.slot != NONE && self.plan.preserves(state, step);
@@ -133,7 +133,7 @@ impl<S: Sequential> Search<'_, S> {
         fits
     }
 
-    /// Passes the completions of steps that are done, and checks that no step needs a state that was `left` forever.
+    /// Advances past the completions of linearized steps. Fails if a step needs a state in `left` that can never recur.
     fn settle(&mut self, mut node: Node, left: impl Iterator<Item = u32>) -> Successor {
         if self.status(self.due()) == DONE && !node.in_segment() {
             (node.phase, node.is_placed, node.is_productive) = (Phase::Start, false, false);

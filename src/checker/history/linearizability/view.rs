@@ -6,7 +6,7 @@ use crate::history::{Effect, LogError, Operation, Outcome, Sequential};
 
 #[derive(Clone, Copy)]
 pub(super) struct Entry {
-    /// The index in the history.
+    /// The operation's index in the history.
     pub(super) operation: usize,
     pub(super) start: u64,
     /// The position of the completion, or `None` if the outcome is unknown or is treated as unknown.
@@ -32,7 +32,8 @@ pub(super) struct View<'a> {
     pub(super) operations: &'a [Operation],
     /// The operations, in the order of invocation.
     pub(super) entries: Vec<Entry>,
-    /// The overwrite that hides the operations that were cut off at the start. Its deadline is that of any such cut.
+    /// The overwrite that hides the operations removed from the start. Its deadline is the latest of all overwrites at
+    /// which the history was cut.
     pub(super) base: Option<Entry>,
 }
 
@@ -90,8 +91,8 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Returns the history from a successful overwrite on. It hides what completed before it, but a concurrent operation
-    /// may have depended on that.
+    /// Returns the suffix of the history from a successful overwrite on. The overwrite hides the operations that
+    /// completed before it, but a concurrent operation may have depended on them.
     pub(super) fn since<S: Sequential>(&self, spec: &S, overwrite: &Entry) -> View<'a> {
         let weaken = |entry: &Entry| match entry.deadline {
             Some(deadline) if deadline < overwrite.start => None,

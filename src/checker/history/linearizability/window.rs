@@ -11,7 +11,7 @@ use crate::history::Sequential;
 pub(super) struct Future {
     /// The first step that produces the state.
     pub(super) producer: u32,
-    /// The first cursor whose step requires the state.
+    /// The index of the first completion whose step requires the state.
     pub(super) need: u32,
 }
 
@@ -20,13 +20,14 @@ pub(super) struct Window {
     pub(super) invoked: u32,
     /// For each slot, the successful step that is in progress, or `NONE`.
     pub(super) pending: Vec<u32>,
-    /// The pools that have an invoked member and have not expired.
+    /// The pools of unknown-outcome steps that have an invoked member and have not expired.
     pub(super) pools: BTreeSet<u32>,
     /// The next producer and consumer of each state. Empty unless the plan is explicit.
     pub(super) futures: Vec<Future>,
-    /// For each step, the entries of `futures` on the other side of its invocation. Crossing it swaps them.
+    /// For each step, the entries of `futures` on the other side of its invocation. Sliding past the invocation swaps
+    /// them.
     crossings: Vec<Future>,
-    /// Cursors and the pools that expire after them, in order.
+    /// Pairs of a completion index and a pool that expires after it, in order.
     expiries: Vec<(u32, u32)>,
     expired: usize,
 }

@@ -179,7 +179,7 @@ impl Sequential for Set<'_> {
         }
     }
 
-    /// Calls on different elements commute, so a read is approached in the order of elements.
+    /// Allows updates only in element order on the way to a read, because calls on different elements commute.
     fn leads_to(&self, &state: &u32, update: &Call, goal: &Call) -> bool {
         let next = match *goal {
             Call::Read(set) => self.first_difference(state, set),

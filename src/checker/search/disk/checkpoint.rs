@@ -54,9 +54,9 @@ pub(crate) struct SavedProgress {
 /// Sums of fingerprints, which show whether the states that are computed again are those that were found.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Sums {
-    /// The sum over the unexpanded states of the current layer.
+    /// The sum of the fingerprints of the current layer's unexpanded states.
     pub(crate) current: u64,
-    /// The sum over the next layer.
+    /// The sum of the fingerprints of the next layer.
     pub(crate) next: u64,
 }
 

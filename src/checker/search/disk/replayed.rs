@@ -38,7 +38,7 @@ pub(crate) trait Reloading {
         0
     }
 
-    /// Reports that the table was emptied, so that a successor that was met before may be unknown again.
+    /// Reports that the visited table was spilled, so a successor that was seen before may be unknown again.
     fn spilled(&mut self) {}
 
     /// Continues with the labels of a checkpoint.
@@ -54,15 +54,15 @@ pub(crate) struct Tree<'a> {
     pub(crate) positions: &'a [u8],
 }
 
-/// The states from which others are computed again.
+/// The cached states from which other states are recomputed.
 pub(crate) struct Replay<S> {
     /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
     base: Option<Layer<S>>,
-    /// The current layer so far, if it is kept.
+    /// The loaded part of the current layer, if that layer is kept.
     kept: Option<Layer<S>>,
     /// One cached ancestor path per thread.
     ways: Vec<AncestorPath<S>>,
-    /// The ancestors that were expanded since a layer was last kept.
+    /// The number of ancestors expanded since a layer was last kept.
     replayed: usize,
 }
 

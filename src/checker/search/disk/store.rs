@@ -123,8 +123,8 @@ impl<'a> Store<'a> {
         (self.known.len() / self.record_size as u64) as usize
     }
 
-    /// Passes over the first `states` fingerprints. Calls `found` with the number in `table` and the id of each whose
-    /// low half is `wanted`, and of a few others in the table.
+    /// Scans the first `states` fingerprints on disk. Calls `found` with the `table` index and the id of each whose low
+    /// half is `wanted`, and possibly of a few others in the table.
     pub(crate) fn find_known(
         &mut self,
         states: usize,

@@ -45,7 +45,7 @@ impl OwnedFingerprints {
         self.spilled
     }
 
-    /// Begins a round with the fingerprints that each process asks for.
+    /// Begins a round by inserting the fingerprints that each process has queried.
     pub(super) fn insert(&mut self, questions: Vec<Vec<Fingerprint>>) {
         self.candidates.clear();
         self.asked.clear();
@@ -79,7 +79,7 @@ impl OwnedFingerprints {
         })
     }
 
-    /// Returns for each question whether it is the first one for a new state.
+    /// Returns, for each queried fingerprint, whether it is the first query for a new state.
     pub(super) fn are_new(&self) -> Vec<Vec<bool>> {
         let mut next = (self.table.len() - self.candidates.len()) as u32;
         self.answers(|number| {
@@ -89,7 +89,7 @@ impl OwnedFingerprints {
         })
     }
 
-    /// Gives the new states these ids, in order, and appends them to the file.
+    /// Assigns these ids to the new states, in order, and appends them to the file.
     pub(super) fn commit(&mut self, ids: Vec<u32>, store: Option<&mut Store<'_>>) {
         let first = self.ids.len() - self.candidates.len();
         let slots = self.ids[first..].iter_mut().map(AtomicU32::get_mut);
@@ -109,7 +109,7 @@ impl OwnedFingerprints {
         }
     }
 
-    /// For liveness, after [`OwnedFingerprints::commit`]: returns the state id for each question.
+    /// Returns the state id of each queried fingerprint. For liveness, after [`OwnedFingerprints::commit`].
     pub(super) fn ids(&self) -> Vec<Vec<u32>> {
         self.answers(|number| self.known_id(number))
     }

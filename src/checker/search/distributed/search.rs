@@ -491,7 +491,7 @@ impl Search<'_> {
         findings
     }
 
-    /// Adds what the next process has found. Appends to `owned` the ids of the children that this one owns.
+    /// Merges the findings of the next process. Appends to `owned` the ids of the children that this process owns.
     fn take(&mut self, findings: &Findings, owned: &mut Vec<u32>) {
         let first = self.explored.states();
         for (at, child) in findings.children.iter().enumerate() {

@@ -47,7 +47,7 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     recorders: Vec<Recorder>,
     layer: VecDeque<u32>,
     next: VecDeque<u32>,
-    /// The nodes that the last steps led to first.
+    /// The nodes that the last expansion reached for the first time.
     new: Vec<u32>,
     /// The bits of the predicates that the breadth-first search still needs.
     open: u64,
@@ -77,8 +77,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Returns the expansions that one on demand earns. There are none after a violation, and
-    /// the second half of each limit is left to the breadth-first search.
+    /// Returns the number of depth-first expansions allowed per on-demand expansion. It is zero after a violation, and
+    /// once half of a limit is spent.
     fn budget(&self, clock: &Clock<'_>) -> usize {
         match self.graph.len() <= MIN_STATES || self.is_violated() || clock.is_half_spent() {
             true => 0,
@@ -86,7 +86,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Expands these states, and `budget` others for each. Returns the counts and any limit, without steps.
+    /// Expands `roots`, and up to `budget` further states per root. Returns the counts and any limit, but no steps.
     fn explore(&mut self, roots: Stack<M::State>, budget: usize, clock: &Clock<'_>) -> Steps {
         if budget > 0 {
             self.speculation.begin();
@@ -117,7 +117,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         steps
     }
 
-    /// Takes a turn of the search without a graph. The initial states count as expanded once all states are.
+    /// Runs one turn of the depth-first search that records no graph. The initial states count as expanded only at the
+    /// end.
     fn descend(&mut self, clock: &Clock<'_>) -> Steps {
         let roots = (0..self.pool.threads())
             .filter_map(|_| self.leaves.pop())
@@ -132,7 +133,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         steps
     }
 
-    /// Returns whether a violation awaits its shortest path.
+    /// Returns whether the lookahead found a violation that the breadth-first search has not reached yet.
     fn is_violated(&self) -> bool {
         self.graph.settled() & self.compiled.invariants & self.open != 0
     }

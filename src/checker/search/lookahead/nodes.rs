@@ -13,7 +13,7 @@ use crate::search::visited::FULL;
 /// The number of node ids that a thread reserves at once.
 const RESERVED: u32 = 1024;
 
-/// The node of each fingerprint.
+/// A map from fingerprints to graph nodes.
 ///
 /// The large tables change only between turns, so threads read them without a lock, and their cache misses overlap.
 pub(super) struct Nodes {
@@ -36,12 +36,13 @@ impl Nodes {
         }
     }
 
-    /// Returns the nodes of earlier turns.
+    /// Returns the nodes that were added in earlier turns.
     pub(super) fn settled(&self) -> &Shards {
         &self.settled
     }
 
-    /// Returns the node of a fingerprint that is not settled, and whether it is new. A new one comes from `reserved`.
+    /// Returns the node of a fingerprint that no earlier turn added, and whether it is new. New ids come from
+    /// `reserved`.
     #[inline]
     pub(super) fn insert(&self, fingerprint: u64, reserved: &mut Range<u32>) -> (u32, bool) {
         if reserved.start == reserved.end {
@@ -59,12 +60,12 @@ impl Nodes {
         (node, is_new)
     }
 
-    /// Returns a number above all nodes.
+    /// Returns an exclusive upper bound of the node ids.
     pub(super) fn end(&self) -> usize {
         self.unreserved.load(Ordering::Relaxed) as usize
     }
 
-    /// Ends a turn.
+    /// Ends a turn by moving its nodes into the lock-free tables.
     pub(super) fn settle(&mut self, pool: ThreadPool) {
         let share = SHARDS.div_ceil(pool.threads());
         let shares = self

@@ -16,7 +16,8 @@ pub(super) struct Recorder {
     keeps_rows: bool,
     /// The expanded nodes, each with the position of its row in `bytes`.
     pub(super) rows: Vec<(u32, usize)>,
-    /// A row has the properties that the node settles, the number of steps, and each target relative to the node.
+    /// The encoded rows. Each has the properties that its node decides, the number of steps, and each target relative
+    /// to the node.
     pub(super) bytes: Vec<u8>,
     /// The number of new nodes, and the properties that any of them settles.
     pub(super) found: usize,
@@ -25,14 +26,14 @@ pub(super) struct Recorder {
     pub(super) cut: u64,
     /// The greatest depth of an expanded state.
     pub(super) depth: u32,
-    /// Totals, by which the audit chooses its samples.
+    /// The total number of expansions. With `calls`, it determines the audit's samples.
     pub(super) expanded: usize,
     pub(super) calls: usize,
     /// The expanded states of the current batch: each node, the properties that it settles, and the end of its targets.
     states: Vec<(u32, u64, usize)>,
     pub(super) fingerprints: Vec<u64>,
     pub(super) targets: Vec<u32>,
-    /// The indices of the targets that are not recent.
+    /// The indices of the targets that are not in the cache of recent successors.
     unknown: Vec<usize>,
     reserved: Range<u32>,
     recent: Vec<(u64, u32)>,

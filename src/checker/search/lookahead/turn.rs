@@ -24,9 +24,9 @@ const STRIDE: usize = 32;
 /// A state that is not expanded yet.
 pub(super) struct Leaf<S> {
     pub(super) state: S,
-    /// The bits of the properties that it settles.
+    /// The bit mask of the properties that the state decides.
     pub(super) settles: u64,
-    /// The length of the path on which it was found.
+    /// The length of the path on which the state was found.
     pub(super) depth: u32,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Turn<'a, M: StateSpace> {
     pub(super) clock: &'a Clock<'a>,
     pub(super) nodes: &'a Nodes,
     pub(super) leaves: Mutex<&'a mut Leaves<M::State>>,
-    /// The expansions that are left, apart from those of the roots.
+    /// The number of remaining expansions, not counting those of the roots.
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,

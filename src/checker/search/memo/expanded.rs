@@ -17,11 +17,11 @@ pub(super) struct Piece {
     pub(super) bits: Vec<u64>,
 }
 
-/// The steps out of a piece, before the boundary applies.
+/// The transitions out of a piece of a layer, before the boundary is applied.
 #[derive(Default)]
 pub(super) struct Expanded {
     pub(super) from: Piece,
-    /// The steps of each state. Those of a state whose moves were not known come last.
+    /// The range of steps of each state. States whose moves missed in the tables have their steps last.
     pub(super) spans: Vec<Range<usize>>,
     pub(super) kinds: Vec<u16>,
     pub(super) labels: Vec<u32>,
@@ -30,27 +30,27 @@ pub(super) struct Expanded {
     pub(super) unknown: Vec<(u32, u32)>,
     /// The values of the opaque predicates in the targets of some steps, if they are known already.
     pub(super) evaluated: Vec<(u32, u64)>,
-    /// The states whose moves are not known yet, and the progress of the last one.
+    /// The states whose moves missed in the tables. `listing` is the progress of the last one.
     unlisted: Vec<usize>,
     listing: Listing,
     moves: Vec<u32>,
-    /// The changes that are not made yet: answers in any order, and then the others in their order.
+    /// The part changes that are still to be looked up. These can complete in any order, unlike those in `ordered`.
     answers: Vec<Pending>,
     ordered: Vec<(Pending, NewValue)>,
     done: usize,
 }
 
-/// A change of one part of a target.
+/// A pending lookup for one part of a successor's row.
 #[derive(Clone, Copy)]
 struct Pending {
     question: Question,
     source: u32,
-    /// An index of [`Expanded::targets`].
+    /// The index in [`Expanded::targets`] that receives the result.
     place: u32,
 }
 
 impl Expanded {
-    /// Looks up the steps out of a piece, as far as they are known.
+    /// Looks up the transitions out of a piece, and sets the misses aside.
     pub(super) fn expand(
         &mut self,
         from: Piece,
@@ -192,7 +192,7 @@ impl Expanded {
         &self.targets[step * width..][..width]
     }
 
-    /// Returns the lookups for one state, without its stuttering step.
+    /// Returns the memoized results for one state, without its stuttering step, for an audit.
     pub(super) fn sample(&self, state: usize, machine: &Machine, width: usize) -> Sample<'_> {
         let Range { start, end } = self.spans[state];
         let end = end - usize::from(machine.stutter.is_some());

@@ -1,4 +1,4 @@
-//! The layers of a search as rows.
+//! A frontier that stores each state as a row of interned parts.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ use crate::search::visited::Visited;
 /// The number of pieces that each of several threads expands before their successors are numbered.
 const PIECES: usize = 8;
 
-/// A frontier whose steps are looked up.
+/// A frontier whose transitions come from memoization tables.
 pub(crate) struct Memoized<'a> {
     pub(super) model: MemoizedModel<'a>,
     pool: ThreadPool,
@@ -36,7 +36,7 @@ pub(crate) struct Memoized<'a> {
     calls: Option<usize>,
 }
 
-/// The tables, with the means to extend them.
+/// The memoization tables, with the learner that fills them.
 pub(super) struct MemoizedModel<'a> {
     pub(super) machine: Machine,
     learner: Box<dyn Learner + 'a>,
@@ -49,7 +49,7 @@ pub(super) struct MemoizedModel<'a> {
 }
 
 impl MemoizedModel<'_> {
-    /// Repeats a lookup until it has no miss.
+    /// Repeats a lookup, computing each missing result, until it succeeds.
     pub(super) fn learn<R>(
         &mut self,
         mut look_up: impl FnMut(&Machine) -> Result<R, Box<Missing>>,
@@ -62,7 +62,7 @@ impl MemoizedModel<'_> {
         }
     }
 
-    /// Learns whatever the expansion of a piece missed.
+    /// Computes the results that were missing during the expansion of a piece.
     fn complete(&mut self, expanded: &mut Expanded) {
         let width = self.width;
         self.learn(|machine| expanded.complete(machine, width));
@@ -166,8 +166,8 @@ impl<'a> Memoized<'a> {
         sums.into_iter().fold(0, u64::wrapping_add)
     }
 
-    /// Executes states of a piece again: the first ones of an audited search, and always at least one. Panics if the
-    /// memoized transitions differ from the model's.
+    /// Compares memoized transitions with the model's own, and panics if they differ. Checks at least one state of the
+    /// piece, and more at the start of an audited search.
     fn audit(&mut self, piece: usize) {
         let (expanded, model) = (&self.block[piece], &mut self.model);
         let mut verify = |state| {

@@ -7,16 +7,16 @@ use crate::search::numbers::{NONE, prefetch};
 /// The maximum number of parts of a state.
 pub(crate) const MAX_PARTS: usize = u64::BITS as usize;
 
-/// The effect of an action, for all states that list it.
+/// A memoized action: its effect on a row, valid in every state that lists it.
 pub(crate) struct Move<'a> {
     pub(crate) kind: u16,
-    /// A number from [`Machine::labels`].
+    /// The action's fairness label, from [`Machine::labels`].
     pub(crate) label: u32,
-    /// The moves of a state are sorted by rank, and otherwise keep the order of their lists.
+    /// The sort key of the move within its state. Moves of equal rank keep the order of their lists.
     pub(crate) rank: u16,
     /// The new value of each part that changes.
     pub(crate) changes: &'a [(u8, NewValue)],
-    /// A list of further moves, which follow all those of [`Machine::first`].
+    /// The lookup for further moves, which follow all those of [`Machine::first`].
     pub(crate) later: Option<Question>,
 }
 
@@ -24,9 +24,9 @@ pub(crate) struct Move<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum NewValue {
     Value(u32),
-    /// The answer to a question about the source state.
+    /// The value is looked up in the tables, keyed by the source state.
     Answer(Question),
-    /// The answer to a question about the state with all earlier changes. Slower than [`NewValue::Answer`].
+    /// The value is looked up after all earlier changes are applied. Slower than [`NewValue::Answer`].
     Then(Question),
 }
 
@@ -35,11 +35,11 @@ pub(crate) enum NewValue {
 pub(crate) enum Entry {
     /// The move with this number.
     Move(u32),
-    /// All moves of the list that answers a question.
+    /// All moves of the list that this lookup returns.
     List(Question),
 }
 
-/// A [`Move`] in [`Machine::code`].
+/// A view of a [`Move`] that is encoded in the arena [`Machine::code`].
 pub(super) struct StoredMove<'a> {
     pub(super) kind: u16,
     pub(super) label: u32,
@@ -60,7 +60,7 @@ impl StoredMove<'_> {
     }
 }
 
-/// Marks an [`Entry::List`] in [`Machine::code`].
+/// The bit that marks an encoded entry as an [`Entry::List`].
 const LIST: u32 = 1 << 31;
 
 /// The progress of listing a state's moves, so that a miss does not restart the listing.
@@ -75,23 +75,23 @@ pub(super) struct Listing {
     later: usize,
 }
 
-/// Predicates that read the same parts.
+/// A group of predicates that read the same parts, and so are memoized together.
 pub(super) struct Group {
     pub(super) bits: u64,
-    /// The parts that they read, one bit each.
+    /// The bit mask of the parts that the group's predicates read.
     pub(super) parts: u64,
     /// The question whose answer is an index into [`Machine::values`].
     pub(super) question: Question,
 }
 
-/// The steps and predicates that a search has needed so far.
+/// The memoization tables of a model: the transitions and predicate values computed so far.
 #[derive(Default)]
 pub(crate) struct Machine {
     pub(crate) tables: Tables,
     pub(crate) labels: Labels,
-    /// The lists that make up the moves of a state.
+    /// The lookups whose lists, concatenated, are the moves of a state.
     pub(crate) first: Vec<Question>,
-    /// Whether any [`Move::later`] applies to a state.
+    /// The lookup that returns whether any [`Move::later`] applies to a state.
     pub(crate) has_later: Option<Question>,
     /// The kind of the stuttering step that every state has, if stuttering is allowed.
     pub(crate) stutter: Option<u16>,
@@ -102,8 +102,8 @@ pub(crate) struct Machine {
     /// Whether states are identified by their representatives.
     pub(crate) is_symmetric: bool,
     is_ranked: bool,
-    /// Moves and lists in one arena, so that a list is near the moves that were learned for it. A list is its length and
-    /// its entries. A move is its rank and kind, label, later list and number of changes, and two words for each change.
+    /// The encoded moves and lists, in one arena so that a list is near its moves. A list is its length and its
+    /// entries. A move is its rank and kind, label, later list, number of changes, and two words per change.
     code: Vec<u32>,
     /// The offset in `code` of the empty list of moves. All questions share it, so it stays in the CPU cache.
     empty_list: Option<u32>,
@@ -112,7 +112,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Returns the number of the new move.
+    /// Stores a move, and returns its number.
     pub(crate) fn add_move(&mut self, step: &Move<'_>) -> u32 {
         self.is_ranked |= step.rank != 0;
         let head = u32::from(step.rank) << 16 | u32::from(step.kind);
@@ -128,7 +128,7 @@ impl Machine {
         self.append([head, step.label, later, count].into_iter().chain(changes))
     }
 
-    /// Returns the answer that stands for a list.
+    /// Stores a list of moves, and returns the table value that refers to it.
     pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
         if let ([], Some(empty)) = (list, self.empty_list) {
             return empty;
@@ -156,7 +156,7 @@ impl Machine {
         start as u32
     }
 
-    /// Returns the answer that stands for the values of some predicates.
+    /// Interns a bit mask of predicate values, and returns the table value that refers to it.
     pub(crate) fn add_values(&mut self, values: u64) -> u32 {
         let known = self.values.iter().position(|known| *known == values);
         known.unwrap_or_else(|| {
@@ -165,8 +165,8 @@ impl Machine {
         }) as u32
     }
 
-    /// Groups the `open` predicates by the parts that each reads, and returns the bits and the question of each group.
-    /// A group whose members are unchanged keeps its answers.
+    /// Groups the `open` predicates by the parts that they read, and returns each group's bits and lookup. A group
+    /// whose members are unchanged keeps its memoized results.
     pub(crate) fn group(&mut self, parts: &[u64], open: u64) -> Vec<(u64, Question)> {
         let mut groups: Vec<(u64, u64)> = Vec::new();
         for (bit, parts) in parts
@@ -193,14 +193,14 @@ impl Machine {
         groups.map(|group| (group.bits, group.question)).collect()
     }
 
-    /// Loads some lists, or [`OPEN`], into the cache, with their first moves.
+    /// Prefetches lists of moves and their first moves. Entries that are [`OPEN`] are harmless.
     pub(super) fn fetch(&self, lists: &[u32]) {
         let word = |at: u32| self.code.get(at as usize).copied().unwrap_or(NONE);
         prefetch(lists.iter().map(|list| word(word(list.wrapping_add(1)))));
     }
 
-    /// Lists the moves of a state in `moves`. `known` returns each answer to [`Machine::first`], or [`OPEN`]. After a miss, a call
-    /// with the same `listing` continues.
+    /// Lists the moves of a state in `moves`. `known` returns the result of each lookup in [`Machine::first`], or
+    /// [`OPEN`]. After a miss, a call with the same `listing` resumes.
     #[inline]
     pub(super) fn moves(
         &self,
@@ -301,7 +301,7 @@ impl Machine {
         &self.groups
     }
 
-    /// Returns the values of predicates that an answer stands for.
+    /// Returns the predicate values that a table value refers to.
     pub(super) fn values(&self, answer: u32) -> u64 {
         self.values[answer as usize]
     }

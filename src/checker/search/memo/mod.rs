@@ -33,7 +33,7 @@ pub(crate) trait Learner {
     /// Returns the rows of the initial states, concatenated.
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32>;
 
-    /// Computes a missing answer.
+    /// Computes a missing result, and stores it in the tables.
     fn learn(&mut self, missing: &Missing, machine: &mut Machine);
 
     /// Restricts the memoized predicates to those with these bits.
@@ -53,7 +53,7 @@ pub(crate) trait Learner {
 
 /// Read access to the interned parts, for all threads.
 pub(crate) trait Decoder: Sync {
-    /// Returns the storage in which one thread assembles states.
+    /// Returns a buffer in which one thread decodes states.
     fn scratch(&self) -> Box<dyn Any + Send>;
 
     /// Returns the model's state for a row. Only the parts that differ from the last row need to be replaced.
@@ -90,12 +90,12 @@ pub(crate) trait Inspector: Sync {
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint;
 }
 
-/// The result of the lookups for one state.
+/// The memoized results for one state, which an audit compares with the model.
 pub(crate) struct Sample<'a> {
     pub(crate) row: &'a [u32],
-    /// The values of its predicates.
+    /// The values of the state's predicates.
     bits: u64,
-    /// The rows of its successors, concatenated.
+    /// The rows of the state's successors, concatenated.
     targets: &'a [u32],
     kinds: &'a [u16],
     labels: &'a [u32],

@@ -14,7 +14,7 @@ use crate::search::frontier::{Frontier, PIECE};
 pub(crate) struct ReloadedRows<'a> {
     frontier: Memoized<'a>,
     replay: Replay<Box<[u32]>>,
-    /// The rows of the states with `ids`.
+    /// The retained rows, which belong to the states in `ids`.
     retained: VecDeque<Piece>,
     ids: Range<u32>,
 }

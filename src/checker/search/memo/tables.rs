@@ -9,7 +9,7 @@ use std::cell::Cell;
 use crate::search::defects::{Defect, has};
 use crate::search::numbers::{NONE, Shards};
 
-/// The index of a decision tree.
+/// A memoized function of a state, identified by the index of its decision tree.
 pub(crate) type Question = u32;
 
 /// A readable aspect of a state: a part, or a function of parts that has fewer values.
@@ -17,9 +17,9 @@ pub(crate) type Question = u32;
 pub(crate) enum View {
     /// The part with this index.
     Part(u8),
-    /// A function of one part, tabulated in the [`Tables::classes`] of the second index.
+    /// A function of one part: the part's index, and the index of the function's table in [`Tables::classes`].
     Class(u8, u8),
-    /// The answer to a question. Only the first 64 views can be of this kind.
+    /// The result of another memoized function. Only the first 64 views can be of this kind.
     Answer(Question),
     /// A constant.
     Nothing,
@@ -30,23 +30,24 @@ pub(crate) enum View {
 /// A node is one word: an answer, [`OPEN`], or [`BRANCH`] with the number of a branch.
 #[derive(Default)]
 pub(crate) struct Tables {
-    /// The views, by the numbers that [`Tables::learn`] is given.
+    /// The views that branches can test, indexed by the numbers passed to [`Tables::learn`].
     pub(crate) views: Vec<View>,
     pub(crate) classes: Vec<Vec<u32>>,
     roots: Vec<u32>,
     /// The number of the view that each branch tests.
     tests: Vec<u8>,
-    /// The children of the first branches, by value.
+    /// The children of the first [`ARRAYS`] branches, indexed by the tested value.
     arrays: Vec<Vec<u32>>,
-    /// The children of all other branches, by branch and value.
+    /// The children of all other branches, keyed by branch and tested value.
     children: Shards,
 }
 
 const BRANCH: u32 = 1 << 31;
-/// A node whose answer is not known.
+/// The tree node for a result that has not been computed yet.
 pub(super) const OPEN: u32 = NONE;
 
-/// The first branches are the roots of the questions that every state is asked, so they are worth an array each.
+/// The number of branches whose children are stored in arrays. The first branches are the roots that every state
+/// visits.
 const ARRAYS: usize = 64;
 /// The maximum value that can index a branch's array.
 const MAX_INDEX: u32 = 1 << 24;
@@ -58,7 +59,7 @@ pub(crate) struct RowLookup<'a> {
     known: Option<[u32; 64]>,
 }
 
-/// A question whose answer is not known for a state.
+/// A cache miss: a memoized function whose result is not yet known for a row.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Missing {
     pub(crate) question: Question,
@@ -68,14 +69,14 @@ pub(crate) struct Missing {
 /// Many lookups, which are made together so that their cache misses overlap.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// Each answer, or [`OPEN`].
+    /// The result of each lookup, or [`OPEN`] after a miss.
     pub(super) answers: Vec<u32>,
     active: Vec<Active>,
     /// For each row, the last [`View::Answer`] that was tested, and its value.
     derived: Vec<Option<(u8, u32)>>,
 }
 
-/// A lookup that is at a branch.
+/// An unfinished lookup, which has reached a branch of its decision tree.
 #[derive(Clone, Copy)]
 struct Active {
     lookup: u32,
@@ -109,13 +110,13 @@ impl<'a> RowLookup<'a> {
 }
 
 impl Tables {
-    /// Adds a question.
+    /// Adds a memoized function with an empty decision tree.
     pub(crate) fn question(&mut self) -> Question {
         self.roots.push(OPEN);
         (self.roots.len() - 1) as u32
     }
 
-    /// Looks up the answer to a question about a state.
+    /// Looks up a memoized function's result for a state, or returns the miss.
     #[inline(always)]
     pub(crate) fn answer(
         &self,
@@ -136,7 +137,7 @@ impl Tables {
         Ok(node)
     }
 
-    /// Answers questions, each about the row with the given index.
+    /// Performs a batch of lookups, each a memoized function with the index of a row.
     pub(super) fn answer_all(
         &self,
         lookups: impl Iterator<Item = (Question, u32)>,
@@ -187,7 +188,7 @@ impl Tables {
         }
     }
 
-    /// Follows a node through the branches that have arrays. Returns the key of the next child, if there is one.
+    /// Descends a decision tree through the branches that have arrays. Returns the hash key of the next child, if any.
     #[inline(always)]
     fn descend(&self, node: &mut u32, row: &[u32], last: &mut Option<(u8, u32)>) -> Option<u64> {
         while (BRANCH..OPEN).contains(node) {
@@ -217,7 +218,7 @@ impl Tables {
         last.get_or_insert_with(|| (view, look_up())).1
     }
 
-    /// Answers the same questions about all rows. The answers to one question are adjacent.
+    /// Looks up each memoized function for every row. The results of one function are adjacent.
     pub(super) fn answer_each(
         &self,
         questions: &[Question],
@@ -246,7 +247,7 @@ impl Tables {
         self.finish(batch, rows, width);
     }
 
-    /// Returns the part that a question reads first and the nodes by its value, if they are in an array.
+    /// Returns the part that a decision tree's root tests and the root's children, if these are in an array.
     fn array(&self, question: Question) -> Option<(usize, &[u32])> {
         let branch = self.roots[question as usize].checked_sub(BRANCH)? as usize;
         let array = self.arrays.get(branch)?;
@@ -300,9 +301,9 @@ impl Tables {
         Ok(answer)
     }
 
-    /// Records a missing answer, with the numbers of the views that were read to compute it, in order.
+    /// Memoizes a result, keyed by the views that its computation read, in order.
     ///
-    /// Panics if a state that agreed in all earlier reads led to another read or answer, since the computation then
+    /// Panics if a state that agreed on all earlier reads led to a different read or result, since the computation then
     /// depends on something that is not recorded.
     pub(crate) fn learn(&mut self, question: Question, row: &[u32], reads: &[u8], answer: u32) {
         assert!(
@@ -334,7 +335,8 @@ impl Tables {
         );
     }
 
-    /// Returns the child of a branch for a value, or else the root. An open node becomes `node`.
+    /// Returns a branch's child for a value or, without a parent, the tree's root. If that is [`OPEN`], sets it to
+    /// `node` first.
     fn settle(&mut self, question: Question, parent: Option<(u32, u32)>, node: u32) -> u32 {
         let slot = match parent {
             None => &mut self.roots[question as usize],

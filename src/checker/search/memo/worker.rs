@@ -183,7 +183,7 @@ impl Worker {
         }
     }
 
-    /// Returns the new successors of a piece, and the lookups of their predicates that missed.
+    /// Returns the new successors of a piece, and the predicate lookups that missed for them.
     pub(super) fn keep(
         &mut self,
         expanded: &Expanded,

@@ -226,7 +226,7 @@ fn span_id(holder: &Value, field: &str) -> Option<String> {
     Some(format!("span {} of {trace}", normalized(field)?))
 }
 
-/// Protobuf's JSON allows integers as numbers and as strings.
+/// Parses an unsigned integer, which Protobuf's JSON allows as a number or a string.
 fn unsigned(number: &Value) -> Option<u64> {
     let whole = |float: f64| {
         (0.0..u64::MAX as f64)
@@ -266,7 +266,7 @@ fn attributes(pairs: Option<&Value>) -> Result<Fields, String> {
     Ok(fields)
 }
 
-/// Returns an `AnyValue` without the name of its type.
+/// Converts an OTLP `AnyValue` to plain JSON, without its type tag.
 fn any_value(any: &Value) -> Result<Value, String> {
     let Some(fields) = any.as_object() else {
         return Ok(any.clone());
