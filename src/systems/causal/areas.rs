@@ -1,14 +1,14 @@
-//! The area file (section 5): half-open ranges of bytes in order, one `start-end` in a line, lines
-//! joined by LF; empty for no range.
+//! The area file (spec 5): ascending half-open byte ranges, one `start-end` per line, joined by LF. An empty file has
+//! no ranges.
 
 use std::fmt::Write;
 
 use super::text::{Error, Kind, Place};
 
-/// Ranges, neighbours merged. They must be in order already.
+/// Formats sorted ranges as an area file, merging adjacent ones.
 ///
 /// # Errors
-/// `invalid_area` for a range that is negative, reversed, or starts before the end of the one before.
+/// `invalid_area` if a range is negative, is reversed, or starts before the previous one ends.
 pub fn format(areas: &[(i64, i64)]) -> Result<String, Error> {
     let mut end_before = 0;
     for (at, area) in areas.iter().enumerate() {
@@ -25,11 +25,11 @@ pub fn format(areas: &[(i64, i64)]) -> Result<String, Error> {
     Ok(out)
 }
 
-/// Ranges as they stand: neighbours are not merged.
+/// Parses an area file. Adjacent ranges are not merged.
 ///
 /// # Errors
-/// `invalid_area` for a line that is not two numbers of digits around one hyphen, both within signed
-/// 64 bits, and for a range that is reversed or starts before the end of the one before.
+/// `invalid_area` if a line is not two digit strings joined by a hyphen, both within `i64`, or if a range is reversed
+/// or starts before the previous one ends.
 pub fn parse(raw: &[u8]) -> Result<Vec<(i64, i64)>, Error> {
     if raw.is_empty() {
         return Ok(Vec::new());
@@ -44,7 +44,7 @@ pub fn parse(raw: &[u8]) -> Result<Vec<(i64, i64)>, Error> {
     Ok(areas)
 }
 
-/// The end of a range that may follow one that ends at `end_before`.
+/// Checks that a range may follow one that ends at `end_before`, and returns its end.
 fn check((start, end): (i64, i64), end_before: i64, at: usize) -> Result<i64, Error> {
     if start < end_before {
         return Err(invalid(at, "a start at or after 0 and the end before"));

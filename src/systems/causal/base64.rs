@@ -1,21 +1,20 @@
-//! Standard base64 with padding, as the text format reads it (3.3).
+//! Standard base64 with padding, as used by the text format (spec 3.3).
 
 use data_encoding::{BASE64, BASE64_MIME_PERMISSIVE};
 
-/// Appends `raw` with padding to `out`.
+/// Appends the padded base64 encoding of `raw` to `out`.
 pub fn encode(raw: &[u8], out: &mut String) {
     BASE64.encode_append(raw, out);
 }
 
-/// How many characters `raw` bytes become.
+/// Returns the length of the encoding of `raw` bytes.
 pub fn encoded_len(raw: usize) -> usize {
     BASE64.encode_len(raw)
 }
 
-/// What `text` encodes, or none if it is no base64. O(n).
+/// Decodes `text`, or returns `None` if it is not base64. O(n).
 ///
-/// CR and LF are ignored wherever they stand; padding is mandatory, and nothing follows it; unused
-/// trailing bits may be set.
+/// CR and LF are ignored anywhere. Padding is mandatory and must end the text. Unused trailing bits may be set.
 ///
 /// ```
 /// use concord_systems::causal::base64::decode;
@@ -30,7 +29,7 @@ pub fn decode(text: &str) -> Option<Vec<u8>> {
     Some(decoded)
 }
 
-/// As [`decode`], in place of what `out` held, so that its room is used again.
+/// Like [`decode`], but overwrites `out` to reuse its allocation.
 pub(crate) fn decode_to(text: &str, out: &mut Vec<u8>) -> Option<()> {
     if !ends_with_padding(text) {
         return None;
@@ -42,10 +41,10 @@ pub(crate) fn decode_to(text: &str, out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-/// Ignores CR and LF, and does not look at trailing bits.
+/// Ignores CR, LF and unused trailing bits.
 const DECODER: data_encoding::Encoding = BASE64_MIME_PERMISSIVE;
 
-/// Whether nothing stands behind padding: the library takes padded texts one after the other.
+/// Returns whether no data follows the padding. The library would accept concatenated padded texts.
 fn ends_with_padding(text: &str) -> bool {
     let padding = text.find('=').map_or("", |start| &text[start..]);
     padding

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use crate::simd::raise;
 
-/// A member of a group: its place in the byte order of the names.
+/// A group member, identified by the index of its name in byte order.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize, serde::Deserialize,
 )]
@@ -15,69 +15,69 @@ use crate::simd::raise;
 pub struct Node(pub u16);
 
 impl Node {
-    /// Its place.
+    /// Returns the member's index in its group.
     pub const fn index(self) -> usize {
         self.0 as usize
     }
 }
 
-/// One counter per member of a group, all of the same length within a group.
+/// A vector clock with one counter per group member.
 ///
-/// `PartialOrd` is happened-before: pointwise; concurrent clocks are not comparable, nor are those
-/// of different lengths. Up to four entries are held in place.
+/// `PartialOrd` is happened-before: concurrent clocks, and clocks of different lengths, are incomparable. Up to four
+/// entries are stored inline.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(transparent)]
 pub struct Clock(SmallVec<[u64; 4]>);
 
-/// What a node may do with a message (rule 4).
+/// Whether a node can deliver a message (spec 2, rule 4).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Deliverability {
-    /// Next from its sender, and everything it depends on is delivered.
+    /// The message is its sender's next one, and all its dependencies are delivered.
     Apply,
-    /// Delivered before.
+    /// The message was already delivered.
     Duplicate,
-    /// Something it depends on is not delivered: entry `node` of the stamp is not reached yet.
+    /// A dependency is undelivered: the clock is behind the stamp in entry `node`.
     Wait {
-        /// A member of whom a message is missing.
+        /// A member with an undelivered message that this one depends on.
         node: Node,
-        /// Up to which of its messages (for the sender itself: the one before).
+        /// The last required message of `node`. For the sender, this is the message's predecessor.
         seq: u64,
     },
 }
 
 impl Clock {
-    /// All entries 0.
+    /// Returns a clock with all entries 0.
     pub fn zero(members: usize) -> Self {
         Self(SmallVec::from_elem(0, members))
     }
 
-    /// From entries in the order of the members.
+    /// Creates a clock from entries in member order.
     pub fn from_entries(entries: impl IntoIterator<Item = u64>) -> Self {
         Self(entries.into_iter().collect())
     }
 
-    /// Entries in the order of the members.
+    /// Returns the entries in member order.
     #[inline]
     pub fn entries(&self) -> &[u64] {
         &self.0
     }
 
-    /// The entry of `node`; an absent one is 0 (rule 2).
+    /// Returns the entry of `node`, or 0 if it is absent (spec 2, rule 2).
     #[inline]
     pub fn get(&self, node: Node) -> u64 {
         self.0.get(node.index()).copied().unwrap_or(0)
     }
 
-    /// Makes the entry of `node` `value`.
+    /// Sets the entry of `node` to `value`.
     ///
     /// # Panics
-    /// If `node` is no member of the group.
+    /// If `node` is not a member of the group.
     #[inline]
     pub fn set(&mut self, node: Node, value: u64) {
         self.0[node.index()] = value;
     }
 
-    /// The pairwise maximum (rule 5). O(n).
+    /// Sets this clock to the pairwise maximum of both (spec 2, rule 5). O(n).
     #[inline]
     pub fn merge(&mut self, other: &Self) {
         let (mine, theirs) = (self.0.as_mut_slice(), other.0.as_slice());
@@ -97,7 +97,7 @@ impl Clock {
         raise(&mut self.0, theirs);
     }
 
-    /// Rule 4, `self` being the clock of the node. O(n).
+    /// Returns whether a node with this clock can deliver the message of `sender` with `stamp` (spec 2, rule 4). O(n).
     #[inline]
     pub fn deliverability(&self, sender: Node, stamp: &Self) -> Deliverability {
         let (mine, seq) = (self.get(sender), stamp.get(sender));
@@ -116,15 +116,15 @@ impl Clock {
         }
     }
 
-    /// The first message that is missing before the one with this stamp: its predecessor, or else one of
-    /// another member from place `from` on. The sender's entry of the stamp is not below that of the clock.
+    /// Returns a message's first undelivered dependency: its predecessor, or else a message of another member at index
+    /// `from` or above. The sender's entry in `stamp` must be at least that in the clock.
     #[inline(always)]
     pub(super) fn missing(&self, sender: Node, stamp: &Self, from: usize) -> Option<(Node, u64)> {
         let (mine, theirs) = (self.0.as_slice(), stamp.0.as_slice());
         let seq = stamp.get(sender);
         let is_next = seq - self.get(sender) <= 1;
         if mine.len() == theirs.len() && mine.len() <= FEWEST {
-            // Which of them is missing cannot be foreseen, so nothing branches on that.
+            // Branch-free, because the missing entry is unpredictable.
             let others = below(mine, theirs) & !(1 << sender.0);
             if is_next & (others == 0) {
                 return None;
@@ -140,8 +140,8 @@ impl Clock {
         }
     }
 
-    /// The first member from place `from` on, other than `sender`, whose entry is below that of the
-    /// stamp, and that one.
+    /// Returns the first member at index `from` or above, except `sender`, whose entry is below the stamp's, together
+    /// with the stamp's entry.
     #[inline]
     fn unreached(&self, sender: Node, stamp: &Self, from: usize) -> Option<(Node, u64)> {
         let (mine, theirs) = (self.0.as_slice(), stamp.0.as_slice());
@@ -158,7 +158,7 @@ impl Clock {
     }
 }
 
-/// Groups have at most 65,535 members.
+/// Converts an index to a node. It fits, because groups have at most 65,535 members.
 const fn place(at: usize) -> Node {
     Node(at as u16)
 }
@@ -184,16 +184,16 @@ impl PartialOrd for Clock {
     }
 }
 
-/// Up to so many entries, choosing what suits the processor takes longer than going through them.
+/// The maximum clock length for which a plain loop is faster than dispatching on CPU features.
 const FEW: usize = 16;
 
-/// Up to so many, it takes no longer to look at all entries than to branch.
+/// The maximum clock length for which comparing all entries is no slower than branching.
 const FEWEST: usize = 4;
 
-/// Entries that are compared before anything branches on it.
+/// The number of entries compared per branch.
 const CHUNK: usize = 16;
 
-/// Whether some entry of `mine` is below, and whether some entry is above the other one.
+/// Returns whether any entry of `mine` is below its counterpart in `theirs`, and whether any is above.
 #[inline(always)]
 fn sides(mine: &[u64], theirs: &[u64]) -> (bool, bool) {
     let (mut below, mut above) = (0_u64, 0_u64);
@@ -209,7 +209,7 @@ fn sides_of_many(mine: &[u64], theirs: &[u64]) -> (bool, bool) {
     sides(mine, theirs)
 }
 
-/// Of up to 64 entries, those of `mine` that are below: the lowest bit is that of the first one.
+/// Returns a mask with bit `i` set if `mine[i] < theirs[i]`. Takes at most 64 entries.
 #[inline(always)]
 fn below(mine: &[u64], theirs: &[u64]) -> u64 {
     let pairs = mine.iter().zip(theirs).rev();
@@ -218,8 +218,7 @@ fn below(mine: &[u64], theirs: &[u64]) -> u64 {
     })
 }
 
-/// The first place from `from` on, other than `but`, at which `mine` is below `theirs`, both being of
-/// the same length.
+/// Returns the first index at or above `from`, except `but`, where `mine` is below `theirs`. The lengths must be equal.
 #[multiversion(targets("x86_64+avx2"))]
 fn first_below(mine: &[u64], theirs: &[u64], but: usize, from: usize) -> Option<usize> {
     let mut at = from.min(mine.len());
@@ -241,7 +240,7 @@ fn first_below(mine: &[u64], theirs: &[u64], but: usize, from: usize) -> Option<
     None
 }
 
-/// Like [`below`], but in vectors.
+/// Like [`below`], but vectorized.
 #[inline(always)]
 fn below_of_many(mine: &[u64; CHUNK], theirs: &[u64; CHUNK]) -> u64 {
     let mut below = 0;

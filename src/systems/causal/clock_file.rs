@@ -1,11 +1,10 @@
-//! The clock file (section 5): entries `name:value` joined by semicolons, without newline; empty for a
-//! clock without entries.
+//! The clock file (spec 5): `name:value` entries joined by semicolons, without a newline. An empty file has no entries.
 
 use std::collections::BTreeMap;
 
 use super::{Name, Profile, text};
 
-/// Entries in order of the names.
+/// Formats a clock file, with entries sorted by name.
 ///
 /// # Errors
 /// `unrepresentable_field` for a name that is not legal.
@@ -16,8 +15,8 @@ pub fn format(clock: &BTreeMap<Name, i64>) -> Result<String, text::Error> {
     Ok(out)
 }
 
-/// Entries as they stand, of a name that occurs twice the last one. Numbers are those of the profile:
-/// in text signed 64 bits, in framed up to 4294967295 and only digits.
+/// Parses a clock file. If a name occurs twice, the last entry wins. Values are `i64` in the text profile, and digits
+/// up to 4294967295 in the framed profile.
 ///
 /// # Errors
 /// `invalid_utf8`, else the first bad entry: `invalid_vclock_element`, `invalid_vclock_number`.

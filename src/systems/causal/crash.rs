@@ -1,11 +1,11 @@
-//! Crash points as data: what of an operation is durable if the node crashes there (6.5).
+//! Crash points, and the writes of an operation that survive each one (spec 6.5).
 
 use std::num::NonZeroU64;
 
 use super::log::LogName;
 use super::message::{Change, Output, Write};
 
-/// Where a node crashes.
+/// The point within an operation at which a node crashes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CrashPoint {
@@ -13,28 +13,28 @@ pub enum CrashPoint {
     Idle,
     /// In a submit, while its record is appended to the send log.
     SendTorn {
-        /// How many bytes of it survive; all if there are no more.
+        /// The number of bytes of the record that survive, capped at its length.
         bytes: u64,
     },
-    /// In a submit, after its record.
+    /// In a submit, after its record is appended to the send log.
     SendAfterLog,
-    /// In a submit, after everything but the answer.
+    /// In a submit, after all writes but before the answer.
     SendAfterState,
     /// In a receive, while the transfer is appended to the receive log.
     ReceiveTorn {
-        /// How many bytes of it survive; all if there are no more.
+        /// The number of bytes of the transfer that survive, capped at its length.
         bytes: u64,
     },
-    /// In a receive, after everything but the confirmation.
+    /// In a receive, after all writes but before the confirmation.
     ReceiveAfterLog,
-    /// In a run of apply, before a delivery.
+    /// In an apply run, before a delivery is written.
     ApplyBeforeState {
-        /// Which delivery of the run.
+        /// The delivery's position in the run, from 1.
         nth: NonZeroU64,
     },
-    /// In a run of apply, after the state record of a delivery.
+    /// In an apply run, after a delivery is written to the state record.
     ApplyAfterState {
-        /// Which delivery of the run.
+        /// The delivery's position in the run, from 1.
         nth: NonZeroU64,
     },
     /// In an ack, before the send log is shortened.
@@ -42,7 +42,7 @@ pub enum CrashPoint {
 }
 
 impl CrashPoint {
-    /// As in traces (11.3).
+    /// Returns the crash point's name in traces (spec 11.3).
     pub const fn name(self) -> &'static str {
         match self {
             Self::Idle => "idle",
@@ -57,8 +57,8 @@ impl CrashPoint {
         }
     }
 
-    /// The writes of an operation with these `outputs` that are durable after the crash, in order.
-    /// All of them if the operation ends before it reaches its point.
+    /// Returns the writes in `outputs` that survive a crash at this point, in order. All survive if the operation ends
+    /// before the point.
     pub fn survivors(self, outputs: &[Output]) -> Vec<Write> {
         let writes = outputs.iter().filter_map(Output::as_write);
         let mut survivors = Vec::new();
@@ -102,14 +102,14 @@ impl CrashPoint {
     }
 }
 
-/// What becomes of a write.
+/// The effect of a crash on one write.
 enum Verdict {
     Survives,
-    /// It survives, and nothing after it.
+    /// The write is the last one that survives.
     Last,
-    /// So many bytes survive, and nothing after it.
+    /// Only this number of bytes survives, and no later write.
     Torn(u64),
-    /// Neither it nor anything after it survives.
+    /// The write and all later ones are lost.
     Lost,
 }
 
@@ -128,7 +128,7 @@ fn is_delivery(write: &Write) -> bool {
     )
 }
 
-/// The first bytes of an append; none if there are none.
+/// Truncates an append to `kept` bytes. Returns `None` if no bytes remain.
 fn torn(write: &Write, kept: u64) -> Option<Write> {
     let Write::Append { log, bytes } = write else {
         return None;

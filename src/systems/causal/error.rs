@@ -1,90 +1,90 @@
-//! Errors of the operations, each with the code that traces know (6, 7.3).
+//! Errors of node operations, each with its error code in traces (spec 6 and 7.3).
 
 use thiserror::Error;
 
 use super::log::LogName;
 use super::{framed, text};
 
-/// Why a node refuses every operation.
+/// The error of a node that is down, which refuses every operation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 #[error("the node is down; recover it first")]
 pub struct Refusal;
 
-/// Why a submit changed nothing (6.2, 7.3).
+/// Why a submit was rejected. The state is unchanged (spec 6.2 and 7.3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 #[non_exhaustive]
 pub enum SubmitError {
     /// The node is down.
     #[error("the node is down; nothing changed")]
     NodeDown,
-    /// Not allowed in a payload.
+    /// A field cannot be encoded in a payload.
     #[error("{what} cannot be represented: {why}; nothing changed")]
     UnrepresentableField {
         what: &'static str,
-        /// What is wrong with it.
+        /// The rule that the field violates.
         why: &'static str,
     },
-    /// A mailbox is visible already.
+    /// The mailbox already exists.
     #[error("mailbox {0:?} is visible already; nothing changed")]
     MailboxExists(super::Name),
-    /// A mailbox is not visible.
+    /// The mailbox does not exist.
     #[error("mailbox {0:?} is not visible; nothing changed")]
     MailboxNotFound(super::Name),
     /// A value or pair is absent.
     #[error("{0:?} is not there; nothing changed")]
     ElementNotFound(super::Name),
-    /// A list would be empty.
+    /// The operation would have an empty list of elements.
     #[error("a list of elements would be empty; nothing changed")]
     EmptyElements,
-    /// Another number of tags than of elements.
+    /// The number of tags differs from the number of elements.
     #[error("{tags} tags for {elements} elements; nothing changed")]
     TagCountMismatch { tags: usize, elements: usize },
-    /// The own clock entry is at its largest value.
+    /// The node's own clock entry is at its maximum.
     #[error("the clock entry of this node is {0}, the largest; nothing changed")]
     ClockOverflow(u64),
-    /// Too much waits for a member that was never reached.
+    /// The backlog of a peer that was never reached is full.
     #[error("{bytes} bytes wait for {peer}, which was never reached; nothing changed")]
     Backlog {
         peer: super::Name,
-        /// Length of the messages that it has not confirmed.
+        /// The total size of the messages that the peer has not confirmed.
         bytes: u64,
     },
-    /// The request is of the other profile.
+    /// The request belongs to the other profile.
     #[error("the request is not part of this profile; nothing changed")]
     WrongProfile,
 }
 
-/// Why a flush gives nothing (6.3).
+/// Why a flush was rejected (spec 6.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum FlushError {
     /// The node is down.
     #[error("the node is down; nothing changed")]
     NodeDown,
-    /// Not another member of the group.
+    /// The target is not another member of the group.
     #[error("not a peer; nothing changed")]
     UnknownPeer,
 }
 
-/// Why an ack changed nothing (6.3).
+/// Why an ack was rejected. The state is unchanged (spec 6.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum AckError {
     /// The node is down.
     #[error("the node is down; nothing changed")]
     NodeDown,
-    /// Not another member of the group.
+    /// The ack's sender is not another member of the group.
     #[error("not a peer; nothing changed")]
     UnknownPeer,
-    /// Above what this node ever submitted.
+    /// The ack names a message that this node has not submitted.
     #[error("{seq} acked, but the last message is {last}; nothing changed")]
     AckBeyondLog {
-        /// What was acked.
+        /// The acknowledged sequence number.
         seq: u64,
-        /// The own clock entry.
+        /// The sequence number of this node's last message.
         last: u64,
     },
 }
 
-/// Why a transfer is refused; nothing of it is stored (6.3).
+/// Why a transfer was rejected. None of its messages are stored (spec 6.3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum ReceiveError {
     /// The node is down.
@@ -93,94 +93,93 @@ pub enum ReceiveError {
     /// The line cannot be parsed.
     #[error("the message is no line of this format: {0}; nothing was stored")]
     Text(text::Error),
-    /// The bulk cannot be unframed, or a body not be decoded.
+    /// A frame of the bulk, or its body, is malformed.
     #[error("the bulk is not of this format: {0}; nothing was stored")]
     Framed(framed::Error),
-    /// The sender is no member.
+    /// The sender is not a member of the group.
     #[error("message {index}: the sender {name:?} is no member of the group; nothing was stored")]
     UnknownSender {
-        /// Which message of the transfer, from 0.
+        /// The message's index in the transfer.
         index: usize,
-        /// The name it carries.
+        /// The sender's name.
         name: super::Name,
     },
     /// The sender is this node.
     #[error("message {index}: the sender is this node; nothing was stored")]
     FromSelf {
-        /// Which message of the transfer, from 0.
+        /// The message's index in the transfer.
         index: usize,
     },
     /// A clock entry is below 0.
     #[error("message {index}: the clock entry of {name:?} is negative; nothing was stored")]
     NegativeClockValue {
-        /// Which message of the transfer, from 0.
+        /// The message's index in the transfer.
         index: usize,
         name: super::Name,
     },
-    /// The clock names somebody outside the group.
+    /// The clock names a node outside the group.
     #[error("message {index}: the clock names {name:?}, no member; nothing was stored")]
     UnknownClockNode {
-        /// Which message of the transfer, from 0.
+        /// The message's index in the transfer.
         index: usize,
         name: super::Name,
     },
     /// The sender's own entry is absent or 0.
     #[error("message {index}: the sender's own clock entry is missing; nothing was stored")]
     MissingOwnEntry {
-        /// Which message of the transfer, from 0.
+        /// The message's index in the transfer.
         index: usize,
     },
 }
 
-/// Why a disk is none that this node left behind; recovery changed nothing (6.6). Correct code
-/// never writes such a disk.
+/// Why recovery rejected a disk, leaving it unchanged (spec 6.6). Correct code never writes such a disk for this node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum RecoverError {
-    /// A clock of the state record is of another group.
+    /// A clock in the state record has the wrong number of entries.
     #[error(
         "the state record has a clock of {found} entries, expected {expected}; nothing changed"
     )]
     Members {
         found: usize,
-        /// Members of the group.
+        /// The number of group members.
         expected: usize,
     },
-    /// A clock of the state record has an entry that the profile has no room for.
+    /// A clock entry in the state record exceeds the profile's maximum.
     #[error(
         "the state record has a clock entry {found}, expected at most {largest}; nothing changed"
     )]
     Range {
         found: u64,
-        /// The largest of the profile.
+        /// The profile's maximum clock value.
         largest: u64,
     },
-    /// A complete record of a log does not say what it should.
+    /// A complete log record is not a valid message for that log.
     #[error("record {record} of the {log}: {code}, expected {expected}; nothing changed")]
     Foreign {
         log: LogName,
-        /// Which of its records, from 0.
+        /// The record's index in the log.
         record: usize,
-        /// What is wrong, as for a transfer (6.3).
+        /// The error code, as for a transfer (spec 6.3).
         code: &'static str,
-        /// What this node writes there.
+        /// A description of the records that belong in the log.
         expected: &'static str,
     },
-    /// Own messages are not in order.
+    /// The send log is not in ascending order.
     #[error(
         "record {record} of the send log: message {seq}, expected one above {above}; nothing changed"
     )]
     Order {
-        /// Which of its records, from 0.
+        /// The record's index in the send log.
         record: usize,
-        /// Its message's number.
+        /// The record's sequence number.
         seq: u64,
-        /// That of the message before.
+        /// The previous record's sequence number.
         above: u64,
     },
 }
 
 impl SubmitError {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NodeDown => "node_down",
@@ -198,7 +197,7 @@ impl SubmitError {
 }
 
 impl FlushError {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NodeDown => "node_down",
@@ -208,7 +207,7 @@ impl FlushError {
 }
 
 impl AckError {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NodeDown => "node_down",
@@ -219,7 +218,7 @@ impl AckError {
 }
 
 impl ReceiveError {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::NodeDown => "node_down",

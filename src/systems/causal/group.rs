@@ -1,22 +1,22 @@
-//! A fixed group and the profile it runs (section 1).
+//! Fixed groups of nodes, and their profiles (spec 1).
 
 use std::sync::Arc;
 
 use super::Name;
 use super::clock::Node;
 
-/// Wire format, range of numbers, order of the scan and language of payloads.
+/// A group's protocol variant. It sets the wire format, clock range, scan order and payload language.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Profile {
-    /// Lines of text.
+    /// Messages are lines of text.
     Text,
-    /// Frames of protobuf.
+    /// Messages are length-prefixed protobuf.
     Framed,
 }
 
 impl Profile {
-    /// The largest value of a clock entry.
+    /// Returns the maximum value of a clock entry.
     pub const fn largest(self) -> u64 {
         match self {
             Self::Text => i64::MAX as u64,
@@ -25,36 +25,36 @@ impl Profile {
     }
 }
 
-/// Two or more members with legal, distinct names, in byte order.
+/// A fixed group of two or more members with valid, distinct names, sorted bytewise.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Group {
     names: Arc<[Name]>,
 }
 
-/// Why names make no group.
+/// Why a list of names is not a valid group.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum GroupError {
-    /// Fewer than two, or more than 65,535.
+    /// There are fewer than 2 or more than 65,535 names.
     #[error("{0} members, expected 2 to 65535")]
     Size(usize),
-    /// Not a legal name.
+    /// A name is empty or contains a separator.
     #[error("{0:?} is no name of a node: expected a non-empty one without '|', ':', ';', CR, LF")]
     Illegal(Name),
-    /// Twice.
+    /// A name occurs twice.
     #[error("{0:?} is named twice")]
     Twice(Name),
 }
 
-/// Whether `name` may name a node (section 1).
+/// Returns whether `name` is a valid node name (spec 1).
 pub(super) fn is_legal(name: &str) -> bool {
     !name.is_empty() && !name.contains(['|', ':', ';', '\r', '\n'])
 }
 
 impl Group {
-    /// A group of these names, in any order.
+    /// Creates a group from names in any order.
     ///
     /// # Errors
-    /// If they are too few or too many, one is not legal, or two are equal.
+    /// If there are too few or too many names, or one is invalid or repeated.
     pub fn new(names: impl IntoIterator<Item = Name>) -> Result<Self, GroupError> {
         let mut names: Vec<Name> = names.into_iter().collect();
         names.sort_unstable();
@@ -72,12 +72,12 @@ impl Group {
         })
     }
 
-    /// Number of members.
+    /// Returns the number of members.
     pub fn size(&self) -> usize {
         self.names.len()
     }
 
-    /// The member of this name. O(log n).
+    /// Returns the member with this name. O(log n).
     pub fn node(&self, name: &str) -> Option<Node> {
         let place = self
             .names
@@ -85,25 +85,25 @@ impl Group {
         place.ok().map(|place| Node(place as u16))
     }
 
-    /// The name of a member.
+    /// Returns the name of a member.
     ///
     /// # Panics
-    /// If `node` is none of this group.
+    /// If `node` is not a member of this group.
     pub fn name(&self, node: Node) -> &Name {
         &self.names[node.index()]
     }
 
-    /// The names in byte order.
+    /// Returns the members' names in byte order.
     pub fn names(&self) -> &[Name] {
         &self.names
     }
 
-    /// The members in byte order of their names.
+    /// Returns the members, ordered by name.
     pub fn nodes(&self) -> impl Iterator<Item = Node> + use<> {
         (0..self.names.len() as u16).map(Node)
     }
 
-    /// All members but `me`.
+    /// Returns all members except `me`.
     pub fn peers(&self, me: Node) -> impl Iterator<Item = Node> + use<> {
         self.nodes().filter(move |node| *node != me)
     }

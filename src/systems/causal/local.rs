@@ -1,4 +1,4 @@
-//! Local operations: preconditions, and the payload they submit (7.3).
+//! Local operations: their preconditions and the payloads that they submit (spec 7.3).
 
 mod faulty;
 
@@ -13,7 +13,7 @@ use super::strategy::Representable;
 use super::text::{Action, Triple};
 use super::{framed, text};
 
-/// What a caller asks a node to submit.
+/// A local operation for a node to submit.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
 pub enum Request {
     Text(TextRequest),
@@ -23,78 +23,78 @@ pub enum Request {
 /// Local operations of the text profile.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
 pub enum TextRequest {
-    /// Any payload, without preconditions.
+    /// Submits an arbitrary payload, without preconditions.
     Send { payload: Bytes },
-    /// A mailbox becomes visible.
+    /// Creates a mailbox.
     Create {
         user: Name,
-        /// Which; not visible yet.
+        /// The mailbox to create. It must not exist.
         mailbox: Name,
-        /// Of the new pair.
+        /// The tag of the new pair.
         tag: Name,
     },
-    /// A mailbox goes, and its mails.
+    /// Deletes a mailbox and its mails.
     Delete {
         user: Name,
-        /// Which; visible.
+        /// The mailbox to delete. It must exist.
         mailbox: Name,
     },
-    /// A mail is added.
+    /// Adds a mail.
     Append {
         user: Name,
-        /// To which mailbox; visible.
+        /// The target mailbox. It must exist.
         mailbox: Name,
-        /// Its file name.
+        /// The mail's file name.
         value: Name,
-        /// Of the new pair.
+        /// The tag of the new pair.
         tag: Name,
-        /// What it says.
+        /// The mail's contents.
         contents: Bytes,
     },
-    /// A mail is removed.
+    /// Removes a mail.
     Expunge {
         user: Name,
-        /// From which mailbox; visible.
+        /// The mail's mailbox. It must exist.
         mailbox: Name,
-        /// Its file name; present.
+        /// The mail's file name. It must be present.
         value: Name,
     },
-    /// A mail gets another file name and contents.
+    /// Replaces a mail's file name and contents.
     Store {
         user: Name,
-        /// In which mailbox; visible.
+        /// The mail's mailbox. It must exist.
         mailbox: Name,
-        /// Its file name; present.
+        /// The mail's current file name. It must be present.
         value: Name,
-        /// The file name that it gets.
+        /// The mail's new file name.
         new_value: Name,
-        /// Of the new pair.
+        /// The tag of the new pair.
         tag: Name,
-        /// What it says from now on.
+        /// The mail's new contents.
         contents: Bytes,
     },
-    /// A mailbox gets another name and keeps its mails.
+    /// Renames a mailbox, keeping its mails.
     Rename {
         user: Name,
-        /// Which; visible, with mails.
+        /// The mailbox to rename. It must exist and contain mails.
         mailbox: Name,
-        /// The name it gets; not visible yet.
+        /// The new name. It must not exist.
         new_mailbox: Name,
-        /// Of the new pair of the mailbox.
+        /// The tag of the mailbox's new pair.
         tag: Name,
-        /// Of the new pairs of its mails, ordered by value and tag.
+        /// The tags of the mails' new pairs, for the mails ordered by value and tag.
         mail_tags: Vec<Name>,
     },
-    /// Mails are added to another mailbox as well.
+    /// Copies mails to another mailbox.
     Copy {
         user: Name,
-        /// From which mailbox; visible.
+        /// The source mailbox. It must exist.
         from: Name,
-        /// To which; visible.
+        /// The target mailbox. It must exist.
         to: Name,
-        /// Their file names; present.
+        /// The mails' file names. They must be present.
         values: Vec<Name>,
-        /// Of the new pairs, one for each value.
+        /// The tags of the new pairs, one per value.
         tags: Vec<Name>,
     },
 }
@@ -102,58 +102,58 @@ pub enum TextRequest {
 /// Local operations of the framed profile.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
 pub enum FramedRequest {
-    /// Any message: `replica` and `vclock` are filled in by the node.
+    /// Submits an arbitrary message. The node fills in `replica` and `vclock`.
     Send(Box<framed::Msg>),
-    /// A mailbox becomes visible.
+    /// Creates a mailbox.
     Create {
         user: Name,
-        /// Which; not visible yet.
+        /// The mailbox to create. It must not exist.
         mailbox: Name,
-        /// Of the new pair.
+        /// The tag of the new pair.
         tag: Name,
     },
-    /// A mailbox goes, and its mails.
+    /// Deletes a mailbox and its mails.
     Delete {
         user: Name,
-        /// Which; visible.
+        /// The mailbox to delete. It must exist.
         mailbox: Name,
     },
-    /// A mail is added.
+    /// Adds a mail.
     Append {
         user: Name,
-        /// To which mailbox; visible.
+        /// The target mailbox. It must exist.
         mailbox: Name,
-        /// Its file name.
+        /// The mail's file name.
         tag: Name,
-        /// What it says.
+        /// The mail's contents.
         content: Bytes,
     },
-    /// A mail is removed.
+    /// Removes a mail.
     Expunge {
         user: Name,
-        /// From which mailbox; visible.
+        /// The mail's mailbox. It must exist.
         mailbox: Name,
-        /// Its file name; present.
+        /// The mail's file name. It must be present.
         rmv_tag: Name,
-        /// Of the pair that shows the interest in the mailbox.
+        /// The tag of a new pair that keeps the mailbox visible.
         add_tag: Name,
     },
-    /// A mail gets another file name and contents.
+    /// Replaces a mail's file name and contents.
     Store {
         user: Name,
-        /// In which mailbox; visible.
+        /// The mail's mailbox. It must exist.
         mailbox: Name,
-        /// Its file name; present.
+        /// The mail's current file name. It must be present.
         rmv_tag: Name,
-        /// The file name that it gets.
+        /// The mail's new file name.
         add_tag: Name,
-        /// What it says from now on.
+        /// The mail's new contents.
         content: Bytes,
     },
 }
 
 impl Request {
-    /// Whose mailboxes it is about; nobody's in particular if it sends any payload.
+    /// Returns the user whose mailboxes the request changes, or `None` for `Send`.
     pub const fn user(&self) -> Option<&Name> {
         match self {
             Self::Text(request) => request.user(),
@@ -163,7 +163,7 @@ impl Request {
 }
 
 impl TextRequest {
-    /// Whose mailboxes it is about; nobody's in particular if it sends any payload.
+    /// Returns the user whose mailboxes the request changes, or `None` for `Send`.
     pub const fn user(&self) -> Option<&Name> {
         match self {
             Self::Send { .. } => None,
@@ -177,12 +177,12 @@ impl TextRequest {
         }
     }
 
-    /// The payload, if the preconditions hold on `sets`, which are those of its user: its bytes, and
-    /// the operation if it is well formed.
+    /// Checks the preconditions against the user's `sets`. Returns the encoded payload, and its operation if it is well
+    /// formed.
     ///
     /// # Errors
-    /// Those of 7.3, in its order; at last `unrepresentable_field` for a tag that a peer chose, since
-    /// a received one may hold a CR. Unchecked (D20), no field is unrepresentable.
+    /// Those of spec 7.3, in order. Then `unrepresentable_field` for a tag received from a peer, which may contain a
+    /// CR. With `Representable::Unchecked` (D20), every field is accepted.
     pub fn payload(
         &self,
         sets: Option<&UserSets>,
@@ -202,7 +202,7 @@ impl TextRequest {
         }
     }
 
-    /// User and tags can stand in a payload, or the whole payload in a line.
+    /// Checks that the user and tags can be encoded in a payload, or that a raw payload fits in a line.
     fn check_fields(&self) -> Result<(), SubmitError> {
         let (user, tags): (&Name, &[&[Name]]) = match self {
             Self::Send { payload } => {
@@ -311,7 +311,7 @@ impl TextRequest {
 }
 
 impl FramedRequest {
-    /// Whose mailboxes it is about; nobody's in particular if it sends any message.
+    /// Returns the user whose mailboxes the request changes, or `None` for `Send`.
     pub const fn user(&self) -> Option<&Name> {
         match self {
             Self::Send(_) => None,
@@ -323,11 +323,10 @@ impl FramedRequest {
         }
     }
 
-    /// The message without sender and clock, if the preconditions hold on `sets`, which are those of
-    /// its user.
+    /// Checks the preconditions against the user's `sets`, and returns the message without sender and clock.
     ///
     /// # Errors
-    /// Those of 7.3, in its order.
+    /// Those of spec 7.3, in order.
     pub fn msg(&self, sets: Option<&UserSets>) -> Result<framed::Msg, SubmitError> {
         self.msg_for(sets.map_or(Set::EMPTY, |sets| &sets.structure))
     }
@@ -408,13 +407,13 @@ impl FramedRequest {
     }
 }
 
-/// What passed its preconditions.
+/// A request whose preconditions hold.
 enum Submittable<'a> {
     Any(&'a Bytes),
     Operation(text::Operation),
 }
 
-/// The operation that a payload is, if it is well formed.
+/// Parses a payload, or returns `None` if it is not a well-formed operation.
 pub(super) fn parsed(payload: &[u8]) -> Option<text::Operation> {
     let (word, rest) = text::parse_op(payload).ok()?;
     text::Operation::parse(word, rest.as_bytes())?.ok()
@@ -447,7 +446,7 @@ fn check_invisible(structure: &Set<impl AnyDot>, mailbox: &Name) -> Result<(), S
     }
 }
 
-/// Framed: the mailbox is visible and has the pair.
+/// Checks that the mailbox is visible and has a pair with `tag` (framed profile).
 fn check_pair(structure: &Set<impl AnyDot>, mailbox: &Name, tag: &Name) -> Result<(), SubmitError> {
     check_visible(structure, mailbox)?;
     if structure.has_pair(&Pair::new(mailbox, tag)) {
@@ -457,13 +456,13 @@ fn check_pair(structure: &Set<impl AnyDot>, mailbox: &Name, tag: &Name) -> Resul
     }
 }
 
-/// Text: the mails of a visible mailbox.
+/// Checks that the mailbox is visible, and returns its mails (text profile).
 fn visible_mails<'a>(sets: &'a UserSets, mailbox: &Name) -> Result<&'a Set, SubmitError> {
     check_visible(&sets.structure, mailbox)?;
     Ok(sets.mails_of(mailbox).unwrap_or(Set::EMPTY))
 }
 
-/// All pairs of a value, by tag; at least one.
+/// Returns the pairs of a value, ordered by tag. Fails if there are none.
 fn pairs(set: &Set<impl AnyDot>, value: &Name) -> Result<Vec<Pair>, SubmitError> {
     let pairs: Vec<Pair> = set.of_value(value).map(|(pair, _)| pair.clone()).collect();
     if pairs.is_empty() {
@@ -472,7 +471,7 @@ fn pairs(set: &Set<impl AnyDot>, value: &Name) -> Result<Vec<Pair>, SubmitError>
     Ok(pairs)
 }
 
-/// All mails, ordered by value and tag, each under a tag of its own.
+/// Returns all mails, ordered by value and tag, each with a new tag from `tags`.
 fn retagged(mails: &Set, tags: &[Name]) -> Result<Vec<Triple>, SubmitError> {
     check_counts(mails.len(), tags)?;
     let mails = mails.with_contents().zip(tags);
@@ -482,7 +481,7 @@ fn retagged(mails: &Set, tags: &[Name]) -> Result<Vec<Triple>, SubmitError> {
     Ok(mails.collect())
 }
 
-/// The values, each under a tag of its own, with the contents that stand under its smallest tag.
+/// Returns a copy of each value, with a new tag from `tags` and the contents of its smallest tag.
 fn copied(mails: &Set, values: &[Name], tags: &[Name]) -> Result<Vec<Triple>, SubmitError> {
     check_counts(values.len(), tags)?;
     let copies = values.iter().zip(tags).map(|(value, tag)| {
@@ -495,7 +494,7 @@ fn copied(mails: &Set, values: &[Name], tags: &[Name]) -> Result<Vec<Triple>, Su
     copies.collect()
 }
 
-/// There are elements, and as many tags.
+/// Checks that there is at least one element, and one tag per element.
 fn check_counts(elements: usize, tags: &[Name]) -> Result<(), SubmitError> {
     let tags = tags.len();
     match elements {

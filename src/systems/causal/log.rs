@@ -1,4 +1,4 @@
-//! Logs as their bytes say: complete records, and perhaps a torn tail (5, 6.1).
+//! Log files as sequences of complete records, with an optional torn tail (spec 5 and 6.1).
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -17,17 +17,16 @@ use crate::map::SortedMap;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum LogName {
-    /// Own messages not confirmed by all.
+    /// The node's own messages that some peer has not confirmed.
     Send,
-    /// Received messages not delivered.
+    /// Received messages that are not yet delivered.
     Receive,
 }
 
-/// The content of a log file, cut into records by the profile's framing.
+/// The contents of a log file, split into records by the profile's framing.
 ///
-/// Records are numbered in the order in which they were completed, from 0 at the open; a number is
-/// never given twice. Equality, hash and serialization are those of the bytes (records in order,
-/// then the tail), not of the numbers.
+/// Records are numbered in order of completion, from 0 when the log is opened. Numbers are never reused. Equality,
+/// hashing and serialization depend only on the bytes: the records in order, then the tail.
 #[derive(Clone, Debug)]
 pub struct Log {
     profile: Profile,
@@ -37,11 +36,11 @@ pub struct Log {
     tail: Bytes,
 }
 
-/// A record as it stands in the file.
+/// A record with its framing.
 #[derive(Clone, Debug)]
 struct Framed {
     raw: Bytes,
-    /// Where the record without its framing begins in `raw`.
+    /// The offset of the record's body in `raw`.
     start: usize,
 }
 
@@ -55,7 +54,7 @@ impl fmt::Display for LogName {
 }
 
 impl Log {
-    /// A log without any byte.
+    /// Creates an empty log.
     pub const fn new(profile: Profile) -> Self {
         Self {
             profile,
@@ -65,15 +64,15 @@ impl Log {
         }
     }
 
-    /// The content of a file. O(bytes); records are slices of `bytes`.
+    /// Parses the contents of a log file. O(bytes); records are slices of `bytes`.
     pub fn read(profile: Profile, bytes: Bytes) -> Self {
         let mut log = Self::new(profile);
         log.append(&bytes);
         log
     }
 
-    /// Appends bytes: to the tail if there is one, whatever they then say together (D7, D8). Gives
-    /// the numbers of the records that are complete now. O(bytes and tail).
+    /// Appends bytes and returns the numbers of the newly completed records. A torn tail is parsed together with the
+    /// new bytes (D7, D8). O(bytes + tail).
     pub fn append(&mut self, bytes: &Bytes) -> Range<u64> {
         let first = self.next;
         let buffer = self.with_tail(bytes);
@@ -92,23 +91,23 @@ impl Log {
         first..self.next
     }
 
-    /// Number of complete records.
+    /// Returns the number of complete records.
     pub fn len(&self) -> usize {
         self.records.len()
     }
 
-    /// Whether there is no complete record.
+    /// Returns whether there are no complete records.
     pub fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
 
-    /// The records, without framing, with their numbers, oldest first.
+    /// Returns the numbered records without framing, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = (u64, Bytes)> + '_ {
         let records = self.records.iter();
         records.map(|(id, record)| (*id, self.unframed(record)))
     }
 
-    /// The record of this number, without framing, unless it was removed. O(log n).
+    /// Returns record `id` without framing, unless it was removed. O(log n).
     pub fn get(&self, id: u64) -> Option<Bytes> {
         self.records.get(&id).map(|record| self.unframed(record))
     }
@@ -126,17 +125,17 @@ impl Log {
         }
     }
 
-    /// The torn tail: what follows the last complete record.
+    /// Returns the torn tail: the bytes after the last complete record.
     pub const fn tail(&self) -> &Bytes {
         &self.tail
     }
 
-    /// Cuts the torn tail and says how many bytes that were.
+    /// Removes the torn tail and returns its length.
     pub fn cut(&mut self) -> usize {
         std::mem::take(&mut self.tail).len()
     }
 
-    /// The file. O(bytes).
+    /// Returns the contents of the log file. O(bytes).
     pub fn bytes(&self) -> Bytes {
         let records = self.records.values().map(|record| &record.raw);
         let parts: Vec<&[u8]> = records.chain([&self.tail]).map(AsRef::as_ref).collect();
@@ -156,7 +155,7 @@ impl Log {
     }
 }
 
-/// A record with its framing: text: the line and LF; framed: its frame.
+/// Frames a record: appends LF in the text profile, and prepends the length in the framed profile.
 pub(super) fn framed_record(profile: Profile, record: &[u8]) -> Bytes {
     match profile {
         Profile::Text => [record, b"\n"].concat().into(),
@@ -164,8 +163,7 @@ pub(super) fn framed_record(profile: Profile, record: &[u8]) -> Bytes {
     }
 }
 
-/// Where the first record begins without its framing, and its length with it; none if it is not
-/// complete.
+/// Returns the first record's body offset and framed length, or `None` if it is incomplete.
 fn first_record(profile: Profile, raw: &[u8]) -> Option<(usize, usize)> {
     match profile {
         Profile::Text => {
@@ -179,7 +177,7 @@ fn first_record(profile: Profile, raw: &[u8]) -> Option<(usize, usize)> {
     }
 }
 
-/// Length of what ends a record.
+/// Returns the length of a record's terminator.
 const fn terminator(profile: Profile) -> usize {
     match profile {
         Profile::Text => 1,

@@ -12,40 +12,40 @@ use super::local::Request;
 use super::log::LogName;
 use super::{framed, text};
 
-/// A stamped message, decoded. Identified by `(sender, seq)`.
+/// A decoded message with its vector clock, identified by `(sender, seq)`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Message {
-    /// Who submitted it.
+    /// The member that submitted the message.
     pub sender: Node,
-    /// The sender's clock just after the increment (rule 2).
+    /// The sender's clock just after it incremented its own entry (spec 2, rule 2).
     pub stamp: Clock,
-    /// What it does; none if the payload is no well-formed operation (opaque).
+    /// The parsed payload, or `None` if the message is opaque: its payload is not a well-formed operation.
     pub operation: Option<Operation>,
 }
 
 /// A well-formed payload.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Operation {
-    /// Of the text profile (3.3).
+    /// An operation of the text profile (spec 3.3).
     Text(text::Operation),
-    /// Of the framed profile (4.2).
+    /// An operation of the framed profile (spec 4.2).
     Framed(framed::Operation),
 }
 
 impl Message {
-    /// The sender's own entry of the stamp.
+    /// Returns the sequence number: the sender's entry in the stamp.
     #[inline]
     pub fn seq(&self) -> u64 {
         self.stamp.get(self.sender)
     }
 }
 
-/// A complete record of a log, with its message. Equality and hash are those of the record.
+/// A complete log record with its decoded message. Equality and hashing depend only on the record.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// As received or as sent: text: the line without its terminator; framed: the body of the frame.
+    /// The bytes as received or sent: a line without its terminator, or the body of a frame.
     pub record: Bytes,
-    /// What it says.
+    /// The decoded record.
     pub message: Arc<Message>,
 }
 
@@ -69,46 +69,45 @@ impl AsRef<Message> for Entry {
     }
 }
 
-/// What happened to a node. Operations are serial: the next one begins when the outputs of the one
-/// before are carried out. A failed write or sync is a crash: the state is dropped and recovered
-/// from disk.
+/// An input to a node. Operations are serial: each starts after the outputs of the previous one are performed. A failed
+/// write or sync counts as a crash: the state is dropped and recovered from disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
     /// A caller submits a payload or a local operation (6.2, 7.3).
     Submit(Request),
-    /// Transfer to `peer` what it has not confirmed (6.3). Changes nothing.
+    /// Requests the messages that `peer` has not confirmed (spec 6.3). Does not change the state.
     Flush { peer: Node },
     /// `peer` has durably stored every message up to `seq` (6.3).
     Ack {
         peer: Node,
-        /// The highest of the own messages that it confirmed.
+        /// The highest sequence number of this node that the peer confirmed.
         seq: u64,
     },
-    /// Everything read from one connection (text) or one bulk (framed) (6.3).
+    /// The bytes of one connection (text profile) or one bulk (framed profile) arrived (spec 6.3).
     Receive { wire: Bytes },
-    /// Deliver what can be delivered (6.4).
+    /// Delivers all messages whose dependencies are delivered (spec 6.4).
     Apply {
-        /// Ends the run right after that many deliveries.
+        /// The maximum number of deliveries. The run ends right after the last one.
         limit: Option<NonZeroU64>,
     },
-    /// Stop in order (6.7).
+    /// Shuts down gracefully (spec 6.7).
     Shutdown,
 }
 
-/// What must be done, in this order.
+/// An effect or answer of a step. The caller must perform outputs in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Output {
-    /// A durable write. A crash may come after each, and tear an append.
+    /// A write to disk. A crash may follow any write, and may tear an append.
     Write(Write),
-    /// All writes so far must be durable before anything after this is done.
+    /// A barrier: all earlier writes must be durable before any later output is performed.
     Sync,
     /// Answer of [`Input::Submit`].
     Submitted(Result<Submitted, SubmitError>),
     /// Answer of [`Input::Flush`].
     Flushed(Result<Flushed, FlushError>),
-    /// Answer of [`Input::Ack`]: entries left in the send log.
+    /// Answer of [`Input::Ack`]: the number of entries left in the send log.
     Acked(Result<usize, AckError>),
-    /// Answer of [`Input::Receive`]. Confirms the transfer if it is no error.
+    /// Answer of [`Input::Receive`]. `Ok` confirms the transfer.
     Received(Result<Received, ReceiveError>),
     /// Answer of [`Input::Apply`].
     Applied(Result<Applied, Refusal>),
@@ -117,7 +116,7 @@ pub enum Output {
 }
 
 impl Output {
-    /// The write, if it is one.
+    /// Returns the write, if this output is one.
     pub const fn as_write(&self) -> Option<&Write> {
         match self {
             Self::Write(write) => Some(write),
@@ -126,55 +125,54 @@ impl Output {
     }
 }
 
-/// One atomic write to the durable image, but for appends, of which a crash may leave any prefix. Only nodes
-/// with defects make others than those that are described.
+/// A write to the disk. It is atomic, except that a crash may leave any prefix of an append. Only nodes with seeded
+/// bugs use the hidden variants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Write {
     /// Appends to a log.
     Append {
         log: LogName,
-        /// Complete records with their framing, unless a crash tears it.
+        /// Complete framed records, or a prefix of them after a crash.
         bytes: Bytes,
     },
     /// Removes one record of the receive log.
     Purge {
-        /// Number of the record, counted from the open of the log.
+        /// The record's number, counted since the log was opened.
         id: u64,
     },
     /// Removes the oldest records of the send log.
     Truncate { count: usize },
     /// Changes the state record.
     Change(Change),
-    /// Cuts a log after its last complete record (6.6).
+    /// Removes the torn tail after a log's last complete record (spec 6.6).
     Cut { log: LogName },
-    /// Puts any bytes in place of a log: faulty variants only (D9).
+    /// Replaces a log with arbitrary bytes. Faulty variants only (D9).
     #[doc(hidden)]
     Overwrite {
         log: LogName,
-        /// All of it.
+        /// The log's new contents.
         bytes: Bytes,
     },
-    /// Puts any bytes in place of the clock file: faulty variants only (D10).
+    /// Replaces the clock file with arbitrary bytes. Faulty variants only (D10).
     #[doc(hidden)]
     ClockFile(Bytes),
-    /// Notes that records of the receive log are done with: faulty variants only (D17).
+    /// Marks records of the receive log as processed. Faulty variants only (D17).
     #[doc(hidden)]
     Areas { done: Vec<u64> },
 }
 
-/// A change of the state record, which is atomic. The same function takes it into the running state,
-/// into models' disks and into a journal read back. Only nodes with defects make others than those that are
-/// described.
+/// An atomic change of the state record. One function applies it to the running state, to the disks of models and
+/// during journal replay. Only nodes with seeded bugs use the hidden variants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Change {
-    /// A message is delivered, or submitted here: its effect and the clock in one.
+    /// Applies the effect and the clock of a delivered or locally submitted message together.
     Delivered(Arc<Message>),
-    /// A peer confirmed the own messages up to `seq`.
+    /// A peer confirmed this node's messages up to `seq`.
     Cursor { peer: Node, seq: u64 },
-    /// The effect without the clock: faulty variants only.
+    /// Applies a message's effect without its clock. Faulty variants only.
     #[doc(hidden)]
     Effect(Arc<Message>),
-    /// One clock entry without an effect: faulty variants only.
+    /// Sets one clock entry without an effect. Faulty variants only.
     #[doc(hidden)]
     Clock { node: Node, value: u64 },
 }
@@ -182,50 +180,50 @@ pub enum Change {
 /// A submitted message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Submitted {
-    /// Its number among those of this node.
+    /// The message's sequence number.
     pub seq: u64,
     pub clock: Clock,
-    /// Text: its line without terminator. Framed: its frame.
+    /// The encoded message: a line without its terminator, or a frame.
     pub wire: Bytes,
 }
 
-/// A transfer.
+/// The result of a flush: the messages to send to a peer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Flushed {
-    /// The last message included, or the cursor if there is none.
+    /// The sequence number of the last message included, or the peer's ack cursor if there is none.
     pub upto: u64,
-    /// Text: what each connection carries. Framed: one bulk, or none.
+    /// The bytes of each connection (text profile), or at most one bulk (framed profile).
     pub wire: Vec<Bytes>,
 }
 
-/// A stored transfer.
+/// The result of storing a transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Received {
-    /// Messages appended.
+    /// The number of messages appended.
     pub stored: usize,
-    /// Entries of the receive log now.
+    /// The number of entries now in the receive log.
     pub log: usize,
 }
 
-/// What a node had when it stopped in order.
+/// The sizes of a node's logs after a graceful shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Stopped {
-    /// Entries of the receive log.
+    /// The number of entries in the receive log.
     pub log: usize,
-    /// Entries of the send log.
+    /// The number of entries in the send log.
     pub send_log: usize,
 }
 
-/// What a run of apply did.
+/// The result of an apply run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Applied {
-    /// In order of delivery.
+    /// The delivered messages, in order.
     pub applied: Vec<Delivery>,
-    /// Duplicates removed.
+    /// The number of duplicates removed.
     pub purged: usize,
-    /// Entries of the receive log now.
+    /// The number of entries left in the receive log.
     pub log: usize,
-    /// The clock now.
+    /// The node's clock after the run.
     pub clock: Clock,
 }
 
@@ -233,8 +231,8 @@ pub struct Applied {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Delivery {
     pub sender: Node,
-    /// Its number among the sender's.
+    /// The message's sequence number.
     pub seq: u64,
-    /// Whether it was no well-formed operation.
+    /// Whether the payload was not a well-formed operation.
     pub opaque: bool,
 }

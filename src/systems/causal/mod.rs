@@ -1,18 +1,17 @@
-//! Reliable, causally ordered messages with vector clocks, and the OR-set they carry.
+//! Reliable causal broadcast with vector clocks, and the OR-set that it replicates.
 //!
-//! Claim: every message is delivered at every node exactly once and in causal order, and nodes that
-//! delivered the same messages hold equal sets, whatever the network loses, repeats or reorders and
-//! wherever a node crashes (section 8 of the spec). Assumed: appends and replacements that were
-//! synced survive, an append may be torn, nothing else is (6.1); the group is fixed.
+//! Guarantee: every message is delivered at every node exactly once and in causal order, and nodes that delivered the
+//! same messages hold equal sets (spec 8). This holds under message loss, duplication and reordering, and under crashes
+//! at any point. Assumptions: the group is fixed, synced writes survive, and only appends can be torn (spec 6.1).
 //!
-//! Source: `docs/spec/causal.md`, whose sections are cited by number. Models: `causal/text`,
-//! `causal/framed`.
+//! Specification: `docs/spec/causal.md`. Comments cite its sections by number, and the upstream defects in its section
+//! 9 as D1, D2 and so on. Models: `causal/text`, `causal/framed`.
 //!
-//! [`State`] is the reference for these sections. Nodes run [`replica::Replica`], which also survives lost and
-//! restored disks and dead members (6.9).
+//! [`State`] is the reference implementation. Nodes run [`replica::Replica`], which also survives lost and restored
+//! disks and dead members (spec 6.9).
 //!
-//! The core works on the bytes that travel and that stand in the logs, since the spec's crash points
-//! are counted in bytes: models run the codecs, too. Nodes are places in their group.
+//! The core works on encoded messages and log records, because the spec's crash points are byte offsets. Models
+//! therefore run the codecs too. Nodes are identified by their index in the group.
 
 pub mod areas;
 pub mod base64;
@@ -54,7 +53,7 @@ pub use record::Record;
 pub use state::{Disk, Halt, Recovered, Settings, State};
 pub use strategy::{Dependencies, Duplicates, Strategies};
 
-/// Names of nodes, users, mailboxes, values and tags. Short ones are held in place.
+/// The name of a node, user, mailbox, value or tag. Short names are stored inline.
 pub type Name = smol_str::SmolStr;
 
 /// The maximum bytes of messages that a node keeps for its peers. A peer that lacks more gets the whole state.

@@ -1,4 +1,4 @@
-//! The OR-set whose adds are identified by the message that made them (7.2).
+//! An observed-remove set (OR-set) in which each add is identified by its message (spec 7.2).
 
 mod effect;
 mod faulty;
@@ -18,7 +18,7 @@ pub(super) use effect::Edit;
 /// The contents of an element, if it has any.
 pub type Contents = Option<Bytes>;
 
-/// The message that added: ordered by (node, seq).
+/// The identity of the message that added an element. Ordered by `(node, seq)`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
 pub struct Dot {
     pub node: Node,
@@ -37,20 +37,20 @@ impl AnyDot for Dot {
     }
 }
 
-/// Value and tag, in this order.
+/// An OR-set element. Ordered by value, then by tag.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
 pub struct Pair {
     pub value: Name,
     pub tag: Name,
 }
 
-/// Pairs with their dots; no pair is without.
+/// An OR-set: pairs with their dots. Every pair has at least one dot.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Set<D: AnyDot = Dot> {
     pairs: SortedMap<Pair, SortedMap<D, Contents>>,
 }
 
-/// What a user has. Sets of `mails` live independently of visibility; empty ones are not kept.
+/// A user's OR-sets. A set in `mails` can exist while its mailbox is invisible. Empty sets are dropped.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
 pub struct UserSets {
     pub structure: Set,
@@ -58,14 +58,14 @@ pub struct UserSets {
     pub mails: SortedMap<Name, Set>,
 }
 
-/// The payload state. Users without any element are not kept.
+/// The OR-sets of all users. Users without elements are dropped.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
 pub struct Sets {
     users: SortedMap<Name, UserSets>,
 }
 
 impl Pair {
-    /// A pair of these names.
+    /// Creates a pair.
     pub fn new(value: &Name, tag: &Name) -> Self {
         Self {
             value: value.clone(),
@@ -82,16 +82,15 @@ impl Default for Set {
 }
 
 impl Set {
-    /// No pair.
+    /// The empty set.
     pub const EMPTY: &Self = &Self::new();
 
-    /// `remove(value, tag)` by a message stamped `stamp`: drops the dots it had seen. O(log n) for
-    /// each of them.
+    /// Removes the dots of `pair` that a message with `stamp` observed. O(log n) per dot.
     pub fn remove(&mut self, pair: &Pair, stamp: &Clock) {
         self.remove_where(pair, |dot| has_seen(stamp, dot));
     }
 
-    /// Drops every dot that a message stamped `stamp` had seen. O(n).
+    /// Removes every dot that a message with `stamp` observed. O(n).
     pub fn remove_seen(&mut self, stamp: &Clock) {
         self.pairs.retain(|_, dots| {
             dots.retain(|dot, _| !has_seen(stamp, dot));
@@ -107,8 +106,7 @@ impl<D: AnyDot> Set<D> {
         }
     }
 
-    /// `add(value, tag, contents)` by the message `dot`. Contents that the same message gave the
-    /// pair before are replaced. O(log n).
+    /// Adds `pair` on behalf of message `dot`, replacing any contents that this message gave it before. O(log n).
     pub fn add(&mut self, pair: Pair, dot: D, contents: Contents) {
         self.pairs.or_default(pair).insert(dot, contents);
     }
@@ -145,34 +143,34 @@ impl<D: AnyDot> Set<D> {
         joined
     }
 
-    /// Whether no pair is left.
+    /// Returns whether the set has no pairs.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
     }
 
-    /// Number of pairs.
+    /// Returns the number of pairs.
     pub fn len(&self) -> usize {
         self.pairs.len()
     }
 
-    /// Whether some pair has this value. O(log n).
+    /// Returns whether some pair has this value. O(log n).
     pub fn has_value(&self, value: &str) -> bool {
         self.of_value(value).next().is_some()
     }
 
-    /// Whether the pair is present. O(log n).
+    /// Returns whether the pair is present. O(log n).
     pub fn has_pair(&self, pair: &Pair) -> bool {
         self.pairs.contains(pair)
     }
 
-    /// The distinct values in byte order.
+    /// Returns the distinct values in byte order.
     pub fn values(&self) -> impl Iterator<Item = &Name> {
         let mut last = None;
         let values = self.pairs.keys().map(|pair| &pair.value);
         values.filter(move |value| last.replace(*value) != Some(*value))
     }
 
-    /// The pairs of a value in the order of their tags, with their contents. O(log n) to the first.
+    /// Returns a value's pairs and their contents, ordered by tag. O(log n) to find the first.
     pub fn of_value<'a>(&'a self, value: &str) -> impl Iterator<Item = (&'a Pair, &'a Contents)> {
         let from = Pair {
             value: value.into(),
@@ -183,42 +181,42 @@ impl<D: AnyDot> Set<D> {
         pairs.map(|(pair, dots)| (pair, latest(dots)))
     }
 
-    /// The tags of a value whose pairs have contents, in byte order. O(log n) to the first.
+    /// Returns the tags of a value's pairs that have contents, in byte order. O(log n) to find the first.
     pub fn tags_with_contents<'a>(&'a self, value: &str) -> impl Iterator<Item = &'a Name> {
         let pairs = self.of_value(value);
         let pairs = pairs.filter(|(_, contents)| contents.is_some());
         pairs.map(|(pair, _)| &pair.tag)
     }
 
-    /// Pairs in order with their dots.
+    /// Returns the pairs in order, with their dots.
     pub fn iter(&self) -> impl Iterator<Item = (&Pair, &SortedMap<D, Contents>)> {
         self.pairs.iter()
     }
 
-    /// Pairs in order with their contents.
+    /// Returns the pairs in order, with their contents.
     pub fn with_contents(&self) -> impl Iterator<Item = (&Pair, &Contents)> {
         self.pairs.iter().map(|(pair, dots)| (pair, latest(dots)))
     }
 
-    /// Contents of a pair: those of its dot with the greatest (seq, node); none if the pair is
-    /// absent. O(log n) and the number of its dots.
+    /// Returns the contents of the pair's dot with the greatest `(seq, node)`, or `None` if the pair is absent. O(log n
+    /// + dots).
     pub fn contents(&self, pair: &Pair) -> Option<&Contents> {
         self.pairs.get(pair).map(latest)
     }
 }
 
 impl UserSets {
-    /// The mails of a mailbox, if there are any. O(log n).
+    /// Returns the mails of a mailbox, if there are any. O(log n).
     pub fn mails_of(&self, mailbox: &Name) -> Option<&Set> {
         self.mails.get(mailbox)
     }
 
-    /// Whether a mailbox is visible: its name is present in `structure`. O(log n).
+    /// Returns whether a mailbox is visible: its name is present in `structure`. O(log n).
     pub fn is_visible(&self, mailbox: &str) -> bool {
         self.structure.has_value(mailbox)
     }
 
-    /// Whether there is no element.
+    /// Returns whether the user has no elements.
     pub fn is_empty(&self) -> bool {
         self.structure.is_empty() && self.mails.is_empty()
     }
@@ -246,7 +244,7 @@ impl UserSets {
 }
 
 impl FromIterator<(Name, UserSets)> for Sets {
-    /// Of users that are all different. Those without any element are not kept.
+    /// Collects the sets of distinct users, dropping users without elements.
     fn from_iter<T: IntoIterator<Item = (Name, UserSets)>>(users: T) -> Self {
         let users = users.into_iter().filter(|(_, sets)| !sets.is_empty());
         Self {
@@ -256,18 +254,18 @@ impl FromIterator<(Name, UserSets)> for Sets {
 }
 
 impl Sets {
-    /// What a user has; nothing if it has no element. O(log n).
+    /// Returns a user's sets, or `None` if the user has no elements. O(log n).
     pub fn user(&self, user: &Name) -> Option<&UserSets> {
         self.users.get(user)
     }
 
-    /// Users with any element, in byte order.
+    /// Returns the users that have elements, in byte order.
     pub fn users(&self) -> impl Iterator<Item = (&Name, &UserSets)> {
         self.users.iter()
     }
 
-    /// The sets that the messages up to either clock leave, `self` being those of `clock` and `other` those of
-    /// `reached`: an element that one side lacks though it delivered its message was removed there.
+    /// Joins these sets, at `clock`, with `other`, at clock `reached`. An element counts as removed if one side lacks
+    /// it despite having delivered its message.
     pub fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
         let nothing = UserSets::default();
         let others = other.users.keys().filter(|user| !self.users.contains(user));
@@ -279,10 +277,10 @@ impl Sets {
         users.collect()
     }
 
-    /// The effect of a delivered or submitted message (7.2); an opaque one has none. False, and
-    /// nothing changes, if a faulty strategy makes it fatal.
+    /// Applies a delivered or submitted message (spec 7.2). Opaque messages have no effect. Returns false, and changes
+    /// nothing, if a faulty strategy makes the message fatal.
     ///
-    /// Copies the sets first if somebody else holds them, too.
+    /// Clones the sets first if they are shared.
     pub fn apply(self: &mut Arc<Self>, message: &Message, strategies: &Strategies) -> bool {
         let Some(operation) = &message.operation else {
             return true;

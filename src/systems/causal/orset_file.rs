@@ -1,12 +1,12 @@
-//! The OR-set file of upstream (section 5): pairs of base64 of a value and tag joined by semicolons,
-//! without newline; empty for an empty set.
+//! Upstream's OR-set file (spec 5): alternating base64 values and tags, joined by semicolons, without a newline. An
+//! empty file is an empty set.
 
 use std::collections::BTreeMap;
 
 use super::text::{self, Decoder, Error, Place};
 use super::{Name, base64};
 
-/// Values by their tags, in order of the tags.
+/// Formats a map from tags to values, sorted by tag.
 ///
 /// # Errors
 /// `unrepresentable_field` for a tag with a bar, semicolon, CR or LF.
@@ -26,11 +26,10 @@ pub fn format(elements: &BTreeMap<Name, Name>) -> Result<String, Error> {
     Ok(out)
 }
 
-/// Values by their tags; of a tag that occurs twice the last one.
+/// Parses an OR-set file into a map from tags to values. If a tag occurs twice, the last value wins.
 ///
 /// # Errors
-/// The first that fails: `invalid_utf8`, `odd_element_count`, `value_base64`, and `invalid_utf8` for a
-/// value.
+/// In order of precedence: `invalid_utf8`, `odd_element_count`, `value_base64`, and `invalid_utf8` for a decoded value.
 pub fn parse(raw: &[u8]) -> Result<BTreeMap<Name, Name>, Error> {
     let pairs = match text::utf8(raw, PART)? {
         "" => return Ok(BTreeMap::new()),

@@ -8,20 +8,21 @@ use super::orset::Sets;
 use super::step::faulty;
 use super::strategy::{Dependencies, Strategies};
 
-/// The state record.
+/// A node's clock, OR-sets and ack cursors, which are saved together atomically.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Record {
-    /// Messages of each member delivered, plus what the group started with.
+    /// For each member, the number of delivered messages plus the group's initial value.
     pub clock: Clock,
-    /// What they left.
+    /// The OR-sets that result from the delivered messages.
     pub payload: Arc<Sets>,
-    /// Own messages that each peer confirmed; the own entry is not used and stays at its start.
+    /// For each peer, the last message of this node that it confirmed. The node's own entry is unused and keeps its
+    /// initial value.
     pub cursors: Clock,
 }
 
 impl Record {
-    /// Before anything happened: `initial` is the clock that the group starts with; cursors start at
-    /// the own entry.
+    /// Creates the initial record of node `me` in a group that starts at clock `initial`. All cursors start at the
+    /// node's own entry.
     pub fn new(initial: Clock, me: Node) -> Self {
         let start = initial.get(me);
         let cursors = Clock::from_entries(initial.entries().iter().map(|_| start));
@@ -32,7 +33,7 @@ impl Record {
         }
     }
 
-    /// Takes in one change. False, and nothing changes, if a faulty strategy makes its effect fatal.
+    /// Applies a change. Returns false, and changes nothing, if a faulty strategy makes its effect fatal.
     pub fn change(&mut self, change: &Change, strategies: &Strategies) -> bool {
         match change {
             Change::Delivered(message) => {
@@ -55,14 +56,14 @@ impl Record {
         }
     }
 
-    /// Takes in what another member delivered and what that left.
+    /// Joins another member's clock and sets into this record.
     pub(super) fn join(&mut self, clock: &Clock, payload: &Sets) {
         let joined = self.payload.joined(&self.clock, payload, clock);
         self.payload = Arc::new(joined);
         self.clock.merge(clock);
     }
 
-    /// Rule 5.
+    /// Merges a message's stamp into the clock (spec 2, rule 5).
     fn merge(&mut self, message: &Message, strategies: &Strategies) {
         match strategies.dependencies {
             Dependencies::All => self.clock.merge(&message.stamp),

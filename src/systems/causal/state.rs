@@ -1,4 +1,4 @@
-//! A running node, and what it left on its disk (6.1).
+//! The state of a running node, and its disk image (spec 6.1).
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -17,62 +17,62 @@ use super::step::faulty::{self, Obstacles, Volatile};
 use super::strategy::Strategies;
 use crate::map::SortedSet;
 
-/// What never changes of a node.
+/// A node's immutable configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Settings {
     pub profile: Profile,
     pub group: Group,
-    /// Which member it is.
+    /// This node's identity in the group.
     pub me: Node,
     /// The clock that the group started with: one entry for each member.
     pub initial: Clock,
     pub strategies: Strategies,
 }
 
-/// The durable image.
+/// The contents of a node's disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Disk {
-    /// The state record.
+    /// The clock, OR-sets and ack cursors.
     pub record: Record,
-    /// Own messages not confirmed by all.
+    /// The node's own messages that some peer has not confirmed.
     pub send_log: Log,
-    /// Received messages not delivered.
+    /// Received messages that are not yet delivered.
     pub receive_log: Log,
-    /// The clock file beside the record, once written: faulty variants only (D10).
+    /// The separate clock file, once written. Faulty variants only (D10).
     #[doc(hidden)]
     pub clock_file: Option<Bytes>,
-    /// Records of the receive log that are done with: faulty variants only (D17).
+    /// The numbers of the processed records of the receive log. Faulty variants only (D17).
     #[doc(hidden)]
     pub areas: SortedSet<u64>,
 }
 
-/// Why a node does nothing any more.
+/// Why a node has stopped.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Halt {
-    /// Shut down in order.
+    /// The node shut down gracefully.
     Stopped,
-    /// It ended itself because of what it received or holds: faulty variants only (D6, D8, D10, D19, D29).
+    /// The node crashed on received or stored data. Faulty variants only (D6, D8, D10, D19, D29).
     #[doc(hidden)]
     Died,
-    /// It looks at one entry for ever: faulty variants only (D16).
+    /// The node loops forever on one entry. Faulty variants only (D16).
     #[doc(hidden)]
     Spins,
 }
 
-/// What recovery found (6.6).
+/// The result of recovery (spec 6.6).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recovered {
     pub clock: Clock,
-    /// Entries of the receive log.
+    /// The number of entries in the receive log.
     pub log: usize,
-    /// Entries of the send log.
+    /// The number of entries in the send log.
     pub send_log: usize,
-    /// Bytes cut from both logs.
+    /// The number of torn bytes removed from both logs.
     pub discarded: usize,
 }
 
-/// A running node. Equality, hash and serialization are those of the durable image that it believes
-/// in and of what is volatile; the rest follows from them and from its settings.
+/// A running node. Equality, hashing and serialization cover its view of the disk and its volatile state. All other
+/// fields are derived from these and the settings.
 #[derive(Clone, Debug)]
 pub struct State {
     pub(super) settings: Arc<Settings>,
@@ -82,14 +82,14 @@ pub struct State {
     /// The records of the send log, decoded.
     pub(super) sent: VecDeque<Entry>,
     pub(super) halt: Option<Halt>,
-    /// What only faulty strategies need.
+    /// Volatile state that only faulty strategies use.
     pub(super) volatile: Volatile,
-    /// Where only faulty strategies stop.
+    /// The records at which a faulty scan stops.
     pub(super) obstacles: Obstacles,
 }
 
 impl Settings {
-    /// The order in which the profile looks at its receive log (6.4).
+    /// Returns the profile's scan order for the receive log (spec 6.4).
     pub(super) const fn scan(&self) -> Scan {
         match self.profile {
             Profile::Text => Scan::Restart,
@@ -97,7 +97,7 @@ impl Settings {
         }
     }
 
-    /// Whether `node` is another member of the group.
+    /// Returns whether `node` is another member of the group.
     pub(super) fn is_peer(&self, node: Node) -> bool {
         node != self.me && node.index() < self.group.size()
     }
@@ -113,12 +113,12 @@ impl Settings {
 }
 
 impl Disk {
-    /// Of a node that was never started.
+    /// Returns the disk of a node that was never started.
     pub fn new(settings: &Settings) -> Self {
         Self::read(settings, None, Bytes::new(), Bytes::new())
     }
 
-    /// From the state record, if one was ever saved, and the bytes of the logs.
+    /// Builds a disk from the saved state record, if any, and the bytes of both logs.
     pub fn read(
         settings: &Settings,
         record: Option<Record>,
@@ -135,7 +135,7 @@ impl Disk {
         }
     }
 
-    /// Carries out one write of a node with these settings.
+    /// Applies one write of a node with these settings.
     pub fn apply(&mut self, write: &Write, settings: &Settings) {
         match write {
             Write::Append { log, bytes } => {
@@ -156,7 +156,7 @@ impl Disk {
         }
     }
 
-    /// A log.
+    /// Returns the send log or the receive log.
     pub const fn log(&self, log: LogName) -> &Log {
         match log {
             LogName::Send => &self.send_log,
@@ -173,38 +173,38 @@ impl Disk {
 }
 
 impl State {
-    /// What never changes.
+    /// Returns the node's configuration.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// The same, to be kept.
+    /// Returns a shared handle to the node's configuration.
     pub(super) fn shared_settings(&self) -> Arc<Settings> {
         Arc::clone(&self.settings)
     }
 
-    /// The durable image with all writes that it gave.
+    /// Returns the disk with all of the node's writes applied.
     pub const fn disk(&self) -> &Disk {
         &self.disk
     }
 
-    /// The state record.
+    /// Returns the state record: clock, OR-sets and ack cursors.
     pub const fn record(&self) -> &Record {
         &self.disk.record
     }
 
-    /// Why it does nothing any more, if so.
+    /// Returns why the node has stopped, or `None` if it is running.
     pub const fn halted(&self) -> Option<Halt> {
         self.halt
     }
 
-    /// Entries of the receive log in order of arrival.
+    /// Returns the entries of the receive log in arrival order.
     pub fn received(&self) -> impl Iterator<Item = &Entry> {
         let lanes = self.volatile.received();
         self.pending.iter().map(|(_, entry)| entry).chain(lanes)
     }
 
-    /// Entries of the send log, oldest first.
+    /// Returns the entries of the send log, oldest first.
     pub fn unconfirmed(&self) -> impl Iterator<Item = &Entry> {
         self.sent.iter()
     }

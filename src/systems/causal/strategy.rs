@@ -1,75 +1,74 @@
-//! Where the correct code and upstream differ: one choice for each known defect (section 9), and for each
-//! defect of our own.
+//! Switches between correct and defective behavior: one per known upstream defect (spec 9) or additional seeded bug.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// The choices of one node. [`Strategies::CORRECT`] is what the spec demands and what users run.
+/// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// D1.
+    /// How duplicates are detected (D1).
     pub duplicates: Duplicates,
-    /// Rule 4.
+    /// Which messages must be delivered before another (spec 2, rule 4).
     pub dependencies: Dependencies,
-    /// D2, D31.
+    /// The order of a submit's writes (D2, D31).
     pub submit_order: SubmitOrder,
-    /// D3.
+    /// When messages are stamped (D3).
     pub stamping: Stamping,
-    /// D4 and early confirmations.
+    /// When a message counts as confirmed (D4).
     pub confirmation: Confirmation,
-    /// D5.
+    /// The order of a delivery's writes (D5).
     pub delivery_order: DeliveryOrder,
-    /// D6.
+    /// How undecodable input is handled (D6).
     pub malformed: Malformed,
-    /// D7, D8.
+    /// How recovery handles a torn log tail (D7, D8).
     pub torn_tail: TornTail,
-    /// D9.
+    /// How entries are removed from a log (D9).
     pub removal: Removal,
-    /// D10.
+    /// How the clock is saved (D10).
     pub clock_save: ClockSave,
-    /// D11.
+    /// The number of receivers per node (D11).
     pub receivers: Receivers,
-    /// D12.
+    /// Whether peers are served independently (D12).
     pub sending: Sending,
-    /// D16.
+    /// How the scan handles a waiting entry (D16).
     pub waiting_entry: WaitingEntry,
-    /// D17.
+    /// Whether delivered entries are removed (D17).
     pub delivered_entries: DeliveredEntries,
-    /// D18.
+    /// How clock overflow is handled (D18).
     pub overflow: Overflow,
-    /// D19.
+    /// How a rename's contents are parsed (D19).
     pub rename: RenameContents,
-    /// D20.
+    /// Whether formatters validate fields (D20).
     pub representable: Representable,
-    /// D25.
+    /// The effect of a create on existing mails (D25).
     pub create: CreateEffect,
-    /// D26.
+    /// The effect of a delete on existing mails (D26).
     pub delete: DeleteEffect,
-    /// D27, D28.
+    /// How an OR-set add is identified (D27, D28).
     pub identity: Identity,
-    /// D29.
+    /// The effect of removing an absent pair (D29).
     pub absent: Absent,
-    /// D33.
+    /// Whether received messages are checked for group membership (D33).
     pub membership: Membership,
 }
 
 choices! {
-    /// When a message counts as delivered before.
+    /// The condition under which a message is a duplicate.
     Duplicates {
-        /// If its own entry is at or below the clock's (rule 4).
+        /// Its sequence number is at most the sender's clock entry (spec 2, rule 4).
         AtOrBelow,
-        /// Only if its own entry equals the clock's and all others are reached (D1).
+        /// Its sequence number equals the sender's clock entry, and all its dependencies are delivered (D1).
         EqualOnly,
     }
-    /// What must have been delivered before a message.
+    /// The messages that must be delivered before a message.
     Dependencies {
-        /// Everything its stamp names (rule 4).
+        /// All messages that its stamp covers (spec 2, rule 4).
         All,
-        /// The sender's own messages only: plain FIFO. A defect of our own.
+        /// Only the sender's earlier messages, which gives FIFO order. A seeded bug that upstream does not have.
         OwnOnly,
     }
-    /// In which order a submit becomes durable.
+    /// The order of a submit's writes.
     SubmitOrder {
         /// Log, then state (6.2).
         LogFirst,
@@ -80,143 +79,143 @@ choices! {
     }
     /// When a message gets its stamp.
     Stamping {
-        /// When it is submitted.
+        /// At submit time.
         AtSubmit,
-        /// When it is sent: the log holds it unstamped (D3). Text only.
+        /// At send time, so the log holds unstamped messages (D3). Text profile only.
         AtSend,
     }
-    /// What counts as stored by a peer.
+    /// When a message counts as stored by a peer.
     Confirmation {
-        /// What it says it synced.
+        /// The peer confirms it after syncing.
         AfterSync,
-        /// What it says it received, before its sync. A defect of our own, of the receiver.
+        /// The peer confirms it before syncing. A seeded bug that upstream does not have.
         BeforeSync,
-        /// What was written to the network (D4).
+        /// The sender has written it to the network (D4).
         OnWrite,
     }
-    /// In which order a delivery becomes durable.
+    /// The order of a delivery's writes.
     DeliveryOrder {
-        /// Effect and clock in one, then the removal (6.4).
+        /// Effect and clock atomically, then the entry's removal (spec 6.4).
         Together,
-        /// Effect, then clock, then the removal (D5).
+        /// Effect, then clock, then the entry's removal (D5).
         EffectFirst,
     }
-    /// What becomes of bytes that cannot be decoded.
+    /// The handling of received bytes that cannot be decoded.
     Malformed {
         /// The transfer is refused (6.3).
         Refused,
-        /// They are stored, and end the node when it wants to apply them; so does an opaque payload (D6).
+        /// The bytes are stored, and crash the node when it applies them, as does an opaque payload (D6).
         Fatal,
     }
-    /// What recovery does with an incomplete record at the end of a log.
+    /// How recovery handles an incomplete record at the end of a log.
     TornTail {
-        /// Cuts it (6.6).
+        /// The torn tail is removed (spec 6.6).
         Cut,
-        /// Leaves it: the next append is glued to it (D7, D8).
+        /// The torn tail stays, and the next append is concatenated to it (D7, D8).
         Kept,
     }
-    /// How entries leave a log.
+    /// How entries are removed from a log.
     Removal {
-        /// Atomically (6.1).
+        /// In one atomic write (spec 6.1).
         Atomic,
-        /// The rest is copied to the front, then the file is cut: two writes (D9).
+        /// In two writes: the rest is copied to the front, then the file is truncated (D9).
         InPlace,
     }
     /// How the clock is saved.
     ClockSave {
         /// With the rest of the state record, atomically.
         Atomic,
-        /// A file of its own is overwritten: a crash may leave a prefix of it (D10).
+        /// In a separate file that is overwritten in place, so a crash may leave only a prefix (D10).
         InPlace,
     }
     /// How many receivers a node has.
     Receivers {
-        /// One, with the node's clock.
+        /// One receiver, which uses the node's clock.
         One,
-        /// One per peer, each with a clock of its own, all on one socket: transfers reach them in turn (D11).
+        /// One receiver per peer, each with its own clock. They share a socket and get transfers in turn (D11).
         PerPeer,
     }
-    /// To whom a node sends.
+    /// How a node schedules transfers to its peers.
     Sending {
-        /// To each peer by itself.
+        /// Each peer is served independently.
         Independent,
-        /// To one peer after the other: a peer that confirms nothing stops those behind it (D12).
+        /// Peers are served in sequence, so one that never confirms blocks the later ones (D12).
         InTurn,
     }
-    /// What the scan does at an entry that waits.
+    /// How the scan handles an entry with an undelivered dependency.
     WaitingEntry {
-        /// Goes on to the next.
+        /// The scan continues with the next entry.
         Passed,
-        /// Looks at it for ever (D16).
+        /// The scan retries the entry forever (D16).
         LookedAtForever,
     }
-    /// What becomes of a delivered entry.
+    /// Whether a delivered entry is removed from the receive log.
     DeliveredEntries {
-        /// It is removed.
+        /// The entry is removed.
         Removed,
-        /// It stays (D17).
+        /// The entry stays in the log (D17).
         Kept,
     }
-    /// What follows the largest clock value.
+    /// The result of a submit at the maximum clock value.
     Overflow {
         /// The submit fails (rule 3).
         Refused,
-        /// 0 (D18).
+        /// The clock entry wraps to 0 (D18).
         Wraps,
     }
-    /// Where a parsed rename takes contents from.
+    /// The source of a mail's contents when a rename is parsed.
     RenameContents {
-        /// The same triple.
+        /// The mail's own triple.
         SameTriple,
-        /// Another list: it always panics (D19).
+        /// The wrong list, which always panics (D19).
         WrongList,
     }
     /// Whether formatters check names and payloads.
     Representable {
-        /// Yes.
+        /// Unrepresentable fields are rejected.
         Checked,
-        /// No (D20).
+        /// Any field is written, even if it cannot be parsed again (D20).
         Unchecked,
     }
-    /// What create does to the mails of its mailbox.
+    /// The effect of a create on the mailbox's existing mails.
     CreateEffect {
-        /// Nothing.
+        /// The mails are kept.
         LeavesMails,
-        /// Empties them (D25).
+        /// The mails are removed (D25).
         ResetsMails,
     }
-    /// What delete does to the mails of its mailbox.
+    /// The effect of a delete on the mailbox's mails.
     DeleteEffect {
-        /// Drops what its sender had seen.
+        /// Only the mails that the sender had observed are removed.
         DropsSeen,
-        /// Drops all (D26).
+        /// All mails are removed (D26).
         DropsAll,
     }
-    /// What identifies an add.
+    /// The identity of an OR-set add.
     Identity {
-        /// The message that made it.
+        /// An add is identified by its message.
         Dot,
-        /// Its tag (D27, D28).
+        /// An add is identified by its tag (D27, D28).
         Tag,
     }
-    /// What removing an absent pair does.
+    /// The effect of removing an absent pair.
     Absent {
-        /// Nothing.
+        /// The removal is ignored.
         Ignored,
-        /// Ends the node (D29).
+        /// The node crashes (D29).
         Fatal,
     }
-    /// Whether receive checks that sender and clock are of the group.
+    /// Whether a receive checks that the sender and the clock's names belong to the group.
     Membership {
-        /// Yes (6.3).
+        /// Unknown names are rejected (spec 6.3).
         Checked,
-        /// No: an unknown member's entry is never reached, a missing own entry counts as 0 (D33).
+        /// A dependency on an unknown member waits forever, and a missing sender entry counts as 0 (D33).
         Unchecked,
     }
 }
 
 impl Strategies {
-    /// As the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         duplicates: Duplicates::AtOrBelow,
         dependencies: Dependencies::All,
@@ -242,13 +241,12 @@ impl Strategies {
         membership: Membership::Checked,
     };
 
-    /// As upstream: the newest version, which is framed.
+    /// The behavior of the newest upstream version, which uses the framed profile.
     pub const UPSTREAM: Self = Self::UPSTREAM_FRAMED;
 
-    /// The text versions v0.1.0 to v0.4.1: every remedy taken out that they lack (section 9), but for
-    /// [`Receivers::PerPeer`] and [`Sending::InTurn`]. With these a message is seldom delivered at all,
-    /// so that nothing else is observed; their variants stand alone. The submit order, D2's among them,
-    /// follows from stamping at sending and from the effect that comes first.
+    /// The defects of upstream's text versions v0.1.0 to v0.4.1 (spec 9), except [`Receivers::PerPeer`] and
+    /// [`Sending::InTurn`]. These two prevent most deliveries and would mask the rest, so they have separate variants.
+    /// The submit order, including D2, results from stamping at send time and writing the effect first.
     pub const UPSTREAM_TEXT: Self = Self {
         duplicates: Duplicates::EqualOnly,
         submit_order: SubmitOrder::StateFirst,
@@ -269,8 +267,8 @@ impl Strategies {
         ..Self::CORRECT
     };
 
-    /// The framed version `master`: every remedy taken out that it lacks (section 9), but for
-    /// [`Sending::InTurn`], whose variant stands alone.
+    /// The defects of upstream's framed version `master` (spec 9), except [`Sending::InTurn`], which has a separate
+    /// variant.
     pub const UPSTREAM_FRAMED: Self = Self {
         duplicates: Duplicates::EqualOnly,
         submit_order: SubmitOrder::ClockFirst,

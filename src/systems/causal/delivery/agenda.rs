@@ -1,21 +1,21 @@
-//! Places to look at, the first one first.
+//! A priority queue of slot indices.
 
 use std::iter;
 
-/// Bits of a word.
+/// The number of bits in a word.
 const WIDTH: usize = 64;
 
-/// A set of places as a tree of words. In a leaf, a bit says that its place is in the set; above, that
-/// there is one below it. As long as places are few, the root is the only leaf.
+/// A set of indices, stored as a hierarchical bitmap. A leaf bit marks an index; an inner bit marks a nonempty subtree.
+/// While indices are small, the root is the only leaf.
 #[derive(Clone, Debug)]
 pub(super) struct Agenda {
     root: u64,
-    /// The words below the root, from there to the leaves.
+    /// The levels below the root, ending with the leaves.
     levels: Vec<Vec<u64>>,
 }
 
 impl Agenda {
-    /// Nothing; allocates nothing.
+    /// Creates an empty set without allocating.
     pub(super) const fn new() -> Self {
         Self {
             root: 0,
@@ -28,7 +28,7 @@ impl Agenda {
         self.root == 0
     }
 
-    /// O(log n).
+    /// Inserts an index. O(log n).
     #[inline]
     pub(super) fn insert(&mut self, place: usize) {
         if place < WIDTH && self.levels.is_empty() {
@@ -54,7 +54,7 @@ impl Agenda {
         self.root |= 1 << place;
     }
 
-    /// Takes out the first one. O(log n).
+    /// Removes and returns the smallest index. O(log n).
     #[inline]
     pub(super) fn pop(&mut self) -> Option<usize> {
         if self.root == 0 {
@@ -85,7 +85,7 @@ impl Agenda {
         place
     }
 
-    /// Takes out everything, the first one first.
+    /// Removes all indices in ascending order.
     pub(super) fn drain(&mut self) -> impl Iterator<Item = usize> {
         iter::from_fn(|| self.pop())
     }

@@ -1,11 +1,11 @@
-//! Messages that are delivered before and wait none the less (D1), and scans that stop at what waits (D16).
+//! Seeded bugs: duplicates that wait forever (D1), and scans that stop at a waiting entry (D16).
 
 use super::{Look, Pending, Rules};
 use crate::causal::Message;
 use crate::causal::clock::Clock;
 
-/// What the scan does with a message that the clock has reached: only if it reaches it just so, and all that
-/// it depends on, it counts as delivered before (D1).
+/// Classifies an already delivered message as upstream does: it is a duplicate only if its sequence number equals the
+/// clock's entry and all its dependencies are delivered (D1).
 pub(super) fn look(rules: Rules, message: &Message, reached: &mut u16, clock: &Clock) -> Look {
     if message.seq() < clock.get(message.sender) {
         return Look::Waits(None);
@@ -17,11 +17,11 @@ pub(super) fn look(rules: Rules, message: &Message, reached: &mut u16, clock: &C
 }
 
 impl<T: AsRef<Message>> Pending<T> {
-    /// Whether an entry that waits stands, in order of the scan, before the one that `next` would give,
-    /// or before its end if it would give none (D16). O(n).
+    /// Returns whether the scan reaches a waiting entry before the entry that `next` would return, or before the end if
+    /// there is none (D16). O(n).
     #[doc(hidden)]
     pub fn blocked(&self, clock: &Clock) -> bool {
-        // The first entry from the position on; behind the last one the next pass begins.
+        // The first entry at or after the position, wrapping around to the next pass.
         let first = self.iter().min_by_key(|(id, _)| (*id < self.position, *id));
         let look = first.map(|(_, item)| self.rules.look(item.as_ref(), &mut 0, clock));
         matches!(look, Some(Look::Waits(_)))

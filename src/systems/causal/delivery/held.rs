@@ -1,4 +1,4 @@
-//! Entries that wait, by the message that each of them misses.
+//! Waiting entries, indexed by the message that each one is missing.
 
 use std::mem;
 
@@ -7,37 +7,37 @@ use super::super::clock::Node;
 /// The end of a chain.
 const END: u32 = u32::MAX;
 
-/// Entries in order of arrival. A place is theirs until [`Self::make_room`].
+/// Waiting entries in arrival order. Their slot indices are stable until [`Self::make_room`].
 #[derive(Debug)]
 pub(super) struct Held<T> {
     slots: Vec<Slot<T>>,
-    /// Number of slots with an entry.
+    /// The number of occupied slots.
     len: usize,
-    /// The first slots of the chains, which are as many as a power of two. All that wait for the same message
-    /// are in one chain.
+    /// The first slot of each hash chain; the length is a power of two. Entries that wait for one message share a
+    /// chain.
     chains: Vec<u32>,
-    /// By sender: how many entries are its next message but wait for another one.
+    /// For each sender, the number of entries that are next in its sequence but wait for another member's message.
     in_line: Vec<u32>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Slot<T> {
     pub(super) id: u64,
-    /// None once the entry is out again.
+    /// `None` once the entry is removed.
     pub(super) item: Option<T>,
-    /// The message that it waits for; number 0, which none has, if for nothing.
+    /// The sequence number of the awaited message, or 0 if there is none.
     seq: u64,
     node: Node,
     pub(super) sender: Node,
-    /// The other entries of its stamp before this place are reached.
+    /// The clock covers the stamp's entries below this index, except perhaps the sender's.
     pub(super) reached: u16,
     is_in_line: bool,
-    /// The next one of the chain.
+    /// The next slot in the chain.
     next: u32,
 }
 
 impl<T> Held<T> {
-    /// Nothing; allocates nothing.
+    /// Creates an empty table without allocating.
     pub(super) const fn new() -> Self {
         Self {
             slots: Vec::new(),
@@ -51,7 +51,7 @@ impl<T> Held<T> {
         self.len
     }
 
-    /// In order of arrival.
+    /// Returns the entries in arrival order.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         let slots = self.slots.iter();
         slots.filter_map(|slot| Some((slot.id, slot.item.as_ref()?)))
@@ -62,15 +62,15 @@ impl<T> Held<T> {
         &mut self.slots[place]
     }
 
-    /// Whether places must change before the next [`Self::push`].
+    /// Returns whether [`Self::make_room`] must be called before the next [`Self::push`].
     #[inline]
     pub(super) const fn is_full(&self) -> bool {
         self.slots.len() == self.slots.capacity()
     }
 
-    /// Makes room for one more at least. O(n), but amortised O(1) for each [`Self::push`].
+    /// Compacts the slots and makes room for at least one more. O(n), but amortized O(1) per [`Self::push`].
     pub(super) fn make_room(&mut self) {
-        // Else it would soon be called again.
+        // Grow unless compaction frees most slots, or this would soon run again.
         let is_sparse = self.len <= self.slots.len() / 4;
         self.slots.retain(|slot| slot.item.is_some());
         if !is_sparse || self.is_full() {
@@ -86,7 +86,7 @@ impl<T> Held<T> {
         }
     }
 
-    /// Appends an entry that waits for nothing yet. There must be room.
+    /// Appends an entry that does not wait yet, and returns its slot index. The table must not be full.
     #[inline]
     pub(super) fn push(&mut self, id: u64, item: T, sender: Node, reached: u16) -> usize {
         if self.in_line.len() <= sender.index() {
@@ -110,25 +110,25 @@ impl<T> Held<T> {
     pub(super) fn take(&mut self, place: usize) -> T {
         self.len -= 1;
         let item = self.slots[place].item.take();
-        // Mostly all that waits is soon delivered, and then no room has to be made.
+        // Usually all waiting entries are soon delivered, and clearing avoids a compaction.
         if self.len == 0 {
             self.slots.clear();
         }
         item.expect("what is due is held")
     }
 
-    /// Where entry `id` is or was.
+    /// Returns the slot index of entry `id`, even if the entry was removed.
     pub(super) fn place(&self, id: u64) -> Option<usize> {
         self.slots.binary_search_by_key(&id, |slot| slot.id).ok()
     }
 
-    /// Puts an entry back where it was taken.
+    /// Returns a removed entry to its slot.
     pub(super) fn put_back(&mut self, place: usize, item: T) {
         self.len += 1;
         self.slots[place].item = Some(item);
     }
 
-    /// Lets an entry that waits for nothing wait for message `seq` of `node`. O(1).
+    /// Makes an entry wait for message `seq` of `node`. It must not be waiting already. O(1).
     #[inline]
     pub(super) fn wait(&mut self, place: usize, node: Node, seq: u64) {
         let slot = &mut self.slots[place];
@@ -139,7 +139,8 @@ impl<T> Held<T> {
         slot.chain(place, &mut self.chains);
     }
 
-    /// Takes apart the chain of message `seq` of `node`: its first entry, of which [`Self::wake`] gives the others.
+    /// Detaches the chain of message `seq` of `node`, and returns its first slot. [`Self::wake`] returns the following
+    /// ones.
     #[inline]
     pub(super) fn unchain(&mut self, node: Node, seq: u64) -> Option<usize> {
         if self.chains.is_empty() {
@@ -149,8 +150,8 @@ impl<T> Held<T> {
         some(mem::replace(&mut self.chains[chain], END))
     }
 
-    /// Lets an entry of a chain that was taken apart wait no longer, if it is meant, and else puts it back. Gives
-    /// the one behind it, and whether it is meant.
+    /// Wakes an entry of a detached chain if `is_meant` accepts it, and otherwise chains it again. Returns the next
+    /// slot, and whether the entry was woken.
     #[inline]
     pub(super) fn wake(
         &mut self,
@@ -169,14 +170,14 @@ impl<T> Held<T> {
         (behind, is_meant)
     }
 
-    /// Whether a message of `sender` is its next one but waits for another one.
+    /// Returns whether the next message of `sender` is here, waiting for another member's message.
     #[inline]
     pub(super) fn is_in_line(&self, sender: Node) -> bool {
         let in_line = self.in_line.get(sender.index());
         in_line.is_some_and(|count| *count > 0)
     }
 
-    /// Lets what stands in line of a sender wait no longer. O(n).
+    /// Wakes the entries that are next in the sequence of `sender`, and returns their slot indices. O(n).
     #[cold]
     pub(super) fn wake_in_line(&mut self, sender: Node) -> Vec<usize> {
         let is_meant = |slot: &Slot<T>| slot.is_in_line && slot.sender == sender;
@@ -196,7 +197,7 @@ impl<T> Held<T> {
 }
 
 impl<T> Slot<T> {
-    /// Puts it, which is at this place, at the front of its chain.
+    /// Inserts this slot, whose index is `place`, at the front of its chain.
     #[inline]
     fn chain(&mut self, place: usize, chains: &mut [u32]) {
         let chain = chain(chains.len(), self.node, self.seq);
@@ -209,7 +210,7 @@ impl<T> Slot<T> {
     }
 }
 
-/// Nothing is copied unless there is an entry.
+/// Does not allocate if there are no entries.
 impl<T: Clone> Clone for Held<T> {
     fn clone(&self) -> Self {
         if self.len == 0 {
@@ -228,12 +229,12 @@ fn some(place: u32) -> Option<usize> {
     (place != END).then_some(place as usize)
 }
 
-/// The chain of a message. Consecutive messages of a member have neighbouring chains, and those of the members
-/// begin far from each other: as long as few are missing, hardly any two share one. However crowded a chain
-/// is, the deliveries of a member come to it only once in as many as there are chains.
+/// Hashes a message to a chain. A member's consecutive messages get adjacent chains, and members start far apart, so
+/// collisions are rare while few messages are missing. A member's deliveries visit each chain only once per `chains`
+/// deliveries, however long the chain is.
 #[inline]
 fn chain(chains: usize, node: Node, seq: u64) -> usize {
-    // Small multiples of it are far from each other in its lowest bits, however many of them count.
+    // Small multiples of this constant are far apart modulo any power of two.
     const APART: u64 = 0x7AB4_B4D9;
     let chain = seq.wrapping_add(u64::from(node.0) * APART);
     chain as usize & (chains - 1)

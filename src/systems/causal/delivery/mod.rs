@@ -1,4 +1,4 @@
-//! Received messages that are not delivered, indexed by what they wait for (6.4).
+//! Received but undelivered messages, indexed by their missing dependency (spec 6.4).
 
 mod agenda;
 mod faulty;
@@ -14,55 +14,53 @@ use super::strategy::{Dependencies, Duplicates};
 use agenda::Agenda;
 use held::Held;
 
-/// In which order the scan of the receive log acts (6.4).
+/// The order in which the receive log is scanned (spec 6.4).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Scan {
-    /// After each action again from the oldest entry: text.
+    /// Restart at the oldest entry after each delivery or purge. Used by the text profile.
     Restart,
-    /// Passes from the oldest to the newest until one does nothing: framed.
+    /// Repeat passes from oldest to newest until one changes nothing. Used by the framed profile.
     Sweep,
 }
 
-/// What [`Pending::next`] found; the entry is out of the index.
+/// An entry that [`Pending::next`] removed from the index, and the action to take on it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Found<T> {
-    /// Deliver it: then the clock's entry of its sender must be raised, and [`Pending::delivered`] be
-    /// told, before `next` is called again.
+    /// Deliver the entry. Raise its sender's clock entry and call [`Pending::delivered`] before calling `next` again.
     Apply {
-        /// Number of the entry.
+        /// The entry's number.
         id: u64,
-        /// What was put in.
+        /// The item passed to [`Pending::push`].
         item: T,
     },
-    /// Delivered before: purge it.
+    /// The message was already delivered: purge the entry.
     Duplicate {
-        /// Number of the entry.
+        /// The entry's number.
         id: u64,
-        /// What was put in.
+        /// The item passed to [`Pending::push`].
         item: T,
     },
 }
 
-/// Entries in order of arrival, each new or waiting for one message that it misses.
+/// Undelivered entries in arrival order. Each is new or waits for one missing message.
 ///
-/// Gives what the scan of 6.4 gives, in the same order, without going through the entries that wait:
-/// it looks only at an entry that is new, or whose missing message was delivered since. As a clock
-/// only grows, it then goes on in the stamp where it stopped. Memory is proportional to the largest
-/// number of entries that there were.
+/// Yields the same sequence as the scan in spec 6.4, but examines only entries that are new or whose missing message
+/// has been delivered. Clocks only grow, so the check of a stamp resumes where it stopped. Memory is proportional to
+/// the peak number of entries.
 ///
-/// Equality and hash are those of the sequence of items, not of the index.
+/// Equality and hashing depend only on the sequence of items.
 #[derive(Clone, Debug)]
 pub struct Pending<T> {
     scan: Scan,
     rules: Rules,
-    /// Entries that were not looked at yet, with their numbers. All others are older.
+    /// Entries not yet examined, with their numbers. All held entries are older.
     new: VecDeque<(u64, T)>,
     held: Held<T>,
-    /// From this entry on the scan goes on; 0 unless it sweeps.
+    /// The number of the entry at which a sweep continues. Always 0 for [`Scan::Restart`].
     position: u64,
-    /// Held entries to look at again, from the position on.
+    /// Held entries to reexamine, at or after `position`.
     ahead: Agenda,
-    /// Held entries to look at again, before the position.
+    /// Held entries to reexamine, before `position`.
     behind: Agenda,
 }
 
@@ -72,22 +70,22 @@ struct Rules {
     dependencies: Dependencies,
 }
 
-/// All entries of a stamp are reached.
+/// The value of `reached` once the clock covers a whole stamp.
 const ALL: u16 = u16::MAX;
 
-/// What the scan does with an entry.
+/// The scan's decision for an entry.
 enum Look {
     Apply,
     Duplicate,
     Waits(Missing),
 }
 
-/// What an entry waits for: message `seq` of `node`, or nothing that can come (D1).
+/// The message `(node, seq)` that an entry waits for, or `None` if it waits forever (D1).
 type Missing = Option<(Node, u64)>;
 
 impl<T: AsRef<Message>> Pending<T> {
-    /// The next entry that the scan acts on, given the node's clock; none if all wait. O(log n) but for
-    /// clock tests: one for each new entry, and one for each that was woken.
+    /// Removes and returns the next entry to deliver or purge under `clock`, or `None` if all entries wait. O(log n),
+    /// plus one clock comparison per new or woken entry.
     #[inline]
     pub fn next(&mut self, clock: &Clock) -> Option<Found<T>> {
         loop {
@@ -128,14 +126,13 @@ impl<T: AsRef<Message>> Pending<T> {
         }
     }
 
-    /// Tells that the clock's entry of `sender` was raised to `seq` by delivering the entry found last
-    /// (or locally), and to what `clock` is now: looks at who waited for it. O(log n) and a clock test
-    /// for each of them; O(n) if a message of the same number but with another stamp waits, as only
-    /// faulty senders let it.
+    /// Wakes the entries that wait for message `seq` of `sender`. Call it with the updated `clock` after delivering the
+    /// last found entry or a local message. O(log n) and one clock comparison per woken entry; O(n) if a faulty sender
+    /// reused the sequence number with another stamp.
     #[inline]
     pub fn delivered(&mut self, sender: Node, seq: u64, clock: &Clock) {
-        // If a twin with another stamp is delivered first, what stands in line is a duplicate. Its next message
-        // is not in line yet.
+        // A waiting message with this number but another stamp is now a duplicate. The sender's next message is not in
+        // line yet.
         if self.held.is_in_line(sender) && self.rules.duplicates == Duplicates::AtOrBelow {
             self.wake_in_line(sender, clock);
         }
@@ -156,7 +153,7 @@ impl<T: AsRef<Message>> Pending<T> {
         }
     }
 
-    /// Takes back the entry that [`Self::next`] found last. The next run looks at it again. O(log n).
+    /// Reinserts the entry that [`Self::next`] returned last. The next run examines it again. O(log n).
     pub fn put_back(&mut self, id: u64, item: T) {
         let place = match self.held.place(id) {
             Some(place) => {
@@ -220,8 +217,8 @@ impl<T: AsRef<Message>> Pending<T> {
 }
 
 impl Rules {
-    /// What the scan does with a message (rule 4), of whose stamp the entries before `reached`, but for
-    /// the sender's, are known to be reached.
+    /// Classifies a message (spec 2, rule 4). The clock is known to cover the stamp's entries below `reached`, except
+    /// the sender's.
     #[inline(always)]
     fn look(self, message: &Message, reached: &mut u16, clock: &Clock) -> Look {
         let sender = message.sender;
@@ -238,7 +235,7 @@ impl Rules {
         }
     }
 
-    /// The first message that is missing before this one, whose number is not below the clock's.
+    /// Returns the first undelivered dependency of a message whose sequence number is at least the clock's entry.
     #[inline(always)]
     fn missing(self, message: &Message, reached: &mut u16, clock: &Clock) -> Option<(Node, u64)> {
         let sender = message.sender;
@@ -257,7 +254,7 @@ impl Rules {
 }
 
 impl<T> Pending<T> {
-    /// Empty; allocates nothing.
+    /// Creates an empty index without allocating.
     pub const fn new(scan: Scan, duplicates: Duplicates, dependencies: Dependencies) -> Self {
         Self {
             scan,
@@ -273,22 +270,22 @@ impl<T> Pending<T> {
         }
     }
 
-    /// Appends entry `id`, which is above all before it. O(1) amortised.
+    /// Appends an entry. `id` must exceed all earlier ones. Amortized O(1).
     pub fn push(&mut self, id: u64, item: T) {
         self.new.push_back((id, item));
     }
 
-    /// Number of entries.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.held.len() + self.new.len()
     }
 
-    /// Whether there is no entry.
+    /// Returns whether there are no entries.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Begins a run at the oldest entry (sweep: a new pass).
+    /// Restarts the scan at the oldest entry. For a sweep, this begins a new pass.
     pub fn rewind(&mut self) {
         self.position = 0;
         while let Some(place) = self.behind.pop() {
@@ -296,13 +293,13 @@ impl<T> Pending<T> {
         }
     }
 
-    /// The entries in order of arrival.
+    /// Returns the entries in arrival order.
     pub fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         let new = self.new.iter().map(|(id, item)| (*id, item));
         self.held.iter().chain(new)
     }
 
-    /// The scan is behind this entry.
+    /// Advances a sweep past entry `id`.
     fn pass(&mut self, id: u64) {
         if self.scan == Scan::Sweep {
             self.position = id + 1;

@@ -1,27 +1,26 @@
-//! Why bytes are no frames or no message.
+//! Decoding errors of the framed profile.
 
 use thiserror::Error;
 
-/// Why bytes are no frames (4.1) or no message (4.2), and where.
+/// A malformed frame (spec 4.1) or message (spec 4.2), with the error's position.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 #[error("{} at byte {offset}{}: {reason}", .reason.code(), of(.field))]
 pub struct Error {
-    /// Which rule is broken.
+    /// The rule that the input violates.
     pub reason: Reason,
-    /// The innermost field that was being read, by its number; none in frames and in keys of fields.
+    /// The number of the innermost field being read. `None` for errors in frames and field keys.
     pub field: Option<u32>,
-    /// From the start of what was given to the decoder: where the length, key or value begins that
-    /// breaks the rule.
+    /// The offset of the invalid length, key or value in the decoder's input.
     pub offset: usize,
 }
 
-/// The rules that bytes can break.
+/// The ways in which a frame or message can be malformed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum Reason {
-    /// A frame begins otherwise.
+    /// A frame does not start with a decimal length and `;`.
     #[error("expected a length in decimal digits and ';'")]
     NoLength,
-    /// The length of a frame does not fit.
+    /// A frame's length exceeds `i64::MAX`.
     #[error("expected a length up to 9223372036854775807")]
     LengthTooLarge,
     /// The input ends within, or before, the digits of a length.
@@ -30,38 +29,38 @@ pub enum Reason {
     /// The input ends within the body of a frame.
     #[error("expected a body of {expected} bytes, but {left} are left")]
     UnfinishedBody {
-        /// Its length, as the frame says.
+        /// The body length that the frame declares.
         expected: u64,
-        /// Bytes after the length.
+        /// The number of bytes after the length prefix.
         left: usize,
     },
-    /// Truncated, or too long, or too large.
+    /// A varint is truncated, longer than 10 bytes, or wider than 64 bits.
     #[error(
         "expected a varint of at most 10 bytes and 64 bits that ends before the message around it"
     )]
     Varint,
-    /// The key of a field does not fit.
+    /// A field key exceeds 32 bits.
     #[error("expected the key of a field of at most 32 bits, found {0}")]
     KeyTooLarge(u64),
-    /// There is no such field.
+    /// A field has the invalid number 0.
     #[error("expected a field number from 1, found 0")]
     FieldZero,
-    /// Groups are not part of proto3; nor are wire types 6 and 7.
+    /// The wire type is a group, 6 or 7, which proto3 does not allow.
     #[error("expected wire type 0, 1, 2 or 5, found {0}")]
     WireType(u8),
-    /// Wire type of another type than that of the field.
+    /// A known field has the wrong wire type.
     #[error("expected wire type {expected} in this field, found {found}")]
     OtherWireType {
-        /// That of the field.
+        /// The wire type in the schema.
         expected: u8,
-        /// That of the key.
+        /// The wire type in the key.
         found: u8,
     },
-    /// A value is longer than what is left of the message, sub-message or map entry around it.
+    /// A value extends past the end of the enclosing message or map entry.
     #[error("expected a value of {expected} bytes, but {left} are left of the message around it")]
     UnfinishedValue {
         expected: u64,
-        /// Bytes up to the end of the message around it.
+        /// The number of bytes left in the enclosing message.
         left: usize,
     },
     /// A string is not UTF-8.
@@ -70,14 +69,14 @@ pub enum Reason {
 }
 
 impl Error {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         self.reason.code()
     }
 }
 
 impl Reason {
-    /// As in traces: `invalid_frame_length`, `truncated_frame` or `invalid_protobuf`.
+    /// Returns the error code used in traces: `invalid_frame_length`, `truncated_frame` or `invalid_protobuf`.
     pub const fn code(self) -> &'static str {
         match self {
             Self::NoLength | Self::LengthTooLarge => "invalid_frame_length",

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::{Error, Reason};
 
-/// `body` as one frame; the length has no leading zeros.
+/// Encodes `body` as one frame. The length has no leading zeros.
 pub fn frame(body: &[u8]) -> Bytes {
     let length = body.len().to_string();
     let mut out = Vec::with_capacity(length.len() + 1 + body.len());
@@ -16,10 +16,10 @@ pub fn frame(body: &[u8]) -> Bytes {
     out.into()
 }
 
-/// The bodies of all frames, as slices of `raw`; none if it is empty. O(bytes of the lengths).
+/// Returns the bodies of all frames in `raw`, without copying. Linear in the size of the length prefixes.
 ///
 /// # Errors
-/// Those of the first frame that is wrong (4.1): `invalid_frame_length`, `truncated_frame`.
+/// `invalid_frame_length` or `truncated_frame` for the first malformed frame (spec 4.1).
 pub fn unframe(raw: &Bytes) -> Result<Vec<Bytes>, Error> {
     let mut bodies = Vec::new();
     let mut start = 0;
@@ -34,11 +34,11 @@ pub fn unframe(raw: &Bytes) -> Result<Vec<Bytes>, Error> {
     Ok(bodies)
 }
 
-/// Reads the frame at the start of `raw`: where its body is, and the length of the whole frame.
+/// Returns the body's range and the total length of the first frame in `raw`.
 ///
 /// # Errors
-/// `truncated_frame` if `raw` is a proper prefix of a frame, be it empty, or ends within digits, and
-/// `invalid_frame_length` if no further bytes make it one (4.1).
+/// `truncated_frame` if `raw` is empty, ends within the digits or is otherwise a proper prefix of a frame.
+/// `invalid_frame_length` if no further bytes could complete it (spec 4.1).
 pub fn first_frame(raw: &[u8]) -> Result<(Range<usize>, usize), Error> {
     let fail = |reason| Error {
         reason,
@@ -60,7 +60,7 @@ pub fn first_frame(raw: &[u8]) -> Result<(Range<usize>, usize), Error> {
     }
 }
 
-/// None if it is above the largest signed number of 64 bits.
+/// Parses decimal digits. Returns `None` above `i64::MAX`.
 fn number(digits: &[u8]) -> Option<u64> {
     let number = digits.iter().try_fold(0_i64, |number, digit| {
         number.checked_mul(10)?.checked_add(i64::from(digit - b'0'))

@@ -9,70 +9,70 @@ use super::wire::{self, Field, Fields, Reader};
 use crate::causal::Name;
 use crate::proto;
 
-/// `Msg`, every field as it was decoded. Strings that are absent are empty.
+/// The protobuf message `Msg`, as decoded. Absent strings are empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Msg {
-    /// Field 1: who sent it.
+    /// Field 1: the sender's name.
     pub replica: Name,
-    /// Field 2: its stamp. Names outside the group, and entries of 0, stand as they came.
+    /// Field 2: the sender's vector clock. Unknown names and zero entries are preserved.
     pub vclock: BTreeMap<Name, u32>,
-    /// Field 3: the word that says which sub-message counts; any string.
+    /// Field 3: the name of the sub-message to apply. May be any string.
     pub operation: Name,
-    /// Field 4.
+    /// Field 4: the `CREATE` sub-message.
     pub create: Option<Create>,
-    /// Field 5.
+    /// Field 5: the `DELETE` sub-message.
     pub delete: Option<Delete>,
-    /// Field 6.
+    /// Field 6: the `APPEND` sub-message.
     pub append: Option<Append>,
-    /// Field 7.
+    /// Field 7: the `EXPUNGE` sub-message.
     pub expunge: Option<Expunge>,
-    /// Field 8.
+    /// Field 8: the `STORE` sub-message.
     pub store: Option<Store>,
 }
 
-/// `CREATE`: a mailbox comes into being.
+/// `CREATE`: creates a mailbox.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Create {
-    /// Field 1: whose mailboxes.
+    /// Field 1: the mailbox's owner.
     pub user: Name,
-    /// Field 2: which.
+    /// Field 2: the mailbox's name.
     pub mailbox: Name,
     /// Field 3: tag of the pair that is added.
     pub add_tag: Name,
 }
 
-/// `DELETE`: a mailbox goes.
+/// `DELETE`: deletes a mailbox.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Delete {
-    /// Field 1: whose mailboxes.
+    /// Field 1: the mailbox's owner.
     pub user: Name,
-    /// Field 2: which.
+    /// Field 2: the mailbox's name.
     pub mailbox: Name,
     /// Field 3: tags of the pairs that are removed, in order, repetitions and empty ones included.
     pub rmv_tags: Vec<Name>,
-    /// Field 4: names of the mails that go with them; informative.
+    /// Field 4: the names of the deleted mails. Informational only.
     pub rmv_mails: Vec<Name>,
 }
 
-/// `APPEND`: a mail comes into a mailbox.
+/// `APPEND`: adds a mail to a mailbox.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Append {
-    /// Field 1: whose mailboxes.
+    /// Field 1: the mailbox's owner.
     pub user: Name,
-    /// Field 2: which.
+    /// Field 2: the mailbox's name.
     pub mailbox: Name,
     /// Field 3: tag of the pair that is added: the name of the mail.
     pub add_tag: Name,
-    /// Field 4: the mail.
+    /// Field 4: the mail's contents.
     pub add_content: Bytes,
 }
 
-/// `EXPUNGE`: a mail goes.
+/// `EXPUNGE`: removes a mail.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Expunge {
-    /// Field 1: whose mailboxes.
+    /// Field 1: the mailbox's owner.
     pub user: Name,
-    /// Field 2: which.
+    /// Field 2: the mailbox's name.
     pub mailbox: Name,
     /// Field 3: tag of the pair that is removed: the name of the mail.
     pub rmv_tag: Name,
@@ -80,39 +80,39 @@ pub struct Expunge {
     pub add_tag: Name,
 }
 
-/// `STORE`: a mail takes the place of another.
+/// `STORE`: replaces a mail.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Store {
-    /// Field 1: whose mailboxes.
+    /// Field 1: the mailbox's owner.
     pub user: Name,
-    /// Field 2: which.
+    /// Field 2: the mailbox's name.
     pub mailbox: Name,
     /// Field 3: tag of the pair that is removed: the name of the old mail.
     pub rmv_tag: Name,
     /// Field 4: tag of the pair that is added: the name of the new one.
     pub add_tag: Name,
-    /// Field 5: the new mail.
+    /// Field 5: the new mail's contents.
     pub add_content: Bytes,
 }
 
-/// The sub-message that counts.
+/// The sub-message that a [`Msg`] selects with its `operation` field.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Operation {
-    /// `create`.
+    /// Creates a mailbox.
     Create(Create),
-    /// `delete`.
+    /// Deletes a mailbox.
     Delete(Delete),
-    /// `append`.
+    /// Adds a mail.
     Append(Append),
-    /// `expunge`.
+    /// Removes a mail.
     Expunge(Expunge),
-    /// `store`.
+    /// Replaces a mail.
     Store(Store),
 }
 
 impl Msg {
-    /// The sub-message that `operation` names, whatever others there are; none if the word is
-    /// unknown or the sub-message absent (7.2: opaque).
+    /// Returns the sub-message that `operation` names, ignoring any others. Returns `None` if the name is unknown or
+    /// the sub-message is absent, which makes the message opaque (spec 7.2).
     pub fn operation(&self) -> Option<Operation> {
         match self.operation.as_str() {
             "create" => self.create.clone().map(Operation::Create),
@@ -124,7 +124,7 @@ impl Msg {
         }
     }
 
-    /// The canonical encoding: equal messages have equal bytes.
+    /// Returns the canonical encoding: equal messages have equal bytes.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::new();
         put_given(1, &self.replica, &mut out);
@@ -140,7 +140,7 @@ impl Msg {
         out.into()
     }
 
-    /// Decodes any encoding that 4.2 allows. Contents are slices of `raw`, names are copied.
+    /// Decodes any encoding that spec 4.2 allows. Contents are slices of `raw`; names are copied.
     ///
     /// # Errors
     /// `invalid_protobuf`.
@@ -263,7 +263,7 @@ impl Fields for Store {
     }
 }
 
-/// An entry of the clock; what it lacks is empty or 0.
+/// Decodes a clock entry. A missing name is empty, and a missing value is 0.
 fn entry(field: &Field<'_>) -> Result<(Name, u32), Error> {
     let (mut name, mut value) = (Name::default(), 0);
     let mut reader = field.reader()?;
@@ -284,7 +284,7 @@ fn put_given(number: u32, text: &str, out: &mut Vec<u8>) {
     }
 }
 
-/// Gives the fields that are not empty.
+/// Passes each nonempty field to `give`.
 fn given<'a>(
     fields: impl IntoIterator<Item = (u32, &'a [u8])>,
     give: &mut dyn FnMut(u32, &'a [u8]),
@@ -296,7 +296,7 @@ fn given<'a>(
     }
 }
 
-/// Who sent the messages of a bulk, each once, as far as it can be read. Looks at no other field.
+/// Returns the distinct senders in the readable prefix of a bulk. Other fields are not decoded.
 pub fn senders(bulk: &Bytes) -> Vec<Name> {
     let mut senders: Vec<Name> = Vec::new();
     let mut at = 0;

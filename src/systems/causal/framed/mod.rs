@@ -1,4 +1,4 @@
-//! Framed codec: frames, messages in protobuf, and what carries them (section 4).
+//! The framed codec: frames, protobuf messages and their transport envelopes (spec 4).
 
 mod error;
 mod frame;

@@ -1,4 +1,4 @@
-//! What carries a bulk and its confirmation (4.2, section 10).
+//! The transport envelopes `BinMsgs` (request) and `Conf` (reply) (spec 4.2 and 10).
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use super::Error;
 use super::wire::Reader;
 use crate::proto;
 
-/// `BinMsgs` that carries `data`: the frames of a bulk.
+/// Encodes the frames of a bulk as a `BinMsgs`.
 pub fn encode_bulk(data: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(data.len() + 11);
     if !data.is_empty() {
@@ -15,7 +15,7 @@ pub fn encode_bulk(data: &[u8]) -> Bytes {
     out.into()
 }
 
-/// The data of a `BinMsgs`, as a slice of `raw`; empty if it carries none.
+/// Returns the data of a `BinMsgs` as a slice of `raw`, which is empty if there is none.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -23,14 +23,14 @@ pub fn decode_bulk(raw: &Bytes) -> Result<Bytes, Error> {
     Ok(last_bytes(raw, 1)?.unwrap_or_default())
 }
 
-/// `BinMsgs` that carries a greeting and no data (6.8).
+/// Encodes a `BinMsgs` with a greeting and no data (spec 6.8).
 pub fn encode_greeting(greeting: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(greeting.len() + 11);
     proto::put_bytes(2, greeting, &mut out);
     out.into()
 }
 
-/// The greeting of a `BinMsgs`, if it carries one.
+/// Returns the greeting in a `BinMsgs`, if any.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -38,12 +38,12 @@ pub fn decode_greeting(raw: &Bytes) -> Result<Option<Bytes>, Error> {
     last_bytes(raw, 2)
 }
 
-/// `Conf` of status 0 that carries the answer to a greeting (6.8).
+/// Encodes a `Conf` with status 0 and the reply to a greeting (spec 6.8).
 pub fn encode_welcome(welcome: &[u8]) -> Bytes {
     encode_greeting(welcome)
 }
 
-/// The answer to a greeting in a `Conf`; none if the peer knows no greetings.
+/// Returns the reply to a greeting in a `Conf`, or `None` if the peer does not support greetings.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -81,7 +81,7 @@ fn last_bytes(raw: &Bytes, number: u64) -> Result<Option<Bytes>, Error> {
     Ok(found)
 }
 
-/// `Conf` of a status: 0 if what was received is stored durably, any other for a refusal.
+/// Encodes a `Conf`. Status 0 means that the bulk is stored durably; any other is a refusal.
 pub fn encode_confirmation(status: u32) -> Bytes {
     let mut out = Vec::new();
     if status != 0 {
@@ -90,7 +90,7 @@ pub fn encode_confirmation(status: u32) -> Bytes {
     out.into()
 }
 
-/// The status of a `Conf`; 0 if it carries none.
+/// Returns the status of a `Conf`, or 0 if it is absent.
 ///
 /// # Errors
 /// `invalid_protobuf`.

@@ -11,11 +11,11 @@ use crate::proto::{self, DecodeError, ErrorKind};
 pub(super) type Reader<'a> = proto::Reader<'a, true>;
 pub(super) type Field<'a> = proto::Field<'a, true>;
 
-/// A message all of whose fields are strings or bytes, as all sub-messages are.
+/// A message with only string and bytes fields. All sub-messages are of this kind.
 pub(super) trait Fields: Default {
-    /// Takes in one field as it is read; one that it does not know it leaves.
+    /// Merges one decoded field. Unknown fields are ignored.
     fn merge(&mut self, field: &Field<'_>) -> Result<(), Error>;
-    /// Gives number and bytes of each field that is written, in ascending number.
+    /// Passes the number and bytes of each field to encode to `give`, in ascending order.
     fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8]));
 }
 
@@ -27,7 +27,7 @@ impl Field<'_> {
             .map_err(|_| error(Reason::Utf8, Some(self.number), self.offset))
     }
 
-    /// Merges a sub-message into what was read of it before.
+    /// Decodes this field as a sub-message, and merges it into `message`.
     pub(super) fn merge_into<M: Fields>(&self, message: &mut Option<M>) -> Result<(), Error> {
         let mut reader = self.reader()?;
         let message = message.get_or_insert_default();
@@ -58,7 +58,7 @@ impl From<DecodeError> for Error {
     }
 }
 
-/// Writes a map entry: field 1 is `key`, field 2 `value`, both also if they are empty or 0.
+/// Writes a map entry with `key` as field 1 and `value` as field 2, even if they are empty or 0.
 pub(super) fn put_entry(number: u32, key: &str, value: u32, out: &mut Vec<u8>) {
     let length = proto::bytes_len(1, key.len()) + proto::varint_len(2, value.into());
     encoding::encode_key(number, WireType::LengthDelimited, out);
@@ -67,7 +67,7 @@ pub(super) fn put_entry(number: u32, key: &str, value: u32, out: &mut Vec<u8>) {
     proto::put_varint(2, value.into(), out);
 }
 
-/// Writes a sub-message if there is one, also if it is empty.
+/// Writes a sub-message if it is present, even if it is empty.
 pub(super) fn put_message(number: u32, message: Option<&impl Fields>, out: &mut Vec<u8>) {
     let Some(message) = message else { return };
     let mut total = 0;

@@ -1,4 +1,4 @@
-//! A node that knows which of its lives it is in.
+//! A node that runs the incarnation handshake (spec 6.8).
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -13,93 +13,93 @@ use crate::causal::message::{Applied, Flushed, Input, Output};
 use crate::causal::state::{Settings, State};
 use crate::machine::Machine;
 
-/// A node with its incarnations. Whatever it says to a peer begins with a greeting, on each connection.
+/// A node that runs the incarnation handshake. It starts each outgoing connection with a greeting.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Member {
     state: State,
     incarnations: Incarnations,
-    /// Peers that welcomed this incarnation on the connection that is open to them, by member.
+    /// For each member, whether it welcomed this incarnation on the current connection.
     welcomed: Vec<bool>,
-    /// Peers that ever answered a greeting of this incarnation, by member.
+    /// For each member, whether it ever answered a greeting of this incarnation.
     answered: Vec<bool>,
-    /// By member: the incarnation that greeted last.
+    /// For each member, the incarnation that greeted last.
     speaking: Vec<u64>,
-    /// What each member answered since this node learned that it is behind; none unless it is.
+    /// Each member's reply since this node learned that it is behind. `None` unless it is behind.
     behind: Option<Vec<Answer>>,
-    /// The highest own message that anybody was given in this life.
+    /// The highest own sequence number that this incarnation sent to any peer.
     transferred: u64,
 }
 
-/// What a member answered a node that is behind.
+/// A member's reply to a node that is behind.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Answer {
-    /// Nothing yet.
+    /// The member has not replied yet.
     Awaited,
-    /// That it is behind, too.
+    /// The member is also behind.
     EmptyHanded,
     Held {
-        /// Its [`Holdings`], as they travelled.
+        /// The member's encoded [`Holdings`].
         holdings: Bytes,
-        /// The incarnation that it had met.
+        /// The incarnation of this node that the member last met.
         met: u64,
     },
 }
 
-/// What must be made durable before anything else happens, each atomically.
+/// State that must be saved atomically and durably before the node continues.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Save {
-    /// All of [`State::disk`] anew, since the node did this.
+    /// All of [`State::disk`], which this rejoin replaced.
     Disk(Rejoin),
-    /// [`Member::incarnations`].
+    /// The value of [`Member::incarnations`].
     Incarnations,
 }
 
-/// How a node takes in what others hold. What they hold stands as [`Holdings`] travel.
+/// A way to adopt the state of peers, given as encoded [`Holdings`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Rejoin {
-    /// In place of its own state, which was lost or set back.
+    /// Replaces the node's own state, which was lost or restored from a backup.
     TakeOver {
-        /// Who handed over what.
+        /// Each peer with its encoded holdings.
         peers: Vec<(Node, Bytes)>,
-        /// Own messages up to this one are older than the loss.
+        /// The last own message submitted before the loss.
         common: u64,
     },
-    /// Beside its own state: messages that it misses are to be had in no other way.
+    /// Joins a peer's state into the node's own, because the missing messages are no longer available.
     Join { holdings: Bytes },
 }
 
-/// Why a node cannot go on from what its peers hold.
+/// Why a node cannot adopt its peers' state.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum TakeOverError {
-    /// It already transferred messages under numbers that had been given before.
+    /// The node already sent messages with reused sequence numbers.
     #[error(
         "messages up to {transferred} were transferred under numbers that older messages had; \
          the directory was lost or set back, and the first peers that were reached did not know it"
     )]
     Ambiguous {
-        /// The last of them.
+        /// The highest sequence number sent.
         transferred: u64,
     },
-    /// A message of its former life waits for another that nobody has.
+    /// A message of an earlier incarnation depends on a message that no peer has.
     #[error("own message {seq} waits for a message that no peer has")]
     Missing { seq: u64 },
-    /// Nothing can be submitted any more.
+    /// The node's own clock entry is at its maximum.
     #[error("the clock entry of this node is at its largest value")]
     ClockOverflow,
-    /// A peer knows no greetings: it runs a release that hands over nothing.
+    /// A peer runs a release without greetings, so it cannot send its state.
     #[error("{peer} runs an older release, which hands over nothing")]
     OlderRelease { peer: Name },
-    /// A peer hands over something else.
+    /// A peer's holdings are invalid.
     #[error("what {peer} holds cannot be read: {source}")]
     Unreadable { peer: Name, source: Unreadable },
-    /// What results is no state of this node.
+    /// The resulting state is invalid for this node.
     #[error(transparent)]
     Recover(#[from] RecoverError),
 }
 
 impl Rejoin {
-    /// Whether `peer` handed over the messages of the member `name` up to `last`.
+    /// Returns whether the holdings of `peer` include the messages of member `name` up to `last`.
     fn has(&self, peer: Node, name: &str, last: u64) -> bool {
         let Self::TakeOver { peers, .. } = self else {
             return false;
@@ -111,7 +111,7 @@ impl Rejoin {
 }
 
 impl TakeOverError {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Ambiguous { .. } => "ambiguous_messages",
@@ -124,10 +124,10 @@ impl TakeOverError {
 }
 
 impl State {
-    /// The node once it has taken in what others hold.
+    /// Returns this node's state after it adopts the holdings in `rejoin`.
     ///
     /// # Errors
-    /// If that is not of this group, or the node cannot go on from it.
+    /// If the holdings are from another group, or cannot be adopted.
     pub fn rejoined(&self, rejoin: &Rejoin) -> Result<Self, TakeOverError> {
         let settings = self.settings();
         let read = |peer: Option<Node>, bytes: &Bytes| -> Result<Held, TakeOverError> {
@@ -150,14 +150,14 @@ impl State {
             }
             Rejoin::Join { holdings } => self.joined(&read(None, holdings)?)?,
         };
-        // What was just put together has no torn tail and nothing to redo.
+        // A newly built disk has no torn tail and nothing to redo.
         Ok(Self::recover(self.shared_settings(), disk, &mut Vec::new())?.0)
     }
 }
 
 impl Member {
-    /// Begins another life of a node. Its incarnations are to be made durable before it greets or welcomes
-    /// anybody. `incarnation` must never have been used, and is not 0.
+    /// Starts an incarnation, whose number must be nonzero and never used before. Save the node's incarnations durably
+    /// before it sends or answers a greeting.
     pub fn new(state: State, mut incarnations: Incarnations, incarnation: u64) -> Self {
         let settings = state.settings();
         let members = settings.group.size();
@@ -174,23 +174,23 @@ impl Member {
         }
     }
 
-    /// The node.
+    /// Returns the node's state.
     pub const fn state(&self) -> &State {
         &self.state
     }
 
-    /// Its lives.
+    /// Returns the node's own incarnations and those that it met.
     pub const fn incarnations(&self) -> &Incarnations {
         &self.incarnations
     }
 
-    /// Whether the node knows that it lost messages, and has not got them back.
+    /// Returns whether the node knows that it lost messages and has not yet recovered them.
     pub const fn is_behind(&self) -> bool {
         self.behind.is_some()
     }
 
-    /// Whether something is to be said to `peer`: a message that it has not confirmed, or a greeting that it never
-    /// answered in this life.
+    /// Returns whether there is anything to send to `peer`: an unconfirmed message, or a greeting that it has not
+    /// answered for this incarnation.
     pub fn has_news(&self, peer: Node) -> bool {
         let record = self.state.record();
         let is_unsent = record.cursors.get(peer) < record.clock.get(self.settings().me);
@@ -202,7 +202,7 @@ impl Member {
         }
     }
 
-    /// Whether `peer` is to be greeted before anything else is said to it.
+    /// Returns whether the next request to `peer` must be a greeting.
     pub fn must_greet(&self, peer: Node) -> bool {
         match &self.behind {
             None => !self.welcomed[peer.index()] || self.incarnations.owed[peer.index()],
@@ -210,13 +210,13 @@ impl Member {
         }
     }
 
-    /// Whether this incarnation speaks for `peer`: what an earlier one still says comes too late.
+    /// Returns whether `incarnation` is the current one of `peer`. Transfers from earlier ones are stale.
     pub fn is_speaking(&self, peer: Node, incarnation: u64) -> bool {
         incarnation != 0 && self.speaking[peer.index()] == incarnation
     }
 
-    /// The answer to an input that the node does not carry out while it is behind: it transfers and applies
-    /// nothing. None if it carries the input out.
+    /// Returns the answer to an input that is suppressed while the node is behind, when it neither transfers nor
+    /// applies. Returns `None` if the input is executed.
     pub fn held_back(&self, input: &Input) -> Option<Output> {
         if !self.is_behind() {
             return None;
@@ -238,7 +238,7 @@ impl Member {
         }
     }
 
-    /// What to say to `peer` first.
+    /// Returns the greeting to send to `peer`.
     pub fn greeting(&self, peer: Node) -> Greeting {
         let owes = self.incarnations.owed[peer.index()] && !self.is_behind();
         let settings = self.settings();
@@ -255,10 +255,10 @@ impl Member {
         }
     }
 
-    /// Answers a greeting. What is to be saved comes before the answer.
+    /// Answers a greeting. Perform the returned saves before sending the answer.
     ///
     /// # Errors
-    /// If it is none of this group, or its holdings cannot be taken over.
+    /// If the greeting is from another group, or its holdings cannot be adopted.
     pub fn greeted(&mut self, greeting: &Greeting) -> Result<(Welcome, Vec<Save>), TakeOverError> {
         let peer = self.peer(&greeting.node)?;
         let present = greeting.incarnations.last().copied().unwrap_or_default();
@@ -267,7 +267,7 @@ impl Member {
         }
         let met = self.incarnations.met[peer.index()];
         let behind = greeting.is_behind(met, || self.last_of(peer));
-        // Until it has caught up nobody speaks for it: not it, and not what is left of its former lives.
+        // Until the peer has caught up, accept transfers from none of its incarnations.
         let speaks = !behind && !greeting.asks;
         self.speaking[peer.index()] = if speaks { present } else { 0 };
         let mut saves = Vec::new();
@@ -281,7 +281,7 @@ impl Member {
             saves.push(Save::Disk(rejoin));
             took_over = true;
         }
-        // One that is behind counts as met once it has caught up: should it forget that it is, it is told again.
+        // Record a peer as met only once it has caught up. If it forgets that it is behind, it is then told again.
         if speaks && met != present {
             self.incarnations.meet(peer, present);
             saves.push(Save::Incarnations);
@@ -301,25 +301,24 @@ impl Member {
         Ok((welcome, saves))
     }
 
-    /// Hands `peer` what this node holds, once it is reached, in place of the messages that it has not confirmed: then
-    /// they need not be kept. That is to be made durable before they go. False if the peer may be of a release
-    /// that cannot take it.
+    /// Schedules this node's holdings for `peer` in place of its unconfirmed messages, which can be dropped once this
+    /// is saved durably. Returns false if the peer's release may not accept holdings.
     pub fn owe(&mut self, peer: Node) -> bool {
         let is_known = self.incarnations.met[peer.index()] != 0;
         self.incarnations.owed[peer.index()] |= is_known;
         is_known
     }
 
-    /// The connection to `peer` ended: the next one begins with a greeting.
+    /// Records that the connection to `peer` closed. The next one starts with a greeting.
     pub fn disconnected(&mut self, peer: Node) {
         self.welcomed[peer.index()] = false;
     }
 
-    /// Takes in how `peer` answered the greeting: none if it knows no greetings. What is to be saved comes
-    /// before anything else.
+    /// Handles the reply of `peer` to a greeting, which is `None` if it does not support greetings. Perform the
+    /// returned saves before continuing.
     ///
     /// # Errors
-    /// If the node is behind and cannot go on from what its peers hold.
+    /// If the node is behind and cannot adopt its peers' state.
     pub fn welcomed(
         &mut self,
         peer: Node,
@@ -363,7 +362,7 @@ impl Member {
         Ok(Vec::from_iter(changed.then_some(Save::Incarnations)))
     }
 
-    /// Goes on from what all peers hold, once all have answered.
+    /// Adopts the peers' state once all have replied.
     fn take_over(&mut self) -> Result<Vec<Save>, TakeOverError> {
         let Some(answers) = &self.behind else {
             return Ok(Vec::new());
@@ -385,7 +384,7 @@ impl Member {
             });
         let held: Vec<(Node, Bytes, u64)> = held.collect();
         if held.is_empty() {
-            // Nobody has anything: the first member begins anew with what it has, and the others follow it.
+            // All members are behind. The first one restarts from its own state, and the others adopt it.
             self.behind = (me != Node(0)).then(|| vec![Answer::Awaited; self.welcomed.len()]);
             return Ok(Vec::new());
         }
@@ -401,7 +400,7 @@ impl Member {
             common,
         };
         self.state = self.state.rejoined(&rejoin)?;
-        // Cursors stand at the last message that any peer has.
+        // The cursors are at the last message that any peer has.
         let last = self.state.record().cursors.get(peers[0]);
         self.incarnations.recall(lives);
         self.incarnations.common = last;
@@ -417,7 +416,7 @@ impl Member {
         self.state.record().clock.get(self.settings().me)
     }
 
-    /// The highest message of `peer` that is here.
+    /// Returns the highest sequence number received or delivered from `peer`.
     fn last_of(&self, peer: Node) -> u64 {
         let received = self.state.received().map(|entry| &entry.message);
         let received = received.filter(|message| message.sender == peer);

@@ -1,5 +1,4 @@
-//! Which of its lives a node is in, so that one whose directory was lost or set back is not taken for the one
-//! that its peers knew (6.8).
+//! Incarnation numbers, which let peers detect a node whose directory was lost or restored from a backup (spec 6.8).
 //!
 //! This is the handshake of release ce9eec1. It misses a copy of a running node, and a loss that is first heard by a
 //! peer that never met the lost directory. Nodes run [`Replica`](super::replica::Replica) instead.
@@ -15,27 +14,27 @@ pub use wire::{Element, Greeting, Holdings, Unreadable, Welcome};
 
 use super::clock::Node;
 
-/// How many of its latest incarnations a node remembers. A peer that met none of them takes the node to be
-/// behind, which costs a transfer of what it holds.
+/// The number of recent own incarnations that a node keeps. A peer that met none of them considers the node behind,
+/// which costs a state transfer.
 const REMEMBERED: usize = 64;
 
-/// What a node keeps beside its state: its own incarnations, and whom it met.
+/// A node's durable record of its own incarnations and those of its peers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Incarnations {
-    /// Its own, the present one last.
+    /// The node's own incarnations, ending with the current one.
     pub own: Vec<u64>,
-    /// For each member the last incarnation that was met; 0 if none.
+    /// For each member, the last incarnation met, or 0.
     pub met: Vec<u64>,
-    /// Own messages up to this one were submitted in the life that peers know.
+    /// The last own message submitted by an incarnation that peers know.
     pub common: u64,
-    /// Whether any peer welcomed the present incarnation.
+    /// Whether any peer welcomed the current incarnation.
     pub welcomed: bool,
-    /// Members that must be handed what this node holds, since it has not all the messages that they miss.
+    /// For each member, whether it needs this node's holdings because its missing messages are no longer kept.
     pub owed: Vec<bool>,
 }
 
 impl Incarnations {
-    /// Of a node in a group of `members` that never met anybody.
+    /// Creates the record of a node that has met no peer, in a group of size `members`.
     pub fn new(members: usize) -> Self {
         Self {
             own: Vec::new(),
@@ -46,12 +45,12 @@ impl Incarnations {
         }
     }
 
-    /// Whether these can be of a node in a group of so many members.
+    /// Returns whether the record fits a group of size `members`.
     pub fn fits(&self, members: usize) -> bool {
         self.met.len() == members && self.owed.len() == members
     }
 
-    /// A new life begins, with `last` own messages submitted.
+    /// Starts an incarnation. `last` is the number of own messages submitted so far.
     fn begin(&mut self, incarnation: u64, last: u64) {
         if self.welcomed {
             self.common = last;
@@ -61,7 +60,7 @@ impl Incarnations {
         self.forget_oldest();
     }
 
-    /// Counts `lives` among the own ones, which the directory did not know of.
+    /// Adds own incarnations that peers remember but the directory did not.
     fn recall(&mut self, lives: impl IntoIterator<Item = u64>) {
         let present = self.own.pop();
         for life in lives {
@@ -82,7 +81,7 @@ impl Incarnations {
         self.own.last().copied().unwrap_or_default()
     }
 
-    /// Notes that a member is in this life.
+    /// Records a member's current incarnation.
     fn meet(&mut self, node: Node, incarnation: u64) {
         self.met[node.index()] = incarnation;
     }

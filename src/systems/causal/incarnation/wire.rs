@@ -1,4 +1,4 @@
-//! What nodes tell each other before a transfer (6.8), in protobuf.
+//! The protobuf messages of the handshake that precedes a transfer (spec 6.8).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,25 +12,25 @@ use crate::causal::message::Entry;
 use crate::causal::orset::{Dot, Pair, Sets, UserSets};
 use crate::causal::state::{Settings, State};
 
-/// What a node says first on a connection that it opened.
+/// The first message that a node sends on a connection that it opened.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Greeting {
-    /// Its name.
+    /// The sender's name.
     #[prost(string, tag = "1")]
     pub node: String,
-    /// Its incarnations that its directory knows of, the present one last.
+    /// The sender's incarnations according to its directory, ending with the current one.
     #[prost(uint64, repeated, tag = "2")]
     pub incarnations: Vec<u64>,
-    /// The last incarnation that it met of the node it greets; 0 if none.
+    /// The receiver's last incarnation that the sender met, or 0.
     #[prost(uint64, tag = "3")]
     pub met: u64,
-    /// Whether it is behind and asks for what others hold.
+    /// Whether the sender is behind and requests the receiver's holdings.
     #[prost(bool, tag = "4")]
     pub asks: bool,
-    /// What it holds, for a node that can get it in no other way.
+    /// The sender's state, for a receiver whose missing messages are no longer kept.
     #[prost(message, optional, tag = "5")]
     pub holdings: Option<Holdings>,
-    /// The highest own message that anybody can have of it, as far as its directory knows.
+    /// The sender's highest sequence number that any peer can have, according to its directory.
     #[prost(uint64, tag = "6")]
     pub given: u64,
 }
@@ -38,53 +38,53 @@ pub struct Greeting {
 /// The answer to a [`Greeting`].
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Welcome {
-    /// The present incarnation of the node that answers.
+    /// The current incarnation of the replying node.
     #[prost(uint64, tag = "1")]
     pub incarnation: u64,
-    /// The incarnation of the greeting node that it met before; 0 if none.
+    /// The greeting node's incarnation that the replying node last met, or 0.
     #[prost(uint64, tag = "2")]
     pub met: u64,
-    /// Whether the directory of the greeting node is older than that.
+    /// Whether the greeting node's directory predates `met`.
     #[prost(bool, tag = "3")]
     pub behind: bool,
-    /// Whether the node that answers is behind itself and has nothing to hand over.
+    /// Whether the replying node is itself behind, and so has no state to send.
     #[prost(bool, tag = "4")]
     pub empty_handed: bool,
-    /// What it holds, for a node that is behind.
+    /// The replying node's state, for a greeting node that is behind.
     #[prost(message, optional, tag = "5")]
     pub holdings: Option<Holdings>,
-    /// Whether it took over the holdings that came with the greeting.
+    /// Whether the replying node adopted the holdings in the greeting.
     #[prost(bool, tag = "6")]
     pub took_over: bool,
 }
 
-/// All that a node has of its group's messages.
+/// A snapshot of a node's delivered and received messages, for transfer to a peer.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Holdings {
-    /// What it delivered.
+    /// The number of delivered messages of each member.
     #[prost(btree_map = "string, uint64", tag = "1")]
     pub clock: BTreeMap<String, u64>,
-    /// What that left.
+    /// The contents of the OR-sets.
     #[prost(message, repeated, tag = "2")]
     pub elements: Vec<Element>,
-    /// Records of its receive log, without framing.
+    /// The records of the receive log, without framing.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     pub log: Vec<Bytes>,
 }
 
-/// One dot of an element.
+/// An OR-set element with one of its dots.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Element {
     #[prost(string, tag = "1")]
     pub user: String,
-    /// The mailbox whose mail it is; none if it is a mailbox.
+    /// The mailbox that contains this mail, or `None` if the element is a mailbox.
     #[prost(string, optional, tag = "2")]
     pub mailbox: Option<String>,
     #[prost(string, tag = "3")]
     pub value: String,
     #[prost(string, tag = "4")]
     pub tag: String,
-    /// Who added it.
+    /// The member that added the element.
     #[prost(string, tag = "5")]
     pub node: String,
     #[prost(uint64, tag = "6")]
@@ -93,21 +93,21 @@ pub struct Element {
     pub contents: Option<Bytes>,
 }
 
-/// Why something is no greeting, welcome or holdings of this group.
+/// Why a greeting, welcome or holdings message is invalid for this group.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Unreadable {
-    /// No protobuf of this form.
+    /// The bytes are not valid protobuf for the message type.
     #[error("{0}")]
     Protobuf(String),
-    /// A name of nobody in the group.
+    /// A name does not belong to the group.
     #[error("{0:?} is no member of the group")]
     Member(String),
-    /// An entry of a log is no message of the group.
+    /// The log entry with this index is not a valid message of the group.
     #[error("entry {0} of the log is no message of the group")]
     Entry(usize),
 }
 
-/// Holdings whose names are looked up.
+/// [`Holdings`] with names resolved to members.
 #[derive(Clone, Debug)]
 pub(in crate::causal) struct Held {
     pub(in crate::causal) clock: Clock,
@@ -118,15 +118,15 @@ pub(in crate::causal) struct Held {
 macro_rules! codec {
     ($($name:ident)+) => {$(
         impl $name {
-            /// As it travels.
+            /// Encodes the message as protobuf.
             pub fn to_bytes(&self) -> Bytes {
                 self.encode_to_vec().into()
             }
 
-            /// Reads what travelled.
+            /// Decodes the message from protobuf.
             ///
             /// # Errors
-            /// If it is no protobuf of this form.
+            /// If the bytes are not valid protobuf for this type.
             pub fn from_bytes(bytes: &Bytes) -> Result<Self, Unreadable> {
                 let read = Self::decode(bytes.clone());
                 read.map_err(|error| Unreadable::Protobuf(error.to_string()))
@@ -149,7 +149,7 @@ impl Greeting {
 }
 
 impl State {
-    /// All that this node has of its group's messages. O(size of the state).
+    /// Returns a snapshot of this node's delivered and received messages. O(size of the state).
     pub fn holdings(&self) -> Holdings {
         let group = &self.settings().group;
         let record = self.record();
@@ -206,7 +206,7 @@ impl Holdings {
                 node: member(&element.node)?,
                 seq: element.seq,
             };
-            // Copied, lest each keep the whole message in memory.
+            // A slice would keep the whole message in memory.
             let contents = element.contents.as_deref().map(Bytes::copy_from_slice);
             set.add(pair, dot, contents);
         }

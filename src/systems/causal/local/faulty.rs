@@ -1,4 +1,4 @@
-//! Payloads whose fields nobody checks (D20).
+//! Seeded bug: payloads with unchecked fields (D20).
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use crate::causal::error::SubmitError;
 use crate::causal::orset::UserSets;
 use crate::causal::text::Operation;
 
-/// The payload, whether or not it can be parsed.
+/// Builds the payload without checking that it can be parsed again.
 pub(super) fn payload(
     request: &TextRequest,
     sets: Option<&UserSets>,

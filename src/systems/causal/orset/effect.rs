@@ -1,4 +1,4 @@
-//! What operations do to the sets of their user (7.2).
+//! The effects of operations on a user's sets (spec 7.2).
 
 use std::slice;
 
@@ -11,7 +11,7 @@ use crate::causal::strategy::{Identity, Strategies};
 use crate::causal::text::{Action, Triple};
 use crate::causal::{Name, framed, text};
 
-/// The message whose effect it is.
+/// The message being applied.
 struct Cause<'a> {
     dot: Dot,
     stamp: &'a Clock,
@@ -62,7 +62,7 @@ impl<'a> Edit<'a> {
     }
 }
 
-/// The effect of `message`, whose operation is `operation`, on the sets of its user.
+/// Applies `operation`, the payload of `message`, to its user's sets.
 pub(super) fn apply(
     sets: &mut UserSets,
     message: &Message,
@@ -171,7 +171,7 @@ fn change_mails(sets: &mut UserSets, mailbox: &Name, change: impl FnOnce(&mut Se
     }
 }
 
-/// A copy: contents in a frame are slices of the bulk, which would stay in memory with them.
+/// Copies contents, because a slice would keep the whole bulk in memory.
 fn own(contents: &Bytes) -> Bytes {
     Bytes::copy_from_slice(contents)
 }

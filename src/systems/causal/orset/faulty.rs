@@ -1,4 +1,4 @@
-//! What operations do to the sets of their user upstream (D19, D25 to D29).
+//! Seeded bugs: upstream's effects of operations on a user's sets (D19, D25 to D29).
 
 use super::{Contents, Dot, Pair, Set, UserSets};
 use crate::causal::clock::Node;
@@ -7,7 +7,7 @@ use crate::causal::strategy::{Absent, CreateEffect, DeleteEffect, RenameContents
 use crate::causal::text::Action;
 use crate::causal::{Name, framed};
 
-/// Whoever added: every message has seen this dot.
+/// A placeholder dot that every message has observed.
 const NOBODY: Dot = Dot {
     node: Node(0),
     seq: 0,
@@ -20,25 +20,25 @@ pub(super) fn create(sets: &mut UserSets, mailbox: &Name, how: CreateEffect) {
     }
 }
 
-/// Drops all mails of a mailbox that is deleted, seen or not (D26).
+/// Drops all mails of a deleted mailbox, even unobserved ones (D26).
 pub(super) fn delete(sets: &mut UserSets, mailbox: &Name, how: DeleteEffect) {
     if how == DeleteEffect::DropsAll {
         sets.mails.remove(mailbox);
     }
 }
 
-/// Adds a pair in place of all with its tag (D27, D28).
+/// Adds a pair, replacing all pairs with its tag (D27, D28).
 pub(super) fn add(set: &mut Set, pair: Pair, contents: Contents) {
     remove(set, &pair.tag);
     set.add(pair, NOBODY, contents);
 }
 
-/// Removes a tag, whatever value it has and whoever added it (D27, D28).
+/// Removes all pairs with a tag, regardless of value and dot (D27, D28).
 pub(super) fn remove(set: &mut Set, tag: &Name) {
     set.pairs.retain(|pair, _| pair.tag != *tag);
 }
 
-/// Whether the operation ends the node (D19, D29).
+/// Returns whether the operation crashes the node (D19, D29).
 pub(super) fn is_fatal(
     sets: Option<&UserSets>,
     operation: &Operation,
@@ -49,7 +49,7 @@ pub(super) fn is_fatal(
     parser_panics || strategies.absent == Absent::Fatal && removes_absent(sets, operation)
 }
 
-/// Whether the operation removes a pair that is absent.
+/// Returns whether the operation removes an absent pair.
 fn removes_absent(sets: Option<&UserSets>, operation: &Operation) -> bool {
     let structure = sets.map(|sets| &sets.structure);
     let absent = |set: Option<&Set>, pair: &Pair| !set.is_some_and(|set| set.has_pair(pair));

@@ -66,7 +66,7 @@ impl Replica {
         }
     }
 
-    /// Returns the group and this replica's place in it.
+    /// Returns the group and this replica's identity in it.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

@@ -1,4 +1,4 @@
-//! An answer that somebody waits for.
+//! A blocking one-shot channel.
 
 use std::fmt;
 use std::mem;
@@ -7,7 +7,7 @@ use crate::sync::{Arc, on_drop};
 
 use super::monitor::Monitor;
 
-/// An answer to be given, and the ticket of the one who waits for it.
+/// Creates a one-shot channel, and returns its sending and receiving halves.
 pub fn answer<T>() -> (Answer<T>, Ticket<T>) {
     let slot = Arc::new(Monitor::new(Slot::Awaited));
     let answer = Answer {
@@ -17,30 +17,30 @@ pub fn answer<T>() -> (Answer<T>, Ticket<T>) {
     (answer, Ticket(slot))
 }
 
-/// Is given at most once. Whoever waits is told if it is dropped.
+/// The sending half of a one-shot channel. Dropping it wakes the receiver.
 pub struct Answer<T> {
     slot: Arc<Monitor<Slot<T>>>,
-    /// Handed over when this is dropped.
+    /// The value to send on drop.
     value: Option<T>,
 }
 
-/// Waits for one answer.
+/// The receiving half of a one-shot channel.
 #[must_use = "the answer is lost with it"]
 pub struct Ticket<T>(Arc<Monitor<Slot<T>>>);
 
-/// The answer was dropped: there will be none.
+/// The error returned when an [`Answer`] is dropped without a value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("no answer will be given")]
 pub struct Abandoned;
 
 enum Slot<T> {
     Awaited,
-    /// By a value, or by its absence.
+    /// The sender was dropped, with or without a value.
     Settled(Option<T>),
 }
 
 impl<T> Answer<T> {
-    /// Gives it. Waits for nobody; lost if the ticket was dropped.
+    /// Sends the value without blocking. It is lost if the ticket was dropped.
     pub fn give(mut self, value: T) {
         self.value = Some(value);
     }
@@ -59,7 +59,7 @@ impl<T> Ticket<T> {
     /// Waits for the answer.
     ///
     /// # Errors
-    /// If there will be none.
+    /// If the [`Answer`] was dropped without a value.
     pub fn wait(self) -> Result<T, Abandoned> {
         let settled = |slot: &mut Slot<T>| match mem::replace(slot, Slot::Awaited) {
             Slot::Awaited => None,

@@ -1,4 +1,4 @@
-//! Routines that wait for each other: at a channel that holds one (D13), or for the lock of the state (D14, D15).
+//! Seeded bugs: threads that block each other on a channel of capacity 1 (D13) or on the state lock (D14, D15).
 
 use crate::sync::{MutexGuard, lock};
 
@@ -7,7 +7,7 @@ use super::strategy::Handover;
 use super::wake::Signal;
 use super::{Refused, Shared, Shell};
 
-/// Hands a request over with the lock of the state held, from before it is built (D15) or after (D14).
+/// Posts a request while holding the state lock, acquired before (D15) or after (D14) the request is built.
 pub(super) fn hand_over<R>(shell: &Shell<R>, build: impl FnOnce() -> R) -> Result<(), Refused<R>> {
     if shell.0.handover == Handover::LockedWhileBuilt {
         let _state = lock(&shell.0.state);
@@ -19,12 +19,12 @@ pub(super) fn hand_over<R>(shell: &Shell<R>, build: impl FnOnce() -> R) -> Resul
     }
 }
 
-/// What the owner holds while it steps the core, if callers take the same.
+/// Locks the state for the owner's step, if the strategy makes callers take that lock too.
 pub(super) fn hold_state<R>(shared: &Shared<R>) -> Option<MutexGuard<'_, ()>> {
     (shared.handover != Handover::Queued).then(|| lock(&shared.state))
 }
 
-/// Sends a wake-up if the channel is found empty, and waits for room in it (D13).
+/// Checks that the channel is empty and then sends a wake-up, blocking if it has filled meanwhile (D13).
 pub(super) fn check_then_send(signal: &Monitor<Signal>) {
     let is_empty = signal.silently(|signal| !signal.set);
     if is_empty {

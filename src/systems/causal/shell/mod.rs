@@ -1,25 +1,23 @@
 //! The state shared by the threads of a running node: callers, acceptors, one sender per peer, and the owner
 //! of the core.
 //!
-//! Claim: no routine waits for ever for another (`progress` of section 8): what is posted before the
-//! close is answered, who waits when the owner ends is told so, and a wake-up is never lost. Assumed:
-//! the owner goes on to take requests until it learns of the end, and waits for no other routine.
-//! Source: sections 6.4, 6.7 and 10 of the spec, and its defects D13 to D15 and D24. Checked by the
-//! tests of interleavings, which compile these very files.
+//! Guarantee: no thread waits forever for another (`progress` in spec 8). Requests posted before the close are
+//! answered, waiters are notified when the owner exits, and no wake-up is lost. Assumption: the owner keeps taking
+//! requests until it sees the close, and waits for no other thread. See spec 6.4, 6.7 and 10, and defects D13 to D15
+//! and D24. The loom tests compile these files directly.
 //!
-//! The core is one value that the [`Owner`] holds beside this; nobody else reaches it, so there is no
-//! lock to keep. Everyone else holds the [`Shell`]:
+//! Only the [`Owner`] thread accesses the core, so the core needs no lock. All other threads use the [`Shell`]:
 //!
 //! - Callers and acceptors send a request through [`Shell::ask`], and wait for its answer.
 //! - The sender of a peer waits for its wake-up, and asks for the updates to exchange.
-//! - The owner takes one request at a time, steps the core, writes the result and answers. It wakes the
-//!   senders after a submit.
+//! - The owner takes one request at a time, steps the core, writes the result and answers. It wakes the senders after a
+//!   submit.
 //!
 //! Nodes do not use [`Shell::submit`] or the applier's wake-up. These serve programs that run the reference
 //! `State`, which delivers in a step of its own: its owner wakes the applier after storing a transfer.
 //!
-//! To stop, close the shell and join all routines. Whoever waits here returns; waiting for sockets
-//! is ended by who opened them.
+//! To stop, close the shell and join all threads. Closing ends every wait in the shell. Waits on sockets must be ended
+//! by the code that opened them.
 
 mod answer;
 mod faulty;
@@ -40,11 +38,11 @@ use crate::sync::{Arc, Mutex, on_drop};
 
 use requests::RequestQueue;
 
-/// What callers, senders and the applier hold of a node. Closed when it is dropped.
+/// The handle through which callers, senders and the applier reach a node. Dropping it closes the node.
 pub struct Shell<R>(Arc<Shared<R>>);
 
-/// The other end of a [`Shell`], for the one routine that owns the core. Whoever waits is told of the end
-/// when it is dropped, by a panic as well.
+/// The receiving end of a [`Shell`], for the thread that owns the core. Dropping it, even in a panic, wakes all
+/// waiters.
 pub struct Owner<R>(Arc<Shared<R>>);
 
 struct Shared<R> {
@@ -52,18 +50,17 @@ struct Shared<R> {
     senders: Box<[Wake]>,
     applier: Wake,
     handover: Handover,
-    /// What callers and the owner would share were the core not owned: the faulty ways to hand over
-    /// take it.
+    /// Stands in for a lock on the core. Only the faulty handover strategies take it.
     state: Mutex<()>,
 }
 
-/// Why there is no answer.
+/// Why a request got no answer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unanswered {
-    /// It was never asked.
+    /// The node was closed, so the request was not queued.
     #[error("the node is closed: nothing was done")]
     Refused,
-    /// It was asked.
+    /// The request was queued, but the node stopped before answering. It may have taken effect.
     #[error("the node ended before it answered: whether it was done, only its disk knows")]
     Abandoned,
 }
@@ -81,12 +78,12 @@ impl From<Abandoned> for Unanswered {
 }
 
 impl<R> Shell<R> {
-    /// For a node with so many senders, numbered from 0. At most `limit` requests wait to be taken.
+    /// Creates a shell with `senders` senders, numbered from 0, and a queue of at most `limit` requests.
     pub fn with_limit(limit: NonZeroUsize, senders: usize) -> (Self, Owner<R>) {
         Self::new(limit, senders, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Self::with_limit`], but with a choice of seeded bugs.
     #[doc(hidden)]
     pub fn new(limit: NonZeroUsize, senders: usize, strategies: Strategies) -> (Self, Owner<R>) {
         let wake = |_| Wake::new(strategies.waking, strategies.closing);
@@ -100,25 +97,25 @@ impl<R> Shell<R> {
         (Self(Arc::clone(&shared)), Owner(shared))
     }
 
-    /// Hands a request over. Waits while the limit is reached.
+    /// Queues a request. Blocks while the queue is full.
     ///
     /// # Errors
-    /// The request, if the node is closed.
+    /// Returns the request if the node is closed.
     pub fn post(&self, request: R) -> Result<(), Refused<R>> {
         self.0.requests.post(request)
     }
 
-    /// Hands over the request that `build` makes, and waits for its answer.
+    /// Queues the request that `build` returns, and waits for its answer.
     ///
     /// # Errors
-    /// If there is none.
+    /// If the node is closed, or stops before answering.
     pub fn ask<T>(&self, build: impl FnOnce(Answer<T>) -> R) -> Result<T, Unanswered> {
         let (answer, ticket) = answer();
         self.post(build(answer))?;
         Ok(ticket.wait()?)
     }
 
-    /// As [`Self::ask`], for a local operation. `build` may take its time, say to read from a client.
+    /// Like [`Self::ask`], for a local operation. `build` may block, for example to read from a client.
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -131,32 +128,32 @@ impl<R> Shell<R> {
         Ok(ticket.wait()?)
     }
 
-    /// The wake-up of a sender.
+    /// Returns a sender's wake-up signal.
     ///
     /// # Panics
-    /// If there is none of that number.
+    /// If there is no sender with that number.
     pub fn sender(&self, number: usize) -> &Wake {
         &self.0.senders[number]
     }
 
-    /// The wake-up of the applier.
+    /// Returns the applier's wake-up signal.
     pub fn applier(&self) -> &Wake {
         &self.0.applier
     }
 
-    /// Refuses requests from now on and ends every wait: for a wake-up, and for room among the requests. What
-    /// was posted before is still answered. May be repeated.
+    /// Refuses further requests, and ends all waits for a wake-up or for queue space. Queued requests are still
+    /// answered. Idempotent.
     pub fn close(&self) {
         self.0.close();
     }
 }
 
 impl<R> Owner<R> {
-    /// Hands one request after the other to `step`, in the order in which they were posted, until the
-    /// node is closed and all that was posted before is done. `step` must not wait for anyone who asks.
+    /// Passes requests to `step` in FIFO order, until the node is closed and the queue is empty. `step` must not wait
+    /// for a thread that posts requests.
     ///
     /// # Errors
-    /// The first of `step`: no request is taken after it. Those left, and all to come, are not answered.
+    /// The first error of `step`. Remaining and future requests then get no answer.
     pub fn serve<E>(self, mut step: impl FnMut(&Self, R) -> Result<(), E>) -> Result<(), E> {
         while let Some(request) = self.0.requests.take() {
             let _state = faulty::hold_state(&self.0);
@@ -165,12 +162,12 @@ impl<R> Owner<R> {
         Ok(())
     }
 
-    /// The wake-ups of all senders, by number.
+    /// Returns the wake-up signals of all senders, indexed by number.
     pub fn senders(&self) -> &[Wake] {
         &self.0.senders
     }
 
-    /// The wake-up of the applier.
+    /// Returns the applier's wake-up signal.
     pub fn applier(&self) -> &Wake {
         &self.0.applier
     }
@@ -194,7 +191,7 @@ impl<R> Drop for Owner<R> {
     fn drop(&mut self) {
         on_drop(|| {
             self.0.close();
-            // Answers go with their requests, which wakes those who wait.
+            // Dropping a request drops its answer, which wakes the caller.
             while let Some(request) = self.0.requests.take() {
                 drop(request);
             }

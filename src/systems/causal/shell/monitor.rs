@@ -1,9 +1,8 @@
-//! Waiting for a value to change.
+//! A mutex paired with a condition variable.
 
 use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 
-/// A monitor: a value under a lock, and those who wait for it to change. What runs under the lock is ours
-/// and waits for nothing.
+/// A locked value whose changes threads can wait for. Only this module's nonblocking code runs under the lock.
 pub(super) struct Monitor<T> {
     inner: Mutex<Inner<T>>,
     changed: Condvar,
@@ -11,7 +10,7 @@ pub(super) struct Monitor<T> {
 
 struct Inner<T> {
     value: T,
-    /// How many wait. Waking nobody would cost a call of the system.
+    /// The number of waiting threads. Saves a system call when there are none.
     waiting: usize,
 }
 
@@ -23,7 +22,7 @@ impl<T> Monitor<T> {
         }
     }
 
-    /// Changes the value, and lets those who wait look at it.
+    /// Changes the value and wakes the waiting threads.
     pub(super) fn change<O>(&self, change: impl FnOnce(&mut T) -> O) -> O {
         let mut inner = lock(&self.inner);
         let output = change(&mut inner.value);
@@ -31,12 +30,12 @@ impl<T> Monitor<T> {
         output
     }
 
-    /// Uses the value, and lets nobody know.
+    /// Accesses the value without waking any thread.
     pub(super) fn silently<O>(&self, using: impl FnOnce(&mut T) -> O) -> O {
         using(&mut lock(&self.inner).value)
     }
 
-    /// Waits until `ready`, which may then change the value, gives something.
+    /// Blocks until `ready` returns `Some`. In that call, `ready` may change the value.
     pub(super) fn wait_for<O>(&self, mut ready: impl FnMut(&mut T) -> Option<O>) -> O {
         let mut inner = lock(&self.inner);
         loop {

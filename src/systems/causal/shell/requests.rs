@@ -1,4 +1,4 @@
-//! Where requests wait for the owner.
+//! The queue of requests for the owner thread.
 
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use super::monitor::Monitor;
 use super::strategy::Closing;
 
-/// A request that comes after the close.
+/// A request that was refused because the node is closed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the node is closed: nothing was done")]
 pub struct Refused<R>(pub R);
@@ -19,9 +19,9 @@ pub(super) struct RequestQueue<R> {
 }
 
 struct Requests<R> {
-    /// No more than the limit.
+    /// The queued requests, at most `limit`.
     waiting: VecDeque<R>,
-    /// Nothing is added any more.
+    /// Whether new requests are refused.
     closed: bool,
 }
 
@@ -38,7 +38,7 @@ impl<R> RequestQueue<R> {
         }
     }
 
-    /// Adds a request, waiting for room. Those who wait for it get it in any order.
+    /// Queues a request, blocking while the queue is full. Blocked callers proceed in any order.
     pub(super) fn post(&self, request: R) -> Result<(), Refused<R>> {
         let mut request = Some(request);
         let refused = self.requests.wait_for(|requests| {
@@ -54,7 +54,7 @@ impl<R> RequestQueue<R> {
         refused.map_or(Ok(()), |request| Err(Refused(request)))
     }
 
-    /// Takes the oldest, waiting for one; nothing if it is closed and empty.
+    /// Removes the oldest request, blocking until there is one. Returns `None` if the queue is closed and empty.
     pub(super) fn take(&self) -> Option<R> {
         self.requests.wait_for(|requests| {
             let oldest = requests.waiting.pop_front();
@@ -62,7 +62,7 @@ impl<R> RequestQueue<R> {
         })
     }
 
-    /// Ends every wait, and every one to come.
+    /// Closes the queue, which ends all current and future waits.
     pub(super) fn close(&self) {
         self.closing
             .close(&self.requests, |requests| requests.closed = true);

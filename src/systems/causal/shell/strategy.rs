@@ -1,50 +1,49 @@
-//! Where the correct shell and upstream's differ: one choice for each known defect of progress (section 9).
+//! Switches between the correct shell and upstream's, one per known liveness defect (spec 9).
 
 use super::monitor::Monitor;
 
-/// The choices of one shell.
+/// The correct or defective behaviors that a shell uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
-    /// D13.
+    /// How threads are woken (D13).
     pub waking: Waking,
-    /// D14, D15.
+    /// The lock held while a local operation is queued (D14, D15).
     pub handover: Handover,
-    /// D24.
+    /// Whether closing wakes blocked threads (D24).
     pub closing: Closing,
 }
 
-/// How a routine is woken.
+/// How a thread is woken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Waking {
-    /// However often it is set before it is taken, a wake-up is one; setting it waits for nobody.
+    /// Setting the signal never blocks, and repeated wake-ups coalesce into one.
     Coalesced,
-    /// Through a channel that holds one: if it is found empty, one is sent, which waits while it is full
-    /// (D13).
+    /// Check that a channel of capacity 1 is empty, then send, which blocks if it has filled meanwhile (D13).
     CheckThenSend,
 }
 
-/// What a caller holds while it hands a local operation over.
+/// The lock that a caller holds while it queues a local operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Handover {
-    /// Nothing.
+    /// No lock.
     Queued,
-    /// The lock of the state, which deliveries need (D14).
+    /// The state lock, which deliveries also need (D14).
     UnderLock,
-    /// The same, also while the operation is yet to come in (D15).
+    /// The state lock, held even while the operation is still being read (D15).
     LockedWhileBuilt,
 }
 
-/// Whether a close wakes those who wait.
+/// Whether closing the shell wakes blocked threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Closing {
-    /// Yes.
+    /// Blocked threads are woken.
     Wakes,
-    /// No: who waits already, waits on (D24).
+    /// Threads that are already blocked stay blocked (D24).
     Silent,
 }
 
 impl Strategies {
-    /// As the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         waking: Waking::Coalesced,
         handover: Handover::Queued,
@@ -59,7 +58,7 @@ impl Default for Strategies {
 }
 
 impl Closing {
-    /// Closes what `close` closes.
+    /// Applies `close` to the monitor's value, and wakes the waiters if this strategy does.
     pub(super) fn close<T>(self, monitor: &Monitor<T>, close: impl FnOnce(&mut T)) {
         match self {
             Self::Wakes => monitor.change(close),

@@ -1,4 +1,4 @@
-//! Wake-ups.
+//! Wake-up signals for threads.
 
 use std::fmt;
 
@@ -6,8 +6,8 @@ use super::faulty;
 use super::monitor::Monitor;
 use super::strategy::{Closing, Waking};
 
-/// The wake-up of one routine. It says that there is something to do, not what: setting it before it is
-/// taken makes no difference, and a routine may set its own (D13).
+/// A signal that tells one thread that there is work. Repeated wake-ups coalesce, and a thread may set its own signal
+/// (D13).
 pub struct Wake {
     waking: Waking,
     closing: Closing,
@@ -29,7 +29,7 @@ impl Wake {
         }
     }
 
-    /// Sets it. Waits for nobody.
+    /// Sets the signal without blocking.
     pub fn set(&self) {
         match self.waking {
             Waking::Coalesced => self.signal.change(|signal| signal.set = true),
@@ -37,8 +37,8 @@ impl Wake {
         }
     }
 
-    /// Waits until it is set and takes it: true. False once it is closed, set or not: what there is to
-    /// do is in the logs, and is looked at after the next recovery.
+    /// Blocks until the signal is set, clears it and returns true. Returns false once it is closed, even if set:
+    /// pending work is in the logs and resumes after the next recovery.
     #[must_use = "a routine whose wake-up is closed ends"]
     pub fn wait(&self) -> bool {
         self.signal.wait_for(|signal| {
@@ -50,7 +50,7 @@ impl Wake {
         })
     }
 
-    /// Whether it is closed. For routines that wait for something else, say between two attempts.
+    /// Returns whether the signal is closed. For threads that wait elsewhere, for example between retries.
     pub fn is_closed(&self) -> bool {
         self.signal.silently(|signal| signal.closed)
     }

@@ -1,4 +1,4 @@
-//! Runs of apply (6.4).
+//! Apply runs, which deliver messages from the receive log (spec 6.4).
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -10,18 +10,18 @@ use crate::causal::message::{Applied, Change, Delivery, Entry, Output, Write};
 use crate::causal::state::State;
 use crate::causal::strategy::{DeliveredEntries, DeliveryOrder, Removal};
 
-/// What a run did so far.
+/// The results of an apply run so far.
 #[derive(Default)]
 struct Run {
     applied: Vec<Delivery>,
     purged: usize,
-    /// Entries that were done with and stay (D17).
+    /// Processed entries that stay in the log (D17).
     kept: Vec<u64>,
 }
 
 impl State {
-    /// Acts on the entries of the receive log, as the profile's scan finds them, until all wait or
-    /// `limit` messages are delivered.
+    /// Delivers or purges entries of the receive log in scan order, until all remaining ones wait or `limit` messages
+    /// are delivered.
     pub(super) fn apply(&mut self, limit: Option<NonZeroU64>, outputs: &mut Vec<Output>) {
         let before = outputs.len();
         let mut run = Run::default();
@@ -61,7 +61,7 @@ impl State {
         self.obstacles.rewind();
     }
 
-    /// The next entry to act on; none if all wait, or the node halts.
+    /// Returns the next entry to deliver or purge, or `None` if all wait or the node halts.
     pub(super) fn found(&mut self) -> Option<Found<Entry>> {
         if faulty::may_stray(self) {
             return faulty::found(self);
@@ -69,7 +69,7 @@ impl State {
         self.pending.next(&self.disk.record.clock)
     }
 
-    /// Effect and clock in one atomic write, then the removal of the entry.
+    /// Writes a message's effect and clock atomically, then removes its entry.
     fn deliver(&mut self, id: u64, entry: &Entry, run: &mut Run, outputs: &mut Vec<Output>) {
         let message = &entry.message;
         let opaque = message.operation.is_none();
@@ -94,7 +94,7 @@ impl State {
         self.remove_received(id, run, outputs);
     }
 
-    /// Removes an entry that was delivered, now or before.
+    /// Removes the entry of a delivered or duplicate message.
     fn remove_received(&mut self, id: u64, run: &mut Run, outputs: &mut Vec<Output>) {
         let strategies = &self.settings.strategies;
         match (strategies.delivered_entries, strategies.removal) {

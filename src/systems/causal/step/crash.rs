@@ -1,4 +1,4 @@
-//! Crashes within an operation (6.5) and the recovery from them, at the cost of the operation alone.
+//! Simulates a crash within an operation (spec 6.5) and the recovery, without rereading the disk.
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -12,10 +12,9 @@ use crate::causal::state::State;
 use crate::machine::Machine as _;
 
 impl State {
-    /// Crashes at `point` of an operation and recovers. Gives the bytes that recovery cuts from the logs.
+    /// Crashes at `point` of an operation and recovers. Returns the number of torn bytes removed from the logs.
     ///
-    /// The node is then the one that [`State::recover`] makes of its disk with the writes that survive. Only for
-    /// correct strategies.
+    /// The result equals [`State::recover`] on the disk with the surviving writes. Valid only for correct strategies.
     pub(in crate::causal) fn interrupt(&mut self, point: CrashPoint, input: Input) -> usize {
         let reaches = |limit: Option<NonZeroU64>, nth| limit.is_none_or(|limit| limit >= nth);
         match (point, input) {
@@ -47,7 +46,7 @@ impl State {
                 self.apply_up_to(nth, true);
                 0
             }
-            // All of it survives, or recovery does the rest.
+            // All writes survive, or recovery redoes the lost ones.
             (_, input) => {
                 self.step(input, &mut Vec::new());
                 0
@@ -55,7 +54,7 @@ impl State {
         }
     }
 
-    /// Stores the complete records among the first bytes of a transfer. Gives the number of bytes behind them.
+    /// Stores the complete records in the first `bytes` bytes of a transfer. Returns the length of the torn tail.
     fn store_torn(&mut self, mut transfer: Transfer, bytes: u64) -> usize {
         let length = transfer.append.len();
         let kept = usize::try_from(bytes).map_or(length, |bytes| bytes.min(length));
@@ -69,7 +68,7 @@ impl State {
         torn
     }
 
-    /// Runs apply up to delivery `nth`, of which at most the state record is written: its entry stays in the log.
+    /// Runs apply up to delivery `nth`, whose entry stays in the log. Its state record is written only if `is_written`.
     fn apply_up_to(&mut self, nth: NonZeroU64, is_written: bool) {
         let outputs = &mut Vec::new();
         match NonZeroU64::new(nth.get() - 1) {

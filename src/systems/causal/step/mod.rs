@@ -1,4 +1,4 @@
-//! What a node does with each input (section 6).
+//! The node's transition function (spec 6).
 
 mod apply;
 mod crash;
@@ -38,7 +38,7 @@ impl Machine for State {
     }
 }
 
-/// What a node that is down answers (6.7).
+/// Returns the answer of a node that is down (spec 6.7).
 const fn refusal(input: &Input) -> Output {
     match input {
         Input::Submit(_) => Output::Submitted(Err(SubmitError::NodeDown)),
@@ -51,7 +51,7 @@ const fn refusal(input: &Input) -> Output {
 }
 
 impl State {
-    /// 6.3: everything is validated first, then stored, then confirmed.
+    /// Validates a whole transfer, then stores it, then confirms it (spec 6.3).
     fn receive(&mut self, wire: &Bytes, outputs: &mut Vec<Output>) {
         let transfer = match self.settings.transfer(wire) {
             Ok(transfer) => transfer,
@@ -103,7 +103,7 @@ impl State {
         self.pending.push(id, entry);
     }
 
-    /// 6.7.
+    /// Stops the node gracefully (spec 6.7).
     fn shutdown(&mut self, outputs: &mut Vec<Output>) {
         self.halt = Some(Halt::Stopped);
         outputs.push(Output::Stopped(Ok(Stopped {
@@ -112,13 +112,13 @@ impl State {
         })));
     }
 
-    /// Writes, in memory as well.
+    /// Emits a write and applies it to the in-memory disk.
     fn write(&mut self, write: Write, outputs: &mut Vec<Output>) {
         self.disk.apply(&write, &self.settings);
         outputs.push(Output::Write(write));
     }
 
-    /// Appends to a log, in memory as well, and gives the numbers of the new records.
+    /// Emits an append and applies it to the in-memory log. Returns the numbers of the new records.
     fn append(
         &mut self,
         log: LogName,
@@ -130,8 +130,8 @@ impl State {
         ids
     }
 
-    /// Changes the state record, in memory as well. False, and the node is dead, if a faulty strategy
-    /// makes the effect fatal (D29).
+    /// Emits a change and applies it to the in-memory state record. Halts the node and returns false if a faulty
+    /// strategy makes the effect fatal (D29).
     fn change(&mut self, change: Change, outputs: &mut Vec<Output>) -> bool {
         let settings = &*self.settings;
         faulty::tear_clock_file(&self.disk, settings, &change, outputs);

@@ -1,4 +1,4 @@
-//! Recovery (6.6).
+//! Recovery of a node from its disk (spec 6.6).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use crate::causal::state::{Disk, Recovered, Settings, State};
 use crate::causal::strategy::TornTail;
 
 impl State {
-    /// Recovers a node from its disk. The outputs are its writes; nothing is delivered. Interrupted
-    /// after any of its writes and run again, it ends in the same state.
+    /// Recovers a node from its disk, and appends the recovery's writes to `outputs`. No message is delivered. If
+    /// recovery is interrupted after any write and run again, it ends in the same state.
     ///
     /// # Errors
-    /// If the disk is none that this node left behind; then there are no outputs.
+    /// If this node cannot have written the disk. There are then no outputs.
     pub fn recover(
         settings: Arc<Settings>,
         disk: Disk,
@@ -57,7 +57,7 @@ impl State {
         Ok((state, recovered))
     }
 
-    /// Step 1.
+    /// Removes the torn tails of both logs, and returns their total length (spec 6.6, step 1).
     fn cut_tails(&mut self, outputs: &mut Vec<Output>) -> usize {
         let mut discarded = 0;
         for log in [LogName::Send, LogName::Receive] {
@@ -70,7 +70,7 @@ impl State {
         discarded
     }
 
-    /// Step 3.
+    /// Applies the logged own messages that the state record lacks (spec 6.6, step 3).
     fn redo(&mut self, outputs: &mut Vec<Output>) {
         if self.settings.stamps_late() {
             return;
@@ -85,7 +85,7 @@ impl State {
 }
 
 impl Settings {
-    /// Clocks are those of the group and of the profile.
+    /// Checks that the disk's clocks fit the group's size and the profile's range.
     ///
     /// # Errors
     /// `Members` or `Range`.
@@ -104,7 +104,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The records of the send log, decoded.
+    /// Decodes the records of the send log.
     fn sent(&self, disk: &Disk) -> Result<VecDeque<Entry>, RecoverError> {
         if self.has_foreign_records() {
             return Ok(faulty::sent(self, disk));
@@ -134,7 +134,7 @@ impl Settings {
         Ok(sent)
     }
 
-    /// A record of the send log as an own message.
+    /// Decodes a record of the send log, and checks that this node sent it.
     pub(super) fn own_message(&self, record: &bytes::Bytes) -> Result<Message, &'static str> {
         let decoded = self.decode(record).map_err(|error| error.code())?;
         if self.group.node(&decoded.sender) != Some(self.me) {
@@ -144,7 +144,7 @@ impl Settings {
         message.map_err(|error| error.code())
     }
 
-    /// The records of the receive log, decoded, with their numbers.
+    /// Decodes the records of the receive log, and returns them with their numbers.
     fn received(&self, disk: &Disk) -> Result<Vec<(u64, Admitted)>, RecoverError> {
         let records = disk.receive_log.iter().enumerate();
         let pending = records.filter(|(_, (id, _))| !disk.areas.contains(id));

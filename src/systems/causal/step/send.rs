@@ -23,14 +23,14 @@ pub(super) enum Payload {
     Framed(Box<framed::Msg>),
 }
 
-/// A stamped message and its record of the send log, without framing.
+/// A stamped message and its send log record, without framing.
 pub(super) struct Draft {
     pub(super) message: Arc<Message>,
     pub(super) record: Bytes,
 }
 
 impl State {
-    /// 6.2.
+    /// Checks, stamps and persists a local operation (spec 6.2).
     pub(super) fn submit(&mut self, request: &Request, outputs: &mut Vec<Output>) {
         let draft = self
             .payload(request)
@@ -89,20 +89,20 @@ impl State {
         }));
     }
 
-    /// Appends an own message to the send log and syncs it.
+    /// Appends a local message to the send log and syncs it.
     pub(super) fn log_own(&mut self, draft: Draft, outputs: &mut Vec<Output>) {
         let Draft { message, record } = draft;
         let bytes = framed_record(self.settings.profile, &record);
         let ids = self.append(LogName::Send, bytes, outputs);
         outputs.push(Output::Sync);
-        // One, but for faulty strategies: a glued tail (D7), a line feed in a payload (D20).
+        // There is one record, unless a faulty strategy kept a torn tail (D7) or allowed LF in a payload (D20).
         for record in ids.filter_map(|id| self.disk.send_log.get(id)) {
             let message = Arc::clone(&message);
             self.sent.push_back(Entry { record, message });
         }
     }
 
-    /// Takes the effect and the clock of an own message into the state record and syncs it.
+    /// Applies a local message's effect and clock to the state record, and syncs it.
     pub(super) fn take_own(&mut self, message: Arc<Message>, outputs: &mut Vec<Output>) {
         let (me, seq) = (message.sender, message.seq());
         self.deliver_own(message, outputs);
@@ -110,7 +110,7 @@ impl State {
         self.pending.delivered(me, seq, &self.disk.record.clock);
     }
 
-    /// Takes the effect and the clock of an own message into the state record.
+    /// Applies a local message's effect and clock to the state record.
     pub(super) fn deliver_own(&mut self, message: Arc<Message>, outputs: &mut Vec<Output>) {
         let seq = message.seq();
         if self.change(Change::Delivered(message), outputs) && self.own() != seq {
@@ -118,7 +118,7 @@ impl State {
         }
     }
 
-    /// 6.3. Changes nothing.
+    /// Answers with the messages that `peer` has not confirmed (spec 6.3). Does not change the state.
     pub(super) fn flush(&mut self, peer: Node, outputs: &mut Vec<Output>) {
         if !self.settings.is_peer(peer) {
             return outputs.push(Output::Flushed(Err(FlushError::UnknownPeer)));
@@ -132,7 +132,7 @@ impl State {
         faulty::confirm_on_write(self, peer, upto, outputs);
     }
 
-    /// All entries of the send log above a cursor.
+    /// Returns a transfer with all entries of the send log above `cursor`.
     fn transfer_above(&self, cursor: u64) -> Flushed {
         let settings = &self.settings;
         let confirmed = |entry: &Entry| !settings.is_above(entry.message.seq(), cursor);
@@ -153,7 +153,7 @@ impl State {
         Flushed { upto, wire }
     }
 
-    /// 6.3.
+    /// Validates and records a peer's confirmation (spec 6.3).
     pub(super) fn ack(&mut self, peer: Node, seq: u64, outputs: &mut Vec<Output>) {
         let last = self.own();
         if !self.settings.is_peer(peer) {
@@ -166,7 +166,7 @@ impl State {
         outputs.push(Output::Acked(Ok(self.disk.send_log.len())));
     }
 
-    /// Moves a cursor, and removes from the send log what all peers have.
+    /// Advances a peer's cursor, and removes the messages that all peers have confirmed from the send log.
     pub(super) fn confirm(&mut self, peer: Node, seq: u64, outputs: &mut Vec<Output>) {
         if !self
             .settings
@@ -203,14 +203,14 @@ impl State {
         }
     }
 
-    /// The own clock entry.
+    /// Returns this node's entry in its clock.
     pub(super) fn own(&self) -> u64 {
         self.disk.record.clock.get(self.settings.me)
     }
 }
 
 impl Settings {
-    /// Rule 1, and rule 3.
+    /// Returns the sequence number after `last`, or an overflow error (spec 2, rules 1 and 3).
     pub(super) fn after(&self, last: u64) -> Result<u64, SubmitError> {
         match self.strategies.overflow {
             _ if last < self.profile.largest() => Ok(last + 1),
@@ -219,7 +219,7 @@ impl Settings {
         }
     }
 
-    /// Whether the message `seq` comes after the message `last` of the same sender.
+    /// Returns whether `seq` is a later sequence number than `last`.
     pub(super) const fn is_above(&self, seq: u64, last: u64) -> bool {
         match self.strategies.overflow {
             Overflow::Refused => seq > last,
@@ -227,7 +227,7 @@ impl Settings {
         }
     }
 
-    /// A payload with a stamp: its message and its record.
+    /// Builds the message and log record for a payload with `stamp`.
     pub(super) fn stamped(&self, payload: Payload, stamp: Clock) -> Result<Draft, SubmitError> {
         let (record, operation) = match payload {
             Payload::Text(payload, operation) => {
@@ -236,7 +236,7 @@ impl Settings {
             }
             Payload::Framed(mut msg) => {
                 msg.replica = self.group.name(self.me).clone();
-                // No entry is above the largest of the profile, which has 32 bits.
+                // Entries never exceed the profile's maximum, which fits in 32 bits.
                 msg.vclock = self.named(&stamp, |value| value as u32);
                 (msg.encode(), msg.operation().map(Operation::Framed))
             }
@@ -249,7 +249,7 @@ impl Settings {
         Ok(Draft { message, record })
     }
 
-    /// The message line of the text profile (3.1).
+    /// Formats a message line of the text profile (spec 3.1).
     fn line(&self, stamp: &Clock, payload: Bytes) -> Result<Bytes, SubmitError> {
         if let Some(record) = faulty::record(self, stamp, &payload) {
             return Ok(record);
@@ -261,7 +261,7 @@ impl Settings {
         })
     }
 
-    /// A message line, not formatted yet.
+    /// Returns the unformatted message line for a payload with `stamp`.
     pub(super) fn text_line(&self, stamp: &Clock, payload: Bytes) -> text::Line {
         text::Line {
             sender: self.group.name(self.me).clone(),
@@ -270,7 +270,7 @@ impl Settings {
         }
     }
 
-    /// The line of a record of the send log.
+    /// Returns the message line for a record of the send log.
     fn line_of(&self, message: &Message, record: &Bytes) -> Bytes {
         if self.stamps_late() {
             faulty::stamped_line(self, message, record)
@@ -279,7 +279,7 @@ impl Settings {
         }
     }
 
-    /// What a submit shows: text: the line without its terminator; framed: its frame.
+    /// Returns the encoding that a submit reports: a line without its terminator, or a frame.
     fn wire_of(&self, draft: &Draft) -> Bytes {
         match self.profile {
             Profile::Text => self.line_of(&draft.message, &draft.record),

@@ -1,4 +1,4 @@
-//! Going on from what other members hold (6.8).
+//! Adopting the state of other members (spec 6.8).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::causal::{framed, text};
 use crate::map::SortedSet;
 
 impl State {
-    /// The disk of this node once it also holds what another member does.
+    /// Returns this node's disk after joining another member's holdings into it.
     pub(in crate::causal) fn joined(&self, held: &Held) -> Result<Disk, TakeOverError> {
         let settings = &self.settings;
         let known = held.clock.get(settings.me);
@@ -39,8 +39,8 @@ impl State {
         Ok(disk)
     }
 
-    /// The disk of this node once it holds what `peers` do in place of its own state. Messages that it received
-    /// stay, and so do own ones, stamped anew, unless they are up to `common` and known to a peer.
+    /// Returns this node's disk after replacing its state with the holdings of `peers`. Received messages are kept. Own
+    /// messages are restamped, except those up to `common` that a peer has.
     pub(in crate::causal) fn taken_over(
         &self,
         peers: &[(Node, Held)],
@@ -87,7 +87,7 @@ impl State {
         })
     }
 
-    /// Delivers of these messages, own ones included, what can be delivered, and gives the others.
+    /// Delivers all deliverable entries, including this node's own, and returns the rest.
     fn deliver_all<'a>(
         &self,
         entries: impl Iterator<Item = &'a Entry>,
@@ -111,7 +111,7 @@ impl State {
         pending.iter().map(|(_, entry)| entry.clone()).collect()
     }
 
-    /// An own message as if it were submitted now.
+    /// Restamps a local message as if it were submitted now.
     fn stamped_anew(&self, entry: &Entry, record: &Record) -> Result<Entry, TakeOverError> {
         const DECODED: &str = "the send log holds messages that were decoded before";
         let settings = &self.settings;

@@ -1,4 +1,4 @@
-//! Records as messages of the group, and the checks that a transfer must pass (6.3).
+//! Decoding of records into messages, and validation of transfers (spec 6.3).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::causal::state::Settings;
 use crate::causal::strategy::{Malformed, Membership};
 use crate::causal::{Name, framed, text};
 
-/// A message whose names are not looked up yet.
+/// A message whose names are not yet resolved to members.
 pub(super) struct Decoded {
     pub(super) sender: Name,
     pub(super) clock: Vec<(Name, i64)>,
@@ -25,23 +25,23 @@ pub(super) struct Decoded {
 
 /// A message that passed the checks.
 pub(super) enum Admitted {
-    /// It is delivered some day.
+    /// A valid message that is eventually deliverable.
     Message(Arc<Message>),
-    /// Nothing that the group ever does makes it deliverable: faulty variants only (D33).
+    /// A message that can never become deliverable. Faulty variants only (D33).
     Never,
-    /// It is no message: faulty variants only (D6, D7, D8, D9).
+    /// A record that cannot be decoded. Faulty variants only (D6, D7, D8, D9).
     Undecodable,
 }
 
 /// A transfer that passed the checks.
 pub(super) struct Transfer {
-    /// What is appended to the receive log.
+    /// The bytes to append to the receive log.
     pub(super) append: Bytes,
     pub(super) messages: Vec<Admitted>,
 }
 
 impl Settings {
-    /// Validates what a connection or a bulk carried, in the order of 6.3.
+    /// Validates the bytes of a connection or bulk, in the order of spec 6.3.
     pub(super) fn transfer(&self, wire: &Bytes) -> Result<Transfer, ReceiveError> {
         if self.strategies.malformed == Malformed::Fatal {
             return faulty::transfer(self, wire);
@@ -56,7 +56,7 @@ impl Settings {
         Ok(Transfer { append, messages })
     }
 
-    /// What a transfer appends, and its records.
+    /// Splits a transfer into the bytes to append and the individual records.
     pub(in crate::causal) fn records(
         &self,
         wire: &Bytes,
@@ -77,7 +77,7 @@ impl Settings {
         }
     }
 
-    /// Check 1 of 6.3.
+    /// Decodes a record (spec 6.3, check 1).
     pub(super) fn decode(&self, record: &Bytes) -> Result<Decoded, ReceiveError> {
         match self.profile {
             Profile::Text => {
@@ -101,7 +101,7 @@ impl Settings {
         }
     }
 
-    /// Checks 2 to 6 of 6.3 for message `index` of a transfer.
+    /// Validates the sender and clock of message `index` of a transfer (spec 6.3, checks 2 to 6).
     pub(super) fn admit(&self, index: usize, decoded: Decoded) -> Result<Admitted, ReceiveError> {
         if self.strategies.membership == Membership::Unchecked {
             return Ok(faulty::admit(self, decoded));
@@ -117,11 +117,10 @@ impl Settings {
         Ok(Admitted::Message(Arc::new(message)))
     }
 
-    /// The message of a record, whichever member sent it. What drivers and models ask about logs and
-    /// transfers; the node itself admits what others sent.
+    /// Decodes a record from any member, including this node. Drivers and models use it to inspect logs and transfers.
     ///
     /// # Errors
-    /// Those of 6.3 but `from_self`.
+    /// Those of spec 6.3, except `from_self`.
     pub fn message_of(&self, record: &Bytes) -> Result<Message, ReceiveError> {
         let decoded = self.decode(record)?;
         match self.group.node(&decoded.sender) {
@@ -133,12 +132,12 @@ impl Settings {
         }
     }
 
-    /// All checks of 6.3 for a record by itself.
+    /// Decodes and validates a single record (spec 6.3).
     pub(super) fn admitted(&self, record: &Bytes) -> Result<Admitted, ReceiveError> {
         self.admit(0, self.decode(record)?)
     }
 
-    /// Checks 4 to 6 of 6.3.
+    /// Validates a decoded message's clock, and resolves its names (spec 6.3, checks 4 to 6).
     pub(super) fn message(
         &self,
         index: usize,
@@ -167,7 +166,7 @@ impl Settings {
         })
     }
 
-    /// A stamp by names.
+    /// Converts a clock to a map from member names to values.
     pub(super) fn named<V>(&self, clock: &Clock, value: impl Fn(u64) -> V) -> BTreeMap<Name, V> {
         let names = self.group.names().iter().cloned();
         let values = clock.entries().iter().map(|entry| value(*entry));
@@ -175,7 +174,7 @@ impl Settings {
     }
 }
 
-/// The operation that a payload of the text profile says; none if it is opaque (7.2).
+/// Parses a payload of the text profile. Returns `None` if it is opaque (spec 7.2).
 pub(super) fn text_operation(payload: &[u8]) -> Option<Operation> {
     parsed(payload).map(Operation::Text)
 }

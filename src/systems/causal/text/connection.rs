@@ -1,14 +1,14 @@
-//! What a connection carries (3.2).
+//! The bytes sent on one connection of the text profile (spec 3.2).
 
 use bytes::Bytes;
 
-/// The keep-alive line, without its end.
+/// The keep-alive line, without its terminator.
 pub const PING: &[u8] = b"> ping <";
 
 const LINE_END: &[u8] = b"\r\n";
 
-/// The message among what was read from a connection, if its line is complete: the first line that is
-/// no ping, without any CR and LF at its end. What follows it is ignored.
+/// Returns the message in a connection's bytes: the first complete line that is not a ping, without trailing CR and LF.
+/// Later bytes are ignored.
 pub fn line_of(connection: &[u8]) -> Option<&[u8]> {
     connection
         .split_inclusive(|byte| *byte == b'\n')
@@ -16,7 +16,7 @@ pub fn line_of(connection: &[u8]) -> Option<&[u8]> {
         .find(|line| *line != PING)
 }
 
-/// What a connection carries: the ping line, then `line` with its end.
+/// Returns the bytes of a connection: the ping line, then `line`, each with its terminator.
 pub fn connection_of(line: &[u8]) -> Bytes {
     Bytes::from([PING, LINE_END, line, LINE_END].concat())
 }

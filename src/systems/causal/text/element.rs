@@ -15,8 +15,8 @@ pub struct Triple {
     pub contents: Bytes,
 }
 
-/// Decodes what one text holds. That something decoded is not UTF-8 is told at the end, since every
-/// other check goes first.
+/// Decodes the elements of one text. Invalid UTF-8 in decoded data is reported last, because all other errors take
+/// precedence.
 #[derive(Default)]
 pub(crate) struct Decoder {
     room: Vec<u8>,
@@ -24,7 +24,7 @@ pub(crate) struct Decoder {
 }
 
 impl Decoder {
-    /// What was decoded, if all of it is UTF-8.
+    /// Returns `decoded`, or the deferred UTF-8 error.
     pub(crate) fn finish<T>(self, decoded: T) -> Result<T, Error> {
         match self.not_utf8 {
             Some(error) => Err(error),
@@ -32,7 +32,7 @@ impl Decoder {
         }
     }
 
-    /// A value or mailbox; empty for now if it is not UTF-8.
+    /// Decodes a value or mailbox name. If it is not UTF-8, returns an empty name and defers the error.
     pub(crate) fn name(
         &mut self,
         text: &str,
@@ -52,19 +52,19 @@ impl Decoder {
         }
     }
 
-    /// One pair.
+    /// Decodes exactly one pair.
     pub(crate) fn pair(&mut self, text: &str, part: &'static str) -> Result<Pair, Error> {
         let [value, tag] = element(text, part)?;
         self.pair_at(value, tag, part, 0)
     }
 
-    /// One triple.
+    /// Decodes exactly one triple.
     pub(crate) fn triple(&mut self, text: &str, part: &'static str) -> Result<Triple, Error> {
         let [value, tag, contents] = element(text, part)?;
         self.triple_at(value, tag, contents, part, 0)
     }
 
-    /// One pair or more.
+    /// Decodes a nonempty list of pairs.
     pub(crate) fn pairs(&mut self, text: &str, part: &'static str) -> Result<Vec<Pair>, Error> {
         match count(text, ';') {
             count @ ..2 => Err(Error::new(
@@ -76,7 +76,7 @@ impl Decoder {
         }
     }
 
-    /// Pairs, where a single piece is but an odd number of them.
+    /// Decodes a list of pairs. A single piece is reported as an odd count.
     pub(crate) fn even_pairs(
         &mut self,
         text: &str,
@@ -94,7 +94,7 @@ impl Decoder {
         Ok(pairs)
     }
 
-    /// One triple or more.
+    /// Decodes a nonempty list of triples.
     pub(crate) fn triples(&mut self, text: &str, part: &'static str) -> Result<Vec<Triple>, Error> {
         let count = count(text, ';');
         if !count.is_multiple_of(3) {
@@ -144,7 +144,7 @@ impl Decoder {
     }
 }
 
-/// The pieces of `text`, or how many there are if not `N`.
+/// Splits `text` into exactly `N` pieces, or returns the actual number as the error.
 pub(super) fn pieces<const N: usize>(text: &str, separator: char) -> Result<[&str; N], usize> {
     let count = count(text, separator);
     if count != N {
@@ -154,7 +154,7 @@ pub(super) fn pieces<const N: usize>(text: &str, separator: char) -> Result<[&st
     Ok(std::array::from_fn(|_| pieces.next().unwrap_or_default()))
 }
 
-/// Whether a user or tag can stand between bars and semicolons.
+/// Checks that a user or tag contains no bar, semicolon, CR or LF.
 ///
 /// # Errors
 /// `unrepresentable_field`.
@@ -165,14 +165,14 @@ pub(crate) fn check_field(text: &str, part: &'static str, place: Place) -> Resul
     }
 }
 
-/// Appends a pair; `tag` is written as it is.
+/// Appends an encoded pair. The tag is written verbatim.
 pub(crate) fn push_pair(out: &mut String, value: &str, tag: &str) {
     base64::encode(value.as_bytes(), out);
     out.push(';');
     out.push_str(tag);
 }
 
-/// Appends a triple; its tag is written as it is.
+/// Appends an encoded triple. The tag is written verbatim.
 pub(super) fn push_triple(out: &mut String, triple: &Triple) {
     push_pair(out, &triple.value, &triple.tag);
     out.push(';');

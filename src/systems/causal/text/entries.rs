@@ -9,7 +9,7 @@ use crate::causal::group::is_legal;
 
 const PART: &str = "clock";
 
-/// Appends entries in the order in which they come.
+/// Appends formatted clock entries in iteration order.
 pub(crate) fn push_entries<'a>(
     out: &mut String,
     entries: impl IntoIterator<Item = (&'a str, impl Display)>,
@@ -22,7 +22,7 @@ pub(crate) fn push_entries<'a>(
     }
 }
 
-/// Refuses a name that no node may have.
+/// Checks that all names are valid node names.
 pub(crate) fn check_names(entries: &BTreeMap<Name, i64>) -> Result<(), Error> {
     match entries.keys().position(|name| !is_legal(name)) {
         Some(at) => Err(illegal(PART, Place::Piece(at))),
@@ -30,14 +30,14 @@ pub(crate) fn check_names(entries: &BTreeMap<Name, i64>) -> Result<(), Error> {
     }
 }
 
-/// That a name is not one of a node.
+/// Returns the error for an invalid node name.
 pub(crate) const fn illegal(part: &'static str, place: Place) -> Error {
     Error::new(Kind::UnrepresentableField, part, place)
         .expecting("a name that is not empty, without bar, colon, semicolon, CR and LF")
 }
 
-/// Entries as `number` reads their values; of a name that occurs twice the last. `numbers` says what
-/// that takes.
+/// Parses clock entries, using `number` for the values. If a name occurs twice, the last entry wins. `numbers`
+/// describes the valid values in errors.
 pub(crate) fn parse_entries(
     text: &str,
     number: impl Fn(&str) -> Option<i64>,
@@ -58,10 +58,10 @@ pub(crate) fn parse_entries(
     Ok(entries)
 }
 
-/// Signed 64 bits: an optional sign, then digits and nothing else (3.1).
+/// Parses an `i64`: an optional sign followed only by digits (spec 3.1).
 pub(crate) fn signed(text: &str) -> Option<i64> {
     text.parse().ok()
 }
 
-/// What [`signed`] takes.
+/// Describes the input that [`signed`] accepts, for error messages.
 pub(crate) const SIGNED: &str = "a decimal integer in signed 64 bits";

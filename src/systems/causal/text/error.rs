@@ -1,14 +1,14 @@
-//! What is wrong with a text, or with what should become one.
+//! Parsing and formatting errors of the text profile.
 
 use std::fmt;
 
 use thiserror::Error;
 
-/// Which check failed.
+/// The check that failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Not UTF-8: the bytes themselves, or what base64 decodes to.
+    /// The input, or its decoded base64, is not UTF-8.
     InvalidUtf8,
     /// A message of fewer than three parts (3.1).
     InvalidSyncMessage,
@@ -16,11 +16,11 @@ pub enum Kind {
     MissingSender,
     /// A clock entry without a colon (3.1, 5).
     InvalidVclockElement,
-    /// A clock entry whose value is no number in range (3.1, 5).
+    /// A clock entry whose value is not a number in range (spec 3.1 and 5).
     InvalidVclockNumber,
     /// A payload without a bar (3.3).
     NotEnoughPipes,
-    /// An operation of another number of parts (3.3).
+    /// An operation with the wrong number of parts (spec 3.3).
     PipeCount,
     /// A mailbox that is not base64 (3.3).
     MailboxBase64,
@@ -28,9 +28,9 @@ pub enum Kind {
     TooFewSemicolons,
     /// A list of pairs of an odd number of pieces (3.3, 5).
     OddElementCount,
-    /// A single element of another number of pieces (3.3).
+    /// A single element with the wrong number of pieces (spec 3.3).
     ElementSemicolons,
-    /// A list of triples whose number of pieces is no multiple of three (3.3).
+    /// A list of triples whose number of pieces is not a multiple of three (spec 3.3).
     NotDivisibleByThree,
     /// A value that is not base64 (3.3, 5).
     ValueBase64,
@@ -38,26 +38,26 @@ pub enum Kind {
     ContentsBase64,
     /// An empty list to format (3.3).
     EmptyElements,
-    /// Something that no parser would read back as it is (3.1, 3.3, 5).
+    /// A field that would not survive formatting and parsing (spec 3.1, 3.3 and 5).
     UnrepresentableField,
     /// Ranges that are malformed, negative, reversed or out of order (5).
     InvalidArea,
 }
 
-/// Where in its part something is wrong. Everything counts from 0.
+/// The position of an error within its part of the text. Indices start at 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Place {
     /// The part as a whole.
     All,
-    /// From this byte on.
+    /// The offset of the first invalid byte.
     Byte(usize),
-    /// This piece between separators; in what is formatted, this element, entry or range.
+    /// The index of a piece between separators or, when formatting, of an element, entry or range.
     Piece(usize),
-    /// So many pieces are the wrong number.
+    /// The actual number of pieces, which is wrong.
     Count(usize),
 }
 
-/// Why bytes are no text of this format, or a value has none.
+/// An error in parsing or formatting the text format.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 #[error("{}: {part}{place}: expected {expected}", .kind.code())]
 pub struct Error {
@@ -68,7 +68,7 @@ pub struct Error {
 }
 
 impl Error {
-    /// With the expectation that goes with `kind`.
+    /// Creates an error with the default description of the expected input for `kind`.
     pub(crate) const fn new(kind: Kind, part: &'static str, place: Place) -> Self {
         Self {
             kind,
@@ -78,39 +78,39 @@ impl Error {
         }
     }
 
-    /// With an expectation of its own.
+    /// Replaces the description of the expected input.
     pub(crate) const fn expecting(self, expected: &'static str) -> Self {
         Self { expected, ..self }
     }
 
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(&self) -> &'static str {
         self.kind.code()
     }
 
-    /// Which check failed.
+    /// Returns the check that failed.
     pub const fn kind(&self) -> Kind {
         self.kind
     }
 
-    /// What is wrong, in words: `clock`, `removed pairs`.
+    /// Returns the name of the invalid part, such as `clock`.
     pub const fn part(&self) -> &'static str {
         self.part
     }
 
-    /// Where in it.
+    /// Returns the error's position within its part.
     pub const fn place(&self) -> Place {
         self.place
     }
 
-    /// What should have been there.
+    /// Returns a description of the expected input.
     pub const fn expected(&self) -> &'static str {
         self.expected
     }
 }
 
 impl Kind {
-    /// As in traces.
+    /// Returns the error code used in traces.
     pub const fn code(self) -> &'static str {
         match self {
             Self::InvalidUtf8 => "invalid_utf8",

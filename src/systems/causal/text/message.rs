@@ -13,15 +13,15 @@ use crate::causal::group::is_legal;
 /// A message line, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Line {
-    /// Who sent it; not empty where it was parsed.
+    /// The sender's name. Never empty in a parsed line.
     pub sender: Name,
-    /// Its stamp, as it was sent: names may be unknown, and values negative.
+    /// The stamp as sent. Names may be unknown, and values negative.
     pub clock: BTreeMap<Name, i64>,
-    /// Everything after the second bar.
+    /// The bytes after the second bar.
     pub payload: Bytes,
 }
 
-/// The message line without terminator.
+/// Formats a message line, without its terminator.
 ///
 /// # Errors
 /// `unrepresentable_field` if the sender or a name of the clock is not legal, the clock is empty, or
@@ -40,8 +40,8 @@ pub fn format_message(line: &Line) -> Result<Bytes, Error> {
     Ok(format_message_unchecked(&line.sender, clock, &line.payload))
 }
 
-/// The message line without terminator, whether or not it can be parsed: for names known to be legal
-/// and a payload known to be representable. Entries come in byte order of their names.
+/// Like [`format_message`], but without validation: names must be valid and the payload representable. `clock` must be
+/// sorted by name.
 pub fn format_message_unchecked<'a>(
     sender: &str,
     clock: impl IntoIterator<Item = (&'a str, impl Display)>,
@@ -57,10 +57,10 @@ pub fn format_message_unchecked<'a>(
     Bytes::from(line)
 }
 
-/// Whether a payload can stand in a message line.
+/// Checks that a payload can be part of a message line.
 ///
 /// # Errors
-/// `unrepresentable_field` for CR or LF, and for what is not UTF-8.
+/// `unrepresentable_field` if it contains CR or LF, or is not UTF-8.
 pub fn check_payload(payload: &[u8]) -> Result<(), Error> {
     let end = payload.iter().position(|byte| b"\r\n".contains(byte));
     let wrong = end.map(|at| (at, "no CR or LF")).or_else(|| {
@@ -76,7 +76,7 @@ pub fn check_payload(payload: &[u8]) -> Result<(), Error> {
     }
 }
 
-/// A message line, with or without its LF.
+/// Parses a message line, with or without its LF.
 ///
 /// # Errors
 /// The first check of 3.1 that fails: `invalid_utf8`, `invalid_sync_message`, `missing_sender`,
@@ -102,5 +102,5 @@ pub fn parse_message(raw: &[u8]) -> Result<Line, Error> {
 
 const SENDER: &str = "sender";
 
-/// For the bars and a clock of a few members.
+/// The capacity reserved for the bars and a small group's clock.
 const CLOCK_ROOM: usize = 64;

@@ -1,8 +1,7 @@
 //! Text codec (section 3).
 //!
-//! Parsers never panic and check in the order of the spec: where two things are wrong, the first
-//! check decides. They run in time linear in their input, and allocate no more than a constant times
-//! its length.
+//! Parsers never panic. They check in the order of the spec and report the first error. Time and memory are linear in
+//! the input.
 
 mod connection;
 mod element;
@@ -20,7 +19,7 @@ pub use operation::{Action, Operation, parse_op};
 pub(crate) use element::{Decoder, check_field, push_pair};
 pub(crate) use entries::{SIGNED, check_names, parse_entries, push_entries, signed};
 
-/// All of `raw` as text.
+/// Decodes `raw` as UTF-8.
 pub(crate) fn utf8<'a>(raw: &'a [u8], part: &'static str) -> Result<&'a str, Error> {
     std::str::from_utf8(raw)
         .map_err(|error| Error::new(Kind::InvalidUtf8, part, Place::Byte(error.valid_up_to())))

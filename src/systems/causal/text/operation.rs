@@ -1,4 +1,4 @@
-//! Payloads (3.3).
+//! Parsing and formatting of text payloads (spec 3.3).
 
 use bytes::Bytes;
 
@@ -11,36 +11,36 @@ use crate::causal::{Name, base64};
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Operation {
     pub user: Name,
-    /// Which of them: of a rename the old one, of a copy the target.
+    /// The affected mailbox: the old one for a rename, and the target for a copy.
     pub mailbox: Name,
-    /// What is done.
+    /// The change to the mailbox.
     pub action: Action,
 }
 
-/// What an operation does (7.2). Lists that were parsed are not empty.
+/// The change that an operation makes (spec 7.2). Parsed lists are never empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Action {
     /// Makes the mailbox visible.
     Create { add: Pair },
     /// Removes the mailbox.
     Delete {
-        /// The pairs of its name.
+        /// The pairs of the mailbox's name.
         remove: Vec<Pair>,
     },
     /// Puts a mail into the mailbox.
     Append { add: Triple },
     /// Removes mails from the mailbox.
     Expunge {
-        /// Their pairs.
+        /// The pairs of the removed mails.
         remove: Vec<Pair>,
     },
-    /// Replaces mails of the mailbox by one.
+    /// Replaces mails of the mailbox with a single mail.
     Store {
-        /// Their pairs.
+        /// The pairs of the replaced mails.
         remove: Vec<Pair>,
         add: Triple,
     },
-    /// Replaces the mailbox by another.
+    /// Renames the mailbox.
     Rename {
         /// The pairs of the old name.
         remove: Vec<Pair>,
@@ -53,8 +53,7 @@ pub enum Action {
     Copy { mails: Vec<Triple> },
 }
 
-/// Operation word and rest of a payload: what stands before its first bar, and after. Neither is
-/// checked.
+/// Splits a payload at its first bar into the operation word and the rest. Neither is validated.
 ///
 /// # Errors
 /// `invalid_utf8`, `not_enough_pipes`.
@@ -65,7 +64,7 @@ pub fn parse_op(raw: &[u8]) -> Result<(&str, &str), Error> {
 }
 
 impl Operation {
-    /// The operation of a word and what follows its bar; none if the word is unknown.
+    /// Parses the operation named `word` from the text after its bar. Returns `None` if the word is unknown.
     ///
     /// # Errors
     /// The first check of the table in 3.3 that fails.
@@ -83,7 +82,7 @@ impl Operation {
         Some(utf8(rest, "operation").and_then(parse))
     }
 
-    /// The operation word.
+    /// Returns the operation word, such as `create`.
     pub const fn word(&self) -> &'static str {
         match self.action {
             Action::Create { .. } => "create",
@@ -96,7 +95,7 @@ impl Operation {
         }
     }
 
-    /// The whole payload, operation word included.
+    /// Formats the payload, including the operation word.
     ///
     /// # Errors
     /// `empty_elements` for an empty list, then `unrepresentable_field` for a bar, semicolon, CR or
@@ -106,7 +105,7 @@ impl Operation {
         Ok(self.format_unchecked())
     }
 
-    /// The whole payload, whether or not it can be parsed (D20).
+    /// Formats the payload without checking that it can be parsed again (D20).
     #[doc(hidden)]
     pub fn format_unchecked(&self) -> Bytes {
         let parts = self.parts();
@@ -158,10 +157,10 @@ const REMOVED: &str = "pairs to remove";
 const ADDED: &str = "element to add";
 const MAILS: &str = "mails to add";
 
-/// Word and bars.
+/// The maximum length of the operation word and the bars.
 const LONGEST_HEAD: usize = "expunge|||||".len();
 
-/// What follows the mailbox. Each operation has some of it, always in this order.
+/// The parts that follow the mailbox, in wire order. Each operation uses a subset.
 #[derive(Default)]
 struct Parts<'a> {
     remove: Option<&'a [Pair]>,
@@ -192,7 +191,7 @@ impl Parts<'_> {
         )
     }
 
-    /// Enough bytes for [`Self::push`].
+    /// Returns an upper bound on the bytes that [`Self::push`] appends.
     fn room(&self) -> usize {
         let pair = |pair: &Pair| base64::encoded_len(pair.value.len()) + pair.tag.len() + 2;
         let triple = |triple: &Triple| {

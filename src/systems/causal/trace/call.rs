@@ -1,4 +1,4 @@
-//! What a step asks of one node, and its arguments (11.3).
+//! Trace operations on one node, and the parsing of their arguments (spec 11.3).
 
 use std::num::NonZeroU64;
 
@@ -15,25 +15,25 @@ use crate::replay::{Args, Flaw};
 use super::Words;
 use super::json::{self, bytes, name, names};
 
-/// What a step asks of one node.
+/// A trace operation on one node.
 #[derive(Clone, Debug)]
 pub(super) enum Call {
     Input(Input),
-    /// A flush or an ack whose peer is nobody of the group.
+    /// A flush or ack whose peer is not in the group.
     UnknownPeer,
     Look(Look),
     Crash {
         point: CrashPoint,
-        /// What the crash interrupts.
+        /// The operation that the crash interrupts.
         during: Option<Box<Call>>,
     },
     Recover,
     Shutdown,
-    /// Its disk is copied.
+    /// Backs up the node's disk.
     Backup,
-    /// Its disk is lost, and comes back as the copy.
+    /// Replaces the node's disk with its backup.
     LoseData,
-    /// What it hands over.
+    /// Returns the node's holdings.
     Holdings,
     Rejoin(Rejoin),
     /// Begins an incarnation.
@@ -44,28 +44,28 @@ pub(super) enum Call {
     Restore(Bytes),
 }
 
-/// What somebody wants to see of a node; that changes nothing.
+/// A read-only query of a node's state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Look {
     Clock,
-    /// The entries of its receive log.
+    /// The entries of the receive log.
     Log,
-    /// The entries of its send log, and the ack cursors.
+    /// The entries of the send log, and the ack cursors.
     SendLog,
-    /// What a user has, with dots.
+    /// A user's OR-sets, with dots.
     Orset(Name),
-    /// What a user has.
+    /// A user's mailboxes, or the mails in one of them.
     Values {
         user: Name,
-        /// Its mailboxes, or what is in this one.
+        /// The mailbox whose mails to list, or `None` to list the mailboxes.
         mailbox: Option<Name>,
     },
 }
 
-/// Reads the arguments of one operation but for `node`.
+/// A parser for an operation's arguments, except `node`.
 pub(super) type Read = fn(&Words, &Args<'_>) -> Result<Call, Flaw>;
 
-/// How to read an operation, if the profile has it.
+/// Returns the parser for `op`, if the profile has that operation.
 pub(super) fn reader(op: &str, profile: Profile) -> Option<Read> {
     if let Some(read) = submit_reader(op, profile) {
         return Some(read);
@@ -299,7 +299,7 @@ enum Kind {
     Ack,
 }
 
-/// During what a point lies (6.5).
+/// Returns the kind of operation that a crash point interrupts (spec 6.5).
 fn interrupted(point: CrashPoint) -> Option<Kind> {
     match point {
         CrashPoint::Idle => None,
@@ -314,7 +314,7 @@ fn interrupted(point: CrashPoint) -> Option<Kind> {
     }
 }
 
-/// Of which kind an operation is, if a crash can interrupt it.
+/// Returns the kind of `op`, if a crash can interrupt it.
 fn kind(op: &str, profile: Profile) -> Option<Kind> {
     match op {
         "receive" | "update" => Some(Kind::Receive),

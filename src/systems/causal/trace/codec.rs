@@ -1,4 +1,4 @@
-//! Operations without a node: the codecs and the rules on clocks (11.2).
+//! Stateless trace operations: the codecs and the clock rules (spec 11.2).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::replay::{Answer, Args, Flaw};
 
 use super::json::{self, Entries, bytes, hex, name};
 
-/// One call of a codec, or of a rule on clocks.
+/// A call of a codec or a clock rule.
 #[derive(Debug)]
 pub(super) enum Codec {
     FormatMessage(Line),
@@ -44,7 +44,7 @@ pub(super) enum Codec {
 }
 
 impl Codec {
-    /// Reads the call that `op` names, if it names one.
+    /// Parses the call, or returns `None` if `op` is not a codec operation.
     pub(super) fn read(op: &str, args: &Args<'_>, profile: Profile) -> Result<Option<Self>, Flaw> {
         let raw = || bytes(args, "raw");
         let entries = |field| json::entries(args, field, profile);
@@ -158,7 +158,7 @@ fn raw(bytes: impl AsRef<[u8]>) -> Value {
     json!({"raw": hex(bytes.as_ref())})
 }
 
-/// Rule 4 on clocks of any names.
+/// Evaluates deliverability on clocks with arbitrary names (spec 2, rule 4).
 fn deliverable(clock: &Entries, sender: &Name, stamp: &Entries) -> &'static str {
     let others: BTreeSet<&Name> = clock.keys().chain(stamp.keys()).collect();
     let others = others.into_iter().filter(|name| *name != sender);
@@ -170,7 +170,7 @@ fn deliverable(clock: &Entries, sender: &Name, stamp: &Entries) -> &'static str 
     }
 }
 
-/// Rule 5 on clocks of any names.
+/// Merges clocks with arbitrary names (spec 2, rule 5).
 fn merge(a: &Entries, b: &Entries) -> Entries {
     let names: BTreeSet<&Name> = a.keys().chain(b.keys()).collect();
     let names: Vec<&Name> = names.into_iter().collect();
@@ -180,8 +180,8 @@ fn merge(a: &Entries, b: &Entries) -> Entries {
     names.into_iter().cloned().zip(values).collect()
 }
 
-/// The entries of `names` in this order, absent ones being 0, all moved up by 2^63. Rules 4 and 5
-/// know only order and successors, which that keeps.
+/// Converts the entries of `names` to a clock, with 0 for absent ones. All values are offset by 2^63, which preserves
+/// order and successors, as rules 4 and 5 require.
 fn dense(entries: &Entries, names: &[&Name]) -> Clock {
     let values = names.iter().map(|name| entries.get(*name).copied());
     Clock::from_entries(values.map(|value| above(value.unwrap_or(0))))

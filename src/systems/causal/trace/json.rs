@@ -1,4 +1,4 @@
-//! Forms of names, bytes, clocks, operations and messages in traces (11.1, 11.2).
+//! The JSON forms of names, bytes, clocks, operations and messages in traces (spec 11.1 and 11.2).
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -18,7 +18,7 @@ use crate::replay::{Args, Flaw};
 /// Entries of a clock by name, as codec ops take them.
 pub(super) type Entries = BTreeMap<Name, i64>;
 
-/// From `least` to the largest clock value of a profile.
+/// Returns the range from `least` to the profile's maximum clock value.
 pub(super) fn clock_range(profile: Profile, least: i64) -> RangeInclusive<i64> {
     let largest = i64::try_from(profile.largest());
     least..=largest.expect("clock values of both profiles have at most 63 bits")
@@ -41,7 +41,7 @@ pub(super) fn hex(bytes: &[u8]) -> Value {
     HEXLOWER.encode(bytes).into()
 }
 
-/// The clock of a codec op: negative, too, in the text profile.
+/// Parses the clock of a codec operation. The text profile allows negative entries.
 pub(super) fn entries(args: &Args<'_>, field: &str, profile: Profile) -> Result<Entries, Flaw> {
     let least = match profile {
         Profile::Text => i64::MIN,
@@ -53,7 +53,7 @@ pub(super) fn entries(args: &Args<'_>, field: &str, profile: Profile) -> Result<
     Ok(entries.map(|(name, value)| (name.into(), value)).collect())
 }
 
-/// The clock of a node.
+/// Converts a clock to a JSON object keyed by member name.
 pub(super) fn clock(group: &Group, clock: &Clock) -> Value {
     let entries = group.names().iter().zip(clock.entries());
     let entries = entries.map(|(name, value)| (name.to_string(), json!(value)));
@@ -85,7 +85,7 @@ fn list<T>(
     args.objects(field)?.iter().map(read).collect()
 }
 
-/// The operation of the text profile that `word` names, if it names one (3.3).
+/// Parses the text operation named `word`, or returns `None` if the word is unknown (spec 3.3).
 pub(super) fn read_operation(word: &str, args: &Args<'_>) -> Result<Option<Operation>, Flaw> {
     let read: fn(&Args<'_>) -> Result<Action, Flaw> = match word {
         "create" => |args| {
@@ -130,7 +130,7 @@ pub(super) fn read_operation(word: &str, args: &Args<'_>) -> Result<Option<Opera
     }))
 }
 
-/// The same fields that [`read_operation`] reads.
+/// Converts an operation to the JSON that [`read_operation`] parses.
 pub(super) fn operation(operation: &Operation) -> Value {
     let pair = |pair: &Pair| json!({"value": *pair.value, "tag": *pair.tag});
     let triple = |triple: &Triple| {
@@ -161,7 +161,7 @@ pub(super) fn operation(operation: &Operation) -> Value {
     Value::Object(members.collect::<Map<_, _>>())
 }
 
-/// A message but for its sender and clock: `operation` and the sub-messages that are there (11.2).
+/// Parses a message without sender and clock: `operation` and any sub-messages (spec 11.2).
 pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
     Ok(Msg {
         replica: Name::default(),
@@ -210,7 +210,7 @@ pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
     })
 }
 
-/// All eight fields of a message.
+/// Parses all eight fields of a message.
 pub(super) fn read_msg(args: &Args<'_>) -> Result<Msg, Flaw> {
     let replica = name(args, "replica")?;
     let entries = args.object("vclock")?;
@@ -236,7 +236,7 @@ fn sub<T>(
     args.as_ref().map(read).transpose()
 }
 
-/// The same eight fields that [`read_msg`] reads; absent sub-messages are null.
+/// Converts a message to the JSON that [`read_msg`] parses. Absent sub-messages are null.
 pub(super) fn msg(msg: &Msg) -> Value {
     json!({
         "replica": msg.replica,

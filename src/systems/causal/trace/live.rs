@@ -1,5 +1,4 @@
-//! The vocabulary of one running node of the framed profile: what it is asked, and how its steps are
-//! recorded (11.3).
+//! Parses the requests to a running node of the framed profile, and converts its steps to trace records (spec 11.3).
 
 use serde_json::{Map, Value, json};
 
@@ -17,19 +16,19 @@ use super::json::{self, hex};
 use super::node;
 pub use super::replica::{started, stopped, updated};
 
-/// What somebody asks a running node.
+/// A client's request to a running node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Asked {
     Submit(Request),
-    /// A look at its state.
+    /// A read-only query.
     Look(Look),
 }
 
 impl Asked {
-    /// Reads a submit or a look. The arguments need not name the node.
+    /// Parses a submit or a query. The argument `node` is optional.
     ///
     /// # Errors
-    /// The field at fault, which is `op` for every other operation.
+    /// Names the invalid field, which is `op` for any other operation.
     pub fn read(words: &Words, op: &str, args: &Map<String, Value>) -> Result<Self, Flaw> {
         let read = call::reader(op, words.profile).ok_or_else(|| Args::unknown_op(op))?;
         match read(words, &Args::new("args", args))? {
@@ -40,7 +39,7 @@ impl Asked {
     }
 }
 
-/// How a step with this input is recorded: operation, and arguments but for `node`.
+/// Returns the operation and arguments that record an input, without `node`.
 ///
 /// # Panics
 /// For a request of the text profile.
@@ -56,7 +55,7 @@ pub fn step(group: &Group, input: &Input) -> (&'static str, Value) {
     }
 }
 
-/// How a look is recorded: operation, and arguments but for `node`.
+/// Returns the operation and arguments that record a query, without `node`.
 pub fn look(look: &Look) -> (&'static str, Value) {
     match look {
         Look::Clock => ("clock", json!({})),
@@ -67,15 +66,15 @@ pub fn look(look: &Look) -> (&'static str, Value) {
     }
 }
 
-/// What is recorded as the result of a step that gave these outputs.
+/// Returns the recorded result of a step with these outputs.
 ///
 /// # Panics
-/// If there is no answer among them: a node gives one to every input.
+/// If the outputs contain no answer. A node answers every input.
 pub fn answer(group: &Group, outputs: &[Output]) -> Answer {
     node::answer(group, outputs)
 }
 
-/// How it is recorded that a node takes in what others hold: operation, and arguments but for `node`.
+/// Returns the operation and arguments that record a take-over or join, without `node`.
 pub fn rejoin(group: &Group, rejoin: &Rejoin) -> (&'static str, Value) {
     match rejoin {
         Rejoin::TakeOver { peers, common } => {
@@ -88,12 +87,12 @@ pub fn rejoin(group: &Group, rejoin: &Rejoin) -> (&'static str, Value) {
     }
 }
 
-/// What is recorded as the result of that.
+/// Returns the recorded result of a take-over or join.
 pub fn rejoined(state: &State) -> Answer {
     node::rejoined(state)
 }
 
-/// What is recorded as the result of a recovery.
+/// Returns the recorded result of a recovery.
 pub fn recovered(group: &Group, recovered: &Recovered) -> Answer {
     Answer::Returns(node::recovered(group, recovered))
 }

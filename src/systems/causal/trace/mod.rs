@@ -1,4 +1,4 @@
-//! Traces of causal (section 11 of its spec).
+//! Trace replay for `causal` (spec 11).
 
 mod call;
 mod codec;
@@ -26,17 +26,17 @@ use super::group::{Group, Profile};
 /// Replays a trace on the correct code.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| Ok(Replay(Nodes::new(words))))
 }
 
-/// The vocabulary of one profile, and the group (11.1).
+/// The trace vocabulary for a profile and a group (spec 11.1).
 #[derive(Clone, Debug)]
 pub struct Words {
     profile: Profile,
     group: Group,
-    /// With which each member starts, in order of the members.
+    /// The initial clock of each member, in member order.
     clocks: Vec<Clock>,
 }
 
@@ -48,7 +48,7 @@ pub struct Step(Op);
 enum Op {
     Codec(Codec),
     Node {
-        /// None if the step names nobody of the group.
+        /// `None` if the step's node is not in the group.
         node: Option<Node>,
         call: Call,
     },
@@ -58,7 +58,7 @@ enum Op {
 const PROFILES: &[(&str, Profile)] = &[("text", Profile::Text), ("framed", Profile::Framed)];
 
 impl Words {
-    /// Those of a group that starts with clocks of 0.
+    /// Creates the vocabulary for a group whose clocks start at 0.
     pub fn new(profile: Profile, group: Group) -> Self {
         let clocks = vec![Clock::zero(group.size()); group.size()];
         Self {
@@ -99,7 +99,7 @@ impl Vocabulary for Words {
     }
 }
 
-/// The initial clocks: what is not told is 0.
+/// Parses the initial clocks. Omitted entries are 0.
 fn read_clocks(config: &Args<'_>, profile: Profile, group: &Group) -> Result<Vec<Clock>, Flaw> {
     let mut clocks = vec![Clock::zero(group.size()); group.size()];
     let Some(given) = config.optional_object("clocks")? else {
@@ -119,7 +119,7 @@ fn read_clocks(config: &Args<'_>, profile: Profile, group: &Group) -> Result<Vec
     Ok(clocks)
 }
 
-/// The correct code under replay.
+/// The trace interpreter, which runs the correct implementation.
 #[derive(Debug)]
 struct Replay(Nodes);
 

@@ -1,4 +1,4 @@
-//! The nodes under replay: what they answer, and what is left of them (11.3).
+//! The simulated nodes of a replay, and their JSON results (spec 11.3).
 
 use std::mem;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use super::call::{Call, Look};
 use super::json::{self, hex};
 use super::replica;
 
-/// The code of a node that is down.
+/// The error code of a node that is down.
 const DOWN: &str = "node_down";
 
 /// The nodes of a group, each with its disk.
@@ -38,24 +38,24 @@ pub(super) struct Nodes {
 struct Host {
     settings: Arc<Settings>,
     life: Life,
-    /// What a lost disk comes back as.
+    /// The copy that replaces a lost disk.
     backup: Disk,
 }
 
-/// What there is of a node.
+/// A node's lifecycle stage, with its state.
 #[derive(Debug)]
 enum Life {
     Up(State),
-    /// It stopped, and is already what recovery makes of it. Recovery would read its whole disk to find the same
-    /// again, so that many restarts would take time by the square.
+    /// The node is down, and `state` is already its recovered state. Rereading the disk at each recovery would make
+    /// many restarts take quadratic time.
     Asleep {
         state: State,
-        /// Bytes that recovery cuts from its logs.
+        /// The number of torn bytes that recovery removes from the logs.
         discarded: usize,
     },
-    /// It has a disk from which it was not running.
+    /// The node is down, and its disk was replaced with the backup.
     Restored(Disk),
-    /// It has begun an incarnation.
+    /// The node has started an incarnation, and runs as a replica.
     Started {
         replica: Replica,
         is_up: bool,
@@ -113,7 +113,7 @@ impl<'a> Core<'a> {
 }
 
 impl Nodes {
-    /// All of them running, with the clocks that the group starts with.
+    /// Starts all nodes with the group's initial clocks.
     pub(super) fn new(words: &Words) -> Self {
         let clocks = words.group.nodes().zip(&words.clocks);
         let nodes = clocks.map(|(me, initial)| {
@@ -205,7 +205,7 @@ impl Nodes {
         }
     }
 
-    /// The state of a node, also while it is down; none between the loss of its disk and its recovery.
+    /// Returns a node's state, even while it is down. Returns `None` between a disk loss and the recovery.
     pub(super) fn core(&self, node: Node) -> Option<Core<'_>> {
         match &self.nodes[node.index()].life {
             Life::Up(state) | Life::Asleep { state, .. } => Some(Core::State(state)),
@@ -214,7 +214,7 @@ impl Nodes {
         }
     }
 
-    /// Whether all nodes hold the same, and no log holds anything.
+    /// Reports whether all nodes have equal states and empty logs.
     pub(super) fn converged(&self) -> Answer {
         let running = self.nodes.iter().map(Host::running);
         let Some(cores) = running.collect::<Option<Vec<Core<'_>>>>() else {
@@ -231,7 +231,7 @@ impl Nodes {
 }
 
 impl Host {
-    /// None while it is down.
+    /// Returns the node's state, or `None` while it is down.
     fn running(&self) -> Option<Core<'_>> {
         match &self.life {
             Life::Up(state) => Some(Core::State(state)),
@@ -265,7 +265,7 @@ impl Host {
         self.recover()
     }
 
-    /// Gives an input to the running node, whose disk takes everything that it wants written.
+    /// Steps the running node. All of its writes reach the disk.
     fn step(&mut self, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
         if let Life::Up(state) = &mut self.life {
@@ -295,7 +295,7 @@ impl Host {
         Answer::Returns(recovered(&self.settings.group, &found))
     }
 
-    /// Stops in the middle of `during`: of its writes only those before `point` reach the disk.
+    /// Crashes the node within `during`. Only the writes before `point` reach the disk.
     fn crash(&mut self, point: CrashPoint, during: Option<Box<Call>>) {
         self.life = match self.taken() {
             Life::Up(mut state) => {
@@ -309,14 +309,14 @@ impl Host {
         };
     }
 
-    /// Its life, in whose place another one must be put.
+    /// Moves the node's state out, leaving a placeholder that the caller must replace.
     fn taken(&mut self) -> Life {
         let nothing = Life::Restored(Disk::new(&self.settings));
         mem::replace(&mut self.life, nothing)
     }
 }
 
-/// A node that stopped, as it is after its recovery.
+/// Restarts a stopped node, and returns its state and the result of the recovery.
 fn woken(mut state: State, discarded: usize) -> (State, Recovered) {
     state.halt = None;
     let disk = state.disk();
@@ -330,7 +330,7 @@ fn woken(mut state: State, discarded: usize) -> (State, Recovered) {
 }
 
 impl Look {
-    /// What a node in this state shows.
+    /// Evaluates the query on `state`.
     pub fn answer(&self, state: &State) -> Answer {
         let Settings { group, profile, .. } = state.settings();
         let sets = |user| state.record().payload.user(user);
@@ -406,7 +406,7 @@ fn applied(group: &Group, run: &Applied) -> Value {
     })
 }
 
-/// What a node has after it took in what others hold.
+/// Returns the result of a take-over or join.
 pub(super) fn rejoined(state: &State) -> Answer {
     let disk = state.disk();
     Answer::Returns(json!({
@@ -462,7 +462,7 @@ fn orset(profile: Profile, group: &Group, sets: Option<&UserSets>) -> Value {
     }
 }
 
-/// The pairs of a set with their dots, and with their contents if these have a name.
+/// Converts a set's pairs and dots to JSON. If `contents` names a field, the contents are included under it.
 pub(super) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str>) -> Value {
     let pairs = set.iter().map(|(pair, dots)| {
         let dots = dots.keys().map(AnyDot::rank);
@@ -478,7 +478,7 @@ pub(super) fn pairs(group: &Group, set: &Set<impl AnyDot>, contents: Option<&str
     Value::Array(pairs.collect())
 }
 
-/// What a disk holds, in the forms of traces: `clock`, the `orset` of each user, and the lengths of `log` and `send_log`.
+/// Summarizes a disk as trace JSON: `clock`, each user's `orset`, and the lengths of `log` and `send_log`.
 pub fn held(settings: &Settings, disk: &Disk) -> Value {
     let Settings { profile, group, .. } = settings;
     let users = disk.record.payload.users();
@@ -515,7 +515,7 @@ pub(super) fn framed_values(set: &Set<impl AnyDot>, mailbox: Option<&Name>) -> A
     }
 }
 
-/// The values present, in order.
+/// Returns the set's distinct values as a sorted JSON array.
 fn distinct(set: &Set<impl AnyDot>) -> Value {
     json!(Vec::from_iter(set.values()))
 }

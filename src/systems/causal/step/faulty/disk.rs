@@ -1,5 +1,5 @@
-//! Durable images that a crash leaves in pieces (D9, D10), entries that stay when they are done with (D17), and
-//! logs with foreign records.
+//! Seeded bugs: non-atomic disk updates (D9, D10), processed entries that stay in the log (D17), and logs with invalid
+//! records.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::causal::message::{Change, Entry, Message, Output, Write};
 use crate::causal::state::{Disk, Halt, Settings, State};
 use crate::causal::strategy::{ClockSave, Malformed, Overflow, Removal, Representable, TornTail};
 
-/// Carries out a write that no correct node makes.
+/// Applies a write that only faulty nodes make.
 pub(in crate::causal) fn write(disk: &mut Disk, write: &Write, settings: &Settings) {
     match write {
         Write::Overwrite { log, bytes } => {
@@ -53,7 +53,7 @@ pub(in crate::causal::step) fn purge_in_place(
     remove_in_place(state, LogName::Receive, |log| log.remove(id), outputs);
 }
 
-/// Notes the entries that a run was done with, since they stay (D17).
+/// Marks the entries that a run processed, since they stay in the log (D17).
 pub(in crate::causal::step) fn note_kept(
     state: &mut State,
     kept: &mut Vec<u64>,
@@ -65,7 +65,7 @@ pub(in crate::causal::step) fn note_kept(
     }
 }
 
-/// Copies the rest of a log to its front, then cuts it: two writes (D9).
+/// Removes records in two writes: copies the rest of the log to its front, then truncates it (D9).
 fn remove_in_place(
     state: &mut State,
     log: LogName,
@@ -81,8 +81,8 @@ fn remove_in_place(
     }
 }
 
-/// Before the state record takes a new clock, its file is overwritten in place: a crash leaves one
-/// that lacks its last entry, or its last digit (D10).
+/// Overwrites the clock file in place before the state record gets a new clock. A crash leaves the file without its
+/// last entry or last digit (D10).
 pub(in crate::causal::step) fn tear_clock_file(
     disk: &Disk,
     settings: &Settings,
@@ -104,15 +104,14 @@ pub(in crate::causal::step) fn tear_clock_file(
     }
 }
 
-/// The file of the clock that the record has now (D10).
+/// Writes the state record's current clock to the clock file (D10).
 pub(in crate::causal) fn save_clock_file(disk: &mut Disk, settings: &Settings) {
     if settings.strategies.clock_save == ClockSave::InPlace {
         disk.clock_file = Some(settings.clock_file(&disk.record.clock));
     }
 }
 
-/// Takes the clock from its file: entries that it lacks are 0, and a node whose file cannot be parsed
-/// dies (D10).
+/// Loads the clock from its file. Missing entries are 0, and a parse error crashes the node (D10).
 pub(in crate::causal::step) fn read_clock_file(state: &mut State, outputs: &mut Vec<Output>) {
     if state.settings.strategies.clock_save == ClockSave::Atomic {
         return;
@@ -133,7 +132,7 @@ pub(in crate::causal::step) fn read_clock_file(state: &mut State, outputs: &mut 
     }
 }
 
-/// The records of a send log in which anything may stand.
+/// Decodes a send log that may contain invalid records.
 pub(in crate::causal::step) fn sent(settings: &Settings, disk: &Disk) -> VecDeque<Entry> {
     let mut sent: VecDeque<Entry> = VecDeque::new();
     for (_, record) in disk.send_log.iter() {
@@ -151,7 +150,7 @@ pub(in crate::causal::step) fn sent(settings: &Settings, disk: &Disk) -> VecDequ
 }
 
 impl Settings {
-    /// Whether complete records of the own logs may be no messages of this node.
+    /// Returns whether the strategies can leave complete but invalid records in the node's logs.
     pub(in crate::causal::step) fn has_foreign_records(&self) -> bool {
         let strategies = &self.strategies;
         strategies.malformed == Malformed::Fatal
@@ -162,13 +161,13 @@ impl Settings {
             || self.stamps_late()
     }
 
-    /// The clock file of a clock (5).
+    /// Formats a clock as a clock file (spec 5).
     fn clock_file(&self, clock: &Clock) -> Bytes {
         let file = clock_file::format(&self.named(clock, u64::cast_signed));
         file.expect("members of a group have legal names").into()
     }
 
-    /// A payload that gets its stamp when it is sent, `ahead` messages from now.
+    /// Returns the message for an unstamped payload that will be sent `ahead` messages from now.
     fn unstamped(&self, clock: &Clock, ahead: u64, payload: &Bytes) -> Message {
         let mut stamp = clock.clone();
         stamp.set(self.me, clock.get(self.me).saturating_add(ahead));
@@ -179,7 +178,7 @@ impl Settings {
         }
     }
 
-    /// A record that is no message is sent along with the one before it.
+    /// Returns a placeholder for an invalid record, so that it is sent with the previous message.
     fn garbage(&self, last: Option<&Message>, clock: &Clock) -> Message {
         let stamp = last.map_or(clock, |message| &message.stamp).clone();
         Message {

@@ -1,5 +1,4 @@
-//! What only faulty strategies do: each defect of section 9 on real bytes, out of the way of who reads the
-//! correct steps.
+//! Seeded bugs: the defects of spec 9, implemented on real bytes and kept apart from the correct steps.
 
 mod disk;
 mod scan;

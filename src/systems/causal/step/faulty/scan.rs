@@ -1,4 +1,4 @@
-//! Scans that stop, several receivers, and deliveries in another order (D5, D6, D11, D16, D18).
+//! Seeded bugs: scans that stop early, multiple receivers, and misordered delivery writes (D5, D6, D11, D16, D18).
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -15,31 +15,31 @@ use crate::causal::message::{Change, Entry, Message, Output};
 use crate::causal::state::{Halt, Settings, State};
 use crate::causal::strategy::{Malformed, Overflow, Receivers, WaitingEntry};
 
-/// What of a faulty node is lost in a crash. Empty in correct ones.
+/// The state that a faulty node loses in a crash. Empty in correct nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(in crate::causal) struct Volatile {
     /// One receiver for each peer (D11).
     receivers: Vec<PeerReceiver>,
-    /// Which of them takes the next transfer.
+    /// The index of the receiver that gets the next transfer.
     turn: usize,
-    /// Stamps given at sending, of the oldest entries of the send log (D3).
+    /// The stamps assigned at send time to the oldest entries of the send log (D3).
     pub(super) stamps: VecDeque<Arc<Message>>,
 }
 
-/// A receiver with a clock of its own. After a crash all start from the clock of the node, and the
-/// first one has the log: kinder than upstream, whose receivers have a log each.
+/// A receiver with its own clock. After a crash, all receivers start from the node's clock and the first gets the log.
+/// This is milder than upstream, where each has its own log.
 #[derive(Clone, Debug)]
 struct PeerReceiver {
     clock: Clock,
     pending: Pending<Entry>,
-    /// Whether the entry found last is its own.
+    /// Whether the last found entry belongs to this receiver.
     active: bool,
 }
 
-/// Records of the receive log at which a faulty scan stops, and where it is. They follow from the log.
+/// The records at which a faulty scan stops, and the scan's position. Derived from the receive log.
 #[derive(Clone, Debug, Default)]
 pub(in crate::causal) struct Obstacles {
-    /// The oldest record that is no message.
+    /// The oldest record that cannot be decoded.
     undecodable: Option<u64>,
     /// The oldest message that is never deliverable (D33).
     never: Option<u64>,
@@ -47,7 +47,7 @@ pub(in crate::causal) struct Obstacles {
     position: Option<u64>,
 }
 
-/// Whether the scan may come to something else than what is due.
+/// Returns whether a seeded bug may make the scan deviate from the correct one.
 pub(in crate::causal::step) fn may_stray(state: &State) -> bool {
     let strategies = &state.settings.strategies;
     !state.obstacles.is_clear()
@@ -57,7 +57,7 @@ pub(in crate::causal::step) fn may_stray(state: &State) -> bool {
         || strategies.overflow != Overflow::Refused
 }
 
-/// The next entry to act on; none if all wait, or the node halts.
+/// Returns the next entry to deliver or purge, or `None` if all wait or the node halts.
 pub(in crate::causal::step) fn found(state: &mut State) -> Option<Found<Entry>> {
     if let Some(found) = wrapped(state) {
         return Some(found);
@@ -99,15 +99,14 @@ fn next(state: &mut State) -> Option<Found<Entry>> {
     })
 }
 
-/// The oldest record that kills the node: one that is no message, or bytes behind the last frame that
-/// begin none (D6, D8).
+/// Returns the oldest record that crashes the node: an undecodable one, or a torn tail in the framed profile (D6, D8).
 fn obstacle(state: &State) -> Option<u64> {
     let has_tail = !state.disk.receive_log.tail().is_empty();
     let tail = (state.settings.profile == Profile::Framed && has_tail).then_some(u64::MAX);
     state.obstacles.undecodable.or(tail)
 }
 
-/// Whether the scan comes to `obstacle` before it acts on the entry `found`.
+/// Returns whether the scan reaches `obstacle` before entry `found`.
 fn passes(state: &State, obstacle: u64, found: Option<u64>) -> bool {
     let Some(found) = found else {
         return true;
@@ -116,7 +115,7 @@ fn passes(state: &State, obstacle: u64, found: Option<u64>) -> bool {
     found > obstacle || (state.settings.scan() == Scan::Sweep && begins_again)
 }
 
-/// The message 0 after the largest number: its receivers take it for the next one (D18).
+/// Finds a message whose sequence number wrapped to 0, which receivers treat as the next one (D18).
 fn wrapped(state: &mut State) -> Option<Found<Entry>> {
     let settings = &state.settings;
     if settings.strategies.overflow == Overflow::Refused {
@@ -146,7 +145,7 @@ fn wrapped(state: &mut State) -> Option<Found<Entry>> {
     Some(Found::Apply { id, item: item? })
 }
 
-/// Whether a payload that is no operation ends the node, which it then does (D6).
+/// Crashes the node and returns true if the strategy makes opaque payloads fatal (D6).
 pub(in crate::causal::step) fn dies_of_opaque(state: &mut State) -> bool {
     let dies = state.settings.strategies.malformed == Malformed::Fatal;
     if dies {
@@ -155,13 +154,13 @@ pub(in crate::causal::step) fn dies_of_opaque(state: &mut State) -> bool {
     dies
 }
 
-/// Takes only the sender's entry of a stamp into a clock: plain FIFO.
+/// Merges only the sender's entry of a stamp into `clock`, which gives FIFO instead of causal order.
 pub(in crate::causal) fn raise_own(clock: &mut Clock, message: &Message) {
     let seq = clock.get(message.sender).max(message.seq());
     clock.set(message.sender, seq);
 }
 
-/// Effect and clock in two writes (D5).
+/// Writes a message's effect and then its clock, non-atomically (D5).
 pub(in crate::causal::step) fn deliver_effect_first(
     state: &mut State,
     message: &Arc<Message>,
@@ -178,8 +177,8 @@ pub(in crate::causal::step) fn deliver_effect_first(
     survives
 }
 
-/// Indexes records that are not those of the transfer, since it was glued to a tail or has none (D6 to
-/// D8).
+/// Indexes stored records that differ from the transfer's, because it was appended to a torn tail or has no valid
+/// frames (D6 to D8).
 pub(in crate::causal::step) fn index_again(state: &mut State, ids: Range<u64>) {
     for id in ids {
         let record = state.disk.receive_log.get(id);
@@ -214,13 +213,13 @@ impl Volatile {
         }
     }
 
-    /// The entries of all receivers.
+    /// Returns the entries of all receivers.
     pub(in crate::causal) fn received(&self) -> impl Iterator<Item = &Entry> {
         let receivers = self.receivers.iter();
         receivers.flat_map(|receiver| receiver.pending.iter().map(|(_, entry)| entry))
     }
 
-    /// The next transfer reaches the next receiver, if there are several.
+    /// Routes the next transfer to the next receiver, if there are several.
     pub(in crate::causal::step) fn turn_to_next(&mut self) {
         let next = (self.turn + 1).checked_rem(self.receivers.len());
         self.turn = next.unwrap_or(0);
@@ -241,7 +240,7 @@ impl Volatile {
 }
 
 impl Obstacles {
-    /// Whether there is none.
+    /// Returns whether no record stops the scan.
     pub(in crate::causal::step) const fn is_clear(&self) -> bool {
         self.undecodable.is_none() && self.never.is_none()
     }
@@ -250,14 +249,14 @@ impl Obstacles {
         self.position = None;
     }
 
-    /// Records come in ascending order.
+    /// Records an undecodable record. Calls must be in ascending order of `id`.
     pub(in crate::causal::step) const fn undecodable(&mut self, id: u64) {
         if self.undecodable.is_none() {
             self.undecodable = Some(id);
         }
     }
 
-    /// Records come in ascending order.
+    /// Records a message that is never deliverable. Calls must be in ascending order of `id`.
     pub(in crate::causal::step) const fn never(&mut self, id: u64) {
         if self.never.is_none() {
             self.never = Some(id);

@@ -1,5 +1,5 @@
-//! Submits that are durable in another order (D2, D31), stamps at sending (D3), flushes that wait for each other
-//! (D12), and counters that wrap (D18).
+//! Seeded bugs: misordered submit writes (D2, D31), stamping at send time (D3), flushes that block each other (D12),
+//! and counters that wrap (D18).
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::causal::state::{Settings, State};
 use crate::causal::strategy::{Confirmation, Representable, Sending, Stamping, SubmitOrder};
 use crate::causal::text;
 
-/// Makes a message durable in any but the right order.
+/// Persists a submitted message with its writes in a faulty order.
 pub(in crate::causal::step) fn commit(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {
     if state.settings.stamps_late() {
         commit_unstamped(state, draft, outputs);
@@ -26,7 +26,7 @@ pub(in crate::causal::step) fn commit(state: &mut State, draft: Draft, outputs: 
     }
 }
 
-/// The own clock entry, then the message, then its effect (D2).
+/// Writes the node's clock entry, then the message, then its effect (D2).
 fn commit_clock_first(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {
     let message = Arc::clone(&draft.message);
     let (node, value) = (message.sender, message.seq());
@@ -40,8 +40,8 @@ fn commit_clock_first(state: &mut State, draft: Draft, outputs: &mut Vec<Output>
         .delivered(node, value, &state.disk.record.clock);
 }
 
-/// The payload without a stamp, and its effect, whose dots carry the number that it would get by now;
-/// the clock stays (D3).
+/// Writes the unstamped payload and its effect, leaving the clock unchanged. The effect's dots use the expected
+/// sequence number (D3).
 fn commit_unstamped(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {
     let effect = Change::Effect(Arc::clone(&draft.message));
     if state.settings.strategies.submit_order == SubmitOrder::LogFirst {
@@ -55,7 +55,7 @@ fn commit_unstamped(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) 
     }
 }
 
-/// Number of entries of the send log that have no stamp yet (D3).
+/// Returns the number of unstamped entries in the send log (D3).
 pub(in crate::causal::step) fn unstamped(state: &State) -> u64 {
     match state.settings.stamps_late() {
         true => (state.sent.len() - state.volatile.stamps.len()) as u64,
@@ -63,7 +63,7 @@ pub(in crate::causal::step) fn unstamped(state: &State) -> u64 {
     }
 }
 
-/// What a peer gets as long as one before it has not confirmed everything: nothing (D12).
+/// Returns an empty flush while an earlier peer has unconfirmed messages (D12).
 pub(in crate::causal::step) fn hold_back(
     state: &State,
     peer: Node,
@@ -83,7 +83,7 @@ pub(in crate::causal::step) fn hold_back(
     })
 }
 
-/// Takes what was written to the network for confirmed (D4).
+/// Treats messages as confirmed once they are written to the network (D4).
 pub(in crate::causal::step) fn confirm_on_write(
     state: &mut State,
     peer: Node,
@@ -95,7 +95,7 @@ pub(in crate::causal::step) fn confirm_on_write(
     }
 }
 
-/// Raises the own entry for each entry that has no stamp, and keeps the stamps in memory only (D3).
+/// Stamps all unstamped entries, raising the node's clock entry for each. The stamps are not persisted (D3).
 pub(in crate::causal::step) fn stamp_all(state: &mut State, outputs: &mut Vec<Output>) {
     if !state.settings.stamps_late() {
         return;
@@ -122,7 +122,7 @@ pub(in crate::causal::step) fn stamp_all(state: &mut State, outputs: &mut Vec<Ou
     }
 }
 
-/// Takes out the stamps up to a cursor, and says how many they were (D3).
+/// Removes the stamps up to `cursor`, and returns their number (D3).
 pub(in crate::causal::step) fn stamped_and_confirmed(state: &mut State, cursor: u64) -> usize {
     let settings = &state.settings;
     let stamps = &mut state.volatile.stamps;
@@ -131,8 +131,8 @@ pub(in crate::causal::step) fn stamped_and_confirmed(state: &mut State, cursor: 
     count
 }
 
-/// The record of a text message if it is none of its lines: the payload only (D3), or whatever comes of a
-/// payload that no line can hold (D20).
+/// Returns a text message's record if it is not a valid line: the bare payload (D3), or a line with an unrepresentable
+/// payload (D20).
 pub(in crate::causal::step) fn record(
     settings: &Settings,
     stamp: &Clock,
@@ -145,7 +145,7 @@ pub(in crate::causal::step) fn record(
     is_unchecked.then(|| unchecked_line(&settings.text_line(stamp, payload.clone())))
 }
 
-/// The line of a record that holds a payload only (D3).
+/// Formats the message line for a record that holds only a payload (D3).
 pub(in crate::causal::step) fn stamped_line(
     settings: &Settings,
     message: &Message,
@@ -155,7 +155,7 @@ pub(in crate::causal::step) fn stamped_line(
     text::format_message(&line).unwrap_or_else(|_| unchecked_line(&line))
 }
 
-/// The message line whatever its payload holds (D20).
+/// Formats a message line without checking its payload (D20).
 fn unchecked_line(line: &text::Line) -> Bytes {
     let entries = line.clock.iter();
     let clock: Vec<String> = entries
@@ -165,20 +165,20 @@ fn unchecked_line(line: &text::Line) -> Bytes {
     [head.as_bytes(), &line.payload].concat().into()
 }
 
-/// A clock never goes back to 0 by a merge, so a wrapped own entry is written by itself (D18).
+/// Writes the node's wrapped clock entry directly, because a merge never lowers an entry (D18).
 pub(in crate::causal::step) fn wrap_clock(state: &mut State, seq: u64, outputs: &mut Vec<Output>) {
     let node = state.settings.me;
     state.change(Change::Clock { node, value: seq }, outputs);
 }
 
-/// Whether `seq` follows `last` within half the numbers of a counter that wraps (D18).
+/// Returns whether `seq` follows `last` in serial number arithmetic, that is, by at most half the range (D18).
 pub(in crate::causal::step) const fn is_above_wrapped(seq: u64, last: u64, largest: u64) -> bool {
     let distance = seq.wrapping_sub(last) & largest;
     distance > 0 && distance <= largest / 2
 }
 
 impl Settings {
-    /// Whether messages get their stamps when they are sent (D3).
+    /// Returns whether messages are stamped at send time (D3).
     pub(in crate::causal::step) fn stamps_late(&self) -> bool {
         self.profile == Profile::Text && self.strategies.stamping == Stamping::AtSend
     }

@@ -1,4 +1,4 @@
-//! Transfers that should have been refused (D6, D18, D33), or confirmed later.
+//! Seeded bugs: accepting invalid transfers (D6, D18, D33), and confirming too early.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::causal::message::{Message, Output};
 use crate::causal::state::{Settings, State};
 use crate::causal::strategy::{Confirmation, Overflow};
 
-/// Stores what cannot be decoded like anything else, and even what are no frames (D6).
+/// Accepts a transfer even if it cannot be decoded or unframed (D6).
 pub(in crate::causal::step) fn transfer(
     settings: &Settings,
     wire: &Bytes,
@@ -33,8 +33,8 @@ pub(in crate::causal::step) fn transfer(
     Ok(Transfer { append, messages })
 }
 
-/// Takes a message of anybody: what a stranger sent, or depends on, is never reached; a missing or
-/// negative entry counts as 0 (D33).
+/// Accepts a message without membership checks. If it is from or depends on a non-member, it is never delivered.
+/// Missing and negative entries count as 0 (D33).
 pub(in crate::causal::step) fn admit(settings: &Settings, decoded: Decoded) -> Admitted {
     let group = &settings.group;
     let Some(sender) = group.node(&decoded.sender) else {
@@ -56,7 +56,7 @@ pub(in crate::causal::step) fn admit(settings: &Settings, decoded: Decoded) -> A
     }))
 }
 
-/// Confirms a transfer before it is synced: the last two outputs change places.
+/// Confirms a transfer before it is synced, by swapping the last two outputs.
 pub(in crate::causal::step) fn confirm_before_sync(state: &State, outputs: &mut [Output]) {
     if state.settings.strategies.confirmation == Confirmation::BeforeSync
         && let [.., sync, answer] = outputs
@@ -65,7 +65,7 @@ pub(in crate::causal::step) fn confirm_before_sync(state: &State, outputs: &mut 
     }
 }
 
-/// Whether the own entry of a message may be 0: that of a counter that wraps is a number like any other (D18).
+/// Returns whether the sender's entry may be 0, which is valid for a counter that wraps (D18).
 pub(in crate::causal::step) fn has_wrapped(settings: &Settings, decoded: &Decoded) -> bool {
     let mut names = decoded.clock.iter().map(|(name, _)| name);
     settings.strategies.overflow == Overflow::Wraps && names.any(|name| *name == decoded.sender)

@@ -1,24 +1,24 @@
-//! What is wrong with logs as a whole.
+//! Violations found by checking several logs together.
 
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::causal::Name;
 
-/// What must hold across logs.
+/// A property that must hold across the logs of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Rule {
     /// A log has one node, and a node has one log.
     OneLogEach,
-    /// All have the same members and profile.
+    /// All logs have the same members and profile.
     OneGroup,
     /// Equal clocks imply equal sets.
     EqualSets,
-    /// What a node received was submitted so.
+    /// Every received message was submitted with that stamp and operation.
     Submitted,
-    /// What a node takes as confirmed was received.
+    /// Every message that a node considers confirmed was received by the peer.
     Received,
     /// Some interleaving has every cause before its effect.
     Acyclic,
@@ -26,13 +26,13 @@ pub enum Rule {
     Complete,
 }
 
-/// A broken rule, with the steps that show it.
+/// A violated rule, with the steps that show the violation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Finding {
     pub rule: Rule,
-    /// What is wrong, for people.
+    /// A human-readable description of the violation.
     pub message: &'static str,
-    /// The clock under which sets differ, as in traces.
+    /// The clock at which the sets differ, as trace JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock: Option<Value>,
     pub places: Vec<Place>,
@@ -42,10 +42,10 @@ pub struct Finding {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Place {
     pub file: String,
-    /// From 1.
+    /// The line number, from 1.
     pub line: u64,
     pub node: Name,
-    /// What the node does or holds there: a sentence without its subject.
+    /// The node's action or state at this line, as a sentence without its subject.
     pub text: String,
 }
 

@@ -1,4 +1,4 @@
-//! What the log of one node says that concerns the others.
+//! The events in one node's log that are checked against the other logs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,34 +8,35 @@ use crate::causal::trace::Words;
 use crate::causal::trace::call::Call;
 use crate::causal::{Clock, Dot, Message, Name, Node};
 
-/// A line of a log, from 1.
+/// A line number, from 1.
 pub(super) type Line = u64;
 
-/// What one node did, by its log.
+/// One node's history, extracted from its log.
 #[derive(Debug)]
 pub struct History {
     pub(super) file: String,
     pub(super) words: Words,
     pub(super) node: Node,
-    /// The first step of another member, which does not belong here.
+    /// The first step of another member, if the log wrongly contains one.
     pub(super) other_node: Option<(Line, Node)>,
-    /// To be performed again, which takes less memory than the sets after each.
+    /// The calls, kept for a second replay. This takes less memory than the sets after each call.
     pub(super) calls: Vec<(Line, Call)>,
-    /// Where it reached each clock since it last lost or replaced its state.
+    /// The line at which each clock was reached, since the state was last lost or replaced.
     pub(super) clocks: Vec<(Line, Clock)>,
-    /// Its messages by number; after a loss a number is given again.
+    /// The node's messages by sequence number. A number can be reused after a disk loss.
     pub(super) submissions: BTreeMap<u64, Vec<Submission>>,
-    /// Where it first submitted or stored each message.
+    /// The line at which each message was first submitted or stored.
     pub(super) stored: BTreeMap<Dot, Line>,
-    /// Its clock after each take-over and join.
+    /// The node's clock after each take-over and join.
     pub(super) rejoins: Vec<(Line, Clock)>,
-    /// Its steps that other nodes caused, in order.
+    /// The steps that other nodes caused, in order.
     pub(super) effects: Vec<(Line, Effect)>,
-    /// Messages that it may have had before the log began.
+    /// The messages that the node may have had before the log began.
     pub(super) before: Clock,
-    /// It lost its directory and has neither taken over nor transferred since: its numbers may still change (6.8).
+    /// Whether the node's sequence numbers may still change: it lost its directory, and has neither taken over nor
+    /// transferred since (spec 6.8).
     pub(super) is_provisional: bool,
-    /// The log ends with a shutdown, so nothing is missing at its end.
+    /// Whether the log ends with a shutdown, and so is complete.
     pub(super) is_closed: bool,
     pub(super) last_line: Line,
 }
@@ -44,17 +45,17 @@ pub struct History {
 pub(super) struct Submission {
     pub(super) message: Arc<Message>,
     pub(super) line: Line,
-    /// Its first flush.
+    /// The line of the message's first flush.
     pub(super) flushed: Option<Line>,
 }
 
-/// What needs a cause in another log.
+/// An event that must have a cause in another log.
 #[derive(Debug)]
 pub(super) enum Effect {
     Receipt(Message),
     /// A stamp or holdings name a message.
     Mention(Dot),
-    /// `peer` confirmed an own message.
+    /// `peer` confirmed a message of this node.
     Ack {
         peer: Node,
         dot: Dot,
@@ -81,7 +82,7 @@ impl History {
         }
     }
 
-    /// Where it first had a message, by itself or within holdings.
+    /// Returns the line at which the node first had a message, directly or through holdings.
     pub(super) fn first_had(&self, dot: Dot) -> Option<Line> {
         let mut rejoins = self.rejoins.iter();
         let rejoin = rejoins.find(|(_, clock)| clock.get(dot.node) >= dot.seq);
@@ -93,7 +94,7 @@ impl History {
         self.words.group.name(node)
     }
 
-    /// `message 3 of a`.
+    /// Returns a message's label, such as `message 3 of a`.
     pub(super) fn label(&self, dot: Dot) -> String {
         format!("message {} of {}", dot.seq, self.name(dot.node))
     }
@@ -109,7 +110,7 @@ impl History {
 }
 
 impl Effect {
-    /// The message that it is about.
+    /// Returns the message that the event concerns.
     pub(super) fn dot(&self) -> Dot {
         match self {
             Self::Receipt(message) => dot_of(message),
@@ -117,7 +118,7 @@ impl Effect {
         }
     }
 
-    /// In whose log its cause stands.
+    /// Returns the node whose log must contain the cause.
     pub(super) fn origin(&self) -> Node {
         match self {
             Self::Receipt(_) | Self::Mention(_) => self.dot().node,

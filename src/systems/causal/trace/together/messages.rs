@@ -1,4 +1,4 @@
-//! Every receipt and every ack has its cause in the log of the other node.
+//! Checks that every receipt and ack has a cause in the other node's log.
 
 use super::history::{Effect, History, Line, Submission};
 use super::order::Edge;
@@ -8,11 +8,11 @@ use super::{Finding, Place, Rule};
 pub(super) struct Matched<'a> {
     /// For each log, in the order of its lines.
     pub(super) edges: Vec<Vec<Edge<'a>>>,
-    /// The first effect whose cause may lie behind the end of a log.
+    /// The first effect whose cause may lie beyond the end of a log.
     pub(super) beyond_end: Option<Finding>,
 }
 
-/// Finds the cause of each effect, as far as logs are given.
+/// Finds the cause of each effect, skipping those whose origin's log is not given.
 pub(super) fn matched(logs: &[History]) -> Result<Matched<'_>, Finding> {
     let mut edges = vec![Vec::new(); logs.len()];
     let mut beyond_end = None;
@@ -43,7 +43,7 @@ pub(super) fn matched(logs: &[History]) -> Result<Matched<'_>, Finding> {
     Ok(Matched { edges, beyond_end })
 }
 
-/// The earliest step that can be the cause: if any allows an interleaving, this one does.
+/// Returns the earliest possible cause. If any cause allows an interleaving, this one does.
 fn cause(effect: &Effect, origin: &History) -> Option<Line> {
     let Effect::Receipt(message) = effect else {
         return origin.first_had(effect.dot());
@@ -53,7 +53,7 @@ fn cause(effect: &Effect, origin: &History) -> Option<Line> {
     Some(first.flushed.unwrap_or(first.line))
 }
 
-/// What it means that a log lacks the cause, and what the log has instead.
+/// Returns the rule that a missing cause violates, and the relevant line of the origin's log.
 fn absence(effect: &Effect, origin: &History) -> (Rule, Place) {
     let message = origin.label(effect.dot());
     if let Some(other) = rival(effect, origin) {
@@ -71,7 +71,7 @@ fn absence(effect: &Effect, origin: &History) -> (Rule, Place) {
     )
 }
 
-/// The message that has the number of a received one for good: it was not lost, and is not stamped anew.
+/// Returns the submission that finally owns a received message's number: it was not lost and will not be restamped.
 fn rival<'a>(effect: &Effect, origin: &'a History) -> Option<&'a Submission> {
     let Effect::Receipt(message) = effect else {
         return None;

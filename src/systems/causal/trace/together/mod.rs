@@ -1,7 +1,7 @@
-//! The logs of several nodes of one group, judged together (11.5).
+//! Checks the logs of several nodes of one group against each other (spec 11.5).
 //!
-//! Each log is replayed by itself, which leaves its [`History`]. No clock is common to the logs: only messages and
-//! their confirmations order the steps of different nodes.
+//! Each log is first replayed alone, which yields its [`History`]. The logs share no clock: only messages and their
+//! confirmations order the steps of different nodes.
 
 mod finding;
 mod history;
@@ -14,10 +14,10 @@ pub use finding::{Finding, Place, Rule};
 pub use history::History;
 pub use recording::replay;
 
-/// Judges logs of which each conforms by itself. Those of some members may be missing.
+/// Checks the rules across logs that each conform individually. The logs of some members may be missing.
 ///
 /// # Errors
-/// The first rule that they break, in the order of [`Rule`].
+/// The first violated rule, in the order of [`Rule`].
 pub fn judge(logs: &[History]) -> Result<(), Finding> {
     logs.iter().try_for_each(of_one_node)?;
     pairs(logs).try_for_each(|(one, other)| of_one_group(one, other))?;

@@ -1,4 +1,4 @@
-//! Some interleaving of the logs has every cause before its effect: happened-before has no cycle.
+//! Checks that happened-before is acyclic, so that some interleaving of the logs has every cause before its effect.
 
 use super::history::{Effect, History, Line};
 use super::{Finding, Rule};
@@ -13,7 +13,7 @@ pub(super) struct Edge<'a> {
     pub(super) effect: &'a Effect,
 }
 
-/// Advances any log that can go on. No step disables another, so no choice needs to be taken back.
+/// Greedily advances any log that is not blocked. No step disables another, so there is no backtracking.
 pub(super) fn interleave(logs: &[History], edges: &[Vec<Edge<'_>>]) -> Result<(), Finding> {
     let mut left: Vec<&[Edge<'_>]> = edges.iter().map(Vec::as_slice).collect();
     while let Some(log) = left.iter().position(|edges| can_go_on(edges, &left)) {
@@ -32,7 +32,7 @@ fn can_go_on(edges: &[Edge<'_>], left: &[&[Edge<'_>]]) -> bool {
     })
 }
 
-/// Each blocked log waits for a blocked one, so following them leads into a cycle.
+/// Returns a causal cycle. Each blocked log waits for another blocked log, so following the waits finds one.
 fn cycle(logs: &[History], left: &[&[Edge<'_>]], mut blocked: usize) -> Finding {
     let mut path = Vec::new();
     while !path.contains(&blocked) {

@@ -1,6 +1,6 @@
-//! A replay that leaves the history of its node.
+//! A replay that records its node's history.
 //!
-//! What a step did is read from the core, not from its result: a step that a crash interrupts has none.
+//! A step's effects are read from the core, because a step that a crash interrupts has no result.
 
 use std::io::{self, BufRead, Seek};
 use std::sync::Arc;
@@ -17,11 +17,11 @@ use crate::causal::trace::{Op, Replay, Step, Words, replica};
 use crate::causal::{BACKLOG, Clock, Dot, FramedRequest, Input, Message, Node, Request, State};
 use crate::replay::{self, Answer, Flaw, Interpreter, Replayed};
 
-/// Replays a log as [`trace::replay`](crate::causal::trace::replay()) does. It has a history if a member takes a step
-/// in it; findings call it `file`.
+/// Replays a log like [`trace::replay`](crate::causal::trace::replay()), and also returns its history if a member takes
+/// a step in it. `file` names the log in findings.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(file: &str, source: impl BufRead + Seek) -> io::Result<(Replayed, Option<History>)> {
     let mut recorder = None;
     let replayed = replay::replay(source, |words: &Words| {
@@ -79,7 +79,7 @@ impl Interpreter for Recording<'_> {
     }
 }
 
-/// Enough of the state before a step to tell what the step added.
+/// The part of the state before a step that is needed to compute the step's additions.
 #[derive(Default)]
 struct Before {
     sent: usize,
@@ -120,9 +120,9 @@ fn request_of(call: &Call) -> Option<&FramedRequest> {
 
 struct Recorder {
     history: History,
-    /// Bytes that were ever appended to the send log: 0, then after each record.
+    /// The cumulative bytes appended to the send log: 0, then one total per record.
     offsets: Vec<usize>,
-    /// The last own message when the send log was beyond [`BACKLOG`].
+    /// The node's last sequence number when the send log exceeded [`BACKLOG`].
     given_up: Option<u64>,
     has_transferred: bool,
 }
@@ -257,7 +257,7 @@ impl Recorder {
         self.mentioned(&stamp, dot.node);
     }
 
-    /// The entries of the send log from `first` on are new.
+    /// Records the entries of the send log from index `first` as new submissions.
     fn submitted(&mut self, state: &State, first: usize) {
         for entry in state.sent.range(first..) {
             self.add_submission(Arc::clone(&entry.message));
@@ -278,7 +278,7 @@ impl Recorder {
         }
     }
 
-    /// A node that knows that it is behind transfers nothing.
+    /// Records a transfer. It makes the sequence numbers final, because a node that knows it is behind sends nothing.
     fn transferred(&mut self) {
         self.has_transferred = true;
         self.history.is_provisional = false;
@@ -338,7 +338,7 @@ impl Recorder {
         self.mentioned(clock, self.history.node);
     }
 
-    /// The step depends on what `clock` names of the peers of `owner`.
+    /// Records that the step depends on the messages that `clock` covers for each peer of `owner`.
     fn mentioned(&mut self, clock: &Clock, owner: Node) {
         let history = &mut self.history;
         for node in history.words.group.peers(owner) {

@@ -1,4 +1,4 @@
-//! Equal clocks imply equal sets.
+//! Checks that nodes with equal clocks have equal sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::causal::trace::call::Call;
 use crate::causal::trace::json;
 use crate::causal::trace::node::{Core, Nodes};
 
-/// Elements that a finding names of each node.
+/// The maximum number of elements that a finding lists per node.
 const SHOWN: usize = 3;
 
 /// Compares the sets of two nodes at each clock that both reach. O(size of the sets) for each.
@@ -54,7 +54,7 @@ fn have_same_messages(one: Core<'_>, other: Core<'_>) -> bool {
     }
 }
 
-/// A log that is performed again.
+/// A second replay of a log.
 struct Rerun<'a> {
     log: &'a History,
     nodes: Nodes,
@@ -82,7 +82,7 @@ impl<'a> Rerun<'a> {
     }
 }
 
-/// What only the first of two nodes holds.
+/// Describes the elements that `ours` has and `theirs` lacks.
 fn surplus(ours: Core<'_>, theirs: Core<'_>) -> String {
     let [ours, theirs] = [ours, theirs].map(|state| {
         let elements = state.elements().into_iter();
