@@ -1,18 +1,18 @@
-//! Epochs of a store, by which peers notice that it was lost or set back (3.2, 9.2).
+//! Store epochs, which let peers detect a store that was lost or restored from a backup (spec 3.2 and 9.2).
 
 use serde::{Deserialize, Serialize};
 
-/// The time from one opening of a store to the next.
+/// The period from one opening of a store to the next.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Epoch {
-    /// A random number other than 0, drawn for this opening.
+    /// A nonzero random number, drawn when the store is opened.
     pub id: u64,
-    /// The cursors with which it began, one per bin.
+    /// The cursor of each bin at the start of the epoch.
     pub cursors: Vec<u64>,
 }
 
-/// Up to which number of a bin a store still holds what it held in the epoch `met`, if its latest epochs
-/// are these and its cursor is `cursor` now. 0 if nothing is known to be the same.
+/// Returns the highest ID of `bin` that still refers to the same chunk as in epoch `met`, or 0 if none is known to.
+/// `epochs` and `cursor` are the store's current ones.
 pub(super) fn unchanged(met: Option<u64>, epochs: &[Epoch], bin: u8, cursor: u64) -> u64 {
     if epochs.is_empty() {
         return cursor;

@@ -1,34 +1,33 @@
-//! What can go wrong in an exchange (6 to 9).
+//! Errors of exchanges, handlers and storage (spec 6 to 9).
 
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-/// A storage that did not do what it was asked; nothing of the request was done.
+/// A failed storage operation, which had no effect.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 #[error("the storage failed: {0}; nothing was changed")]
 pub struct StoreError(pub SmolStr);
 
-/// Arguments of a request or page that are outside their domain. Which check comes first differs
-/// between 3.1 and 7.
+/// An invalid bin or range in a request. Spec 3.1 checks the bin first, and spec 7 the range.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum ArgumentError {
-    /// A bin that no store has.
+    /// The bin is outside 0 to 31.
     #[error("bin {0}, expected 0 to 31")]
     BinOutOfRange(i32),
-    /// A range that is inverted, or ends at 0.
+    /// The range is inverted, or ends at 0.
     #[error("the range {from}..={to}, expected an end of at least 1 that is not below the start")]
     InvalidRange {
-        /// The start asked for.
+        /// The requested start.
         from: u64,
-        /// The end asked for.
+        /// The requested end.
         to: u64,
     },
 }
 
-/// Why no page was collected (3.1).
+/// Why a page of hashes could not be collected (spec 3.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum PageError {
-    /// No such page can be.
+    /// The requested bin or range is invalid.
     #[error(transparent)]
     Argument(#[from] ArgumentError),
     /// The pull index or a chunk could not be read.
@@ -40,90 +39,90 @@ pub enum PageError {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
-    /// The other side closed its direction.
+    /// The peer closed its half of the stream.
     Eof,
     /// A deadline passed.
     Timeout,
-    /// The other side reset the stream, or the connection ended.
+    /// The peer reset the stream, or the connection ended.
     Reset,
-    /// The own side gave up.
+    /// This node cancelled the stream.
     Canceled,
-    /// Bytes that are no message.
+    /// The received bytes are not the expected message.
     Malformed,
 }
 
-/// Why an exchange failed; nothing was sealed, and nothing of it was stored (7).
+/// Why an exchange failed. No range was sealed, and no chunk was stored (spec 7).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum ExchangeError {
-    /// Checked when the hashes are split, before all others (4a).
+    /// The offer's length is not a multiple of the hash size. Checked first (spec 7, rule 4a).
     #[error("{0} bytes of hashes, expected a multiple of 32")]
     InconsistentHashLength(usize),
-    /// An offer that reaches beyond what was asked for (4b).
+    /// The offer's topmost ID is outside the requested range, or is `u64::MAX` (spec 7, rule 4b).
     #[error("topmost {topmost}, expected {from} to {to} and not the largest number")]
     TopmostOutOfRange {
-        /// What the offer says.
+        /// The offer's topmost ID.
         topmost: u64,
-        /// The start asked for.
+        /// The requested start.
         from: u64,
-        /// The end asked for.
+        /// The requested end.
         to: u64,
     },
-    /// An offer with a zero hash, counted from 0 (4d).
+    /// The offer's hash at this index is all zeros (spec 7, rule 4d).
     #[error("hash {0} of the offer is zero")]
     ZeroAddress(usize),
-    /// A delivery whose address is not outstanding (7a).
+    /// A delivered chunk was not wanted, or was already delivered (spec 7, rule 7a).
     #[error("a chunk that was not asked for or came before")]
     UnsolicitedChunk,
-    /// A delivery whose data do not belong to its address (7d).
+    /// A delivered chunk's data does not match its address (spec 7, rule 7d).
     #[error("a chunk that is neither content-addressed nor single-owner")]
     InvalidChunk,
-    /// For faulty code only: correct code leaves such a chunk out (D17).
+    /// A stamp failed verification. Faulty variants only: correct code skips the chunk (D17).
     #[doc(hidden)]
     #[error("a chunk whose stamp is not verifiable")]
     InvalidStamp,
-    /// Presence could not be read, or the kept chunks could not be stored.
+    /// A presence check or the put of the accepted chunks failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An offer or delivery when the exchange expects none.
+    /// An offer or delivery arrived when none was expected.
     #[error("a message that is not expected now")]
     OutOfTurn,
 }
 
-/// Why a handler did not do what it was asked (8, 12.6).
+/// Why a server handler rejected a step (spec 8 and 12.6).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum HandlerError {
-    /// New handlers are refused.
+    /// The node is closed and refuses new handlers.
     #[error("the node is closed")]
     Shutdown,
-    /// It stops, and its stream is to be reset.
+    /// The handler was cancelled, and its stream must be reset.
     #[error("the handler is cancelled")]
     Canceled,
-    /// There is nothing more to do for it.
+    /// The handler has already finished.
     #[error("the handler has finished")]
     Finished,
-    /// Nothing changed.
+    /// The handler is unknown or at another step. Nothing changed.
     #[error("the handler is not at this step, or unknown")]
     OutOfTurn,
-    /// The handler is finished by it.
+    /// Collecting the page failed, which finishes the handler.
     #[error(transparent)]
     Page(#[from] PageError),
-    /// A want with too few bits; the handler is finished by it.
+    /// The want has too few bits, which finishes the handler.
     #[error(transparent)]
     InvalidLength(#[from] super::bits::InvalidLength),
 }
 
-/// Why nothing was sealed (9.4).
+/// Why a range could not be sealed (spec 9.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum SealError {
-    /// A topmost that is no end of the range.
+    /// The topmost ID is below the range's start, or is `u64::MAX`.
     #[error("topmost {topmost}, expected at least {from} and not the largest number")]
     TopmostOutOfRange {
-        /// The end that was reported.
+        /// The topmost ID that the server reported.
         topmost: u64,
         /// The start of the range.
         from: u64,
     },
-    /// The set could not be read or written.
+    /// The interval set could not be read or written.
     #[error(transparent)]
     Store(#[from] StoreError),
 }

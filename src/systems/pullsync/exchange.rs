@@ -1,4 +1,4 @@
-//! The puller's side of one exchange (7), message by message.
+//! The puller's state machine for one exchange (spec 7).
 
 pub(super) mod faulty;
 
@@ -15,8 +15,8 @@ use super::message::Message;
 use super::space::{Chunk, Delivery, Space};
 use super::strategy::{Content, Repeats, Strategies, Topmost, ZeroAddress};
 
-/// One exchange, from the moment its stream is open. Deterministic: the storage and the verifier are asked,
-/// never written to.
+/// The puller's side of one exchange on an open stream. It is deterministic, and only reads the storage and the stamp
+/// verifier.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Exchange<S: Space> {
@@ -41,68 +41,70 @@ enum Phase<S: Space> {
 #[serde(bound = "")]
 struct Delivering<S: Space> {
     topmost: u64,
-    /// Deliveries to be read. As many as are outstanding, unless repeats are wanted (D13).
+    /// The number of deliveries left to read. Equals the length of `outstanding`, unless repeated hashes are wanted
+    /// twice (D13).
     expected: usize,
-    /// In the order of the offer, without repetition.
+    /// The distinct addresses not yet delivered, in offer order.
     outstanding: Vec<S::Address>,
-    /// In the order of delivery.
+    /// The accepted chunks, in delivery order.
     kept: Vec<Chunk<S>>,
-    /// In the order of delivery.
+    /// The addresses whose stamps failed verification, in delivery order.
     rejected: Vec<S::Address>,
 }
 
-/// What an offer leads to.
+/// The result of handling an offer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Offered {
-    /// The answer to be sent; none if the offer is empty.
+    /// The want to send, or `None` if the offer is empty.
     pub want: Option<BitVector>,
-    /// Number of hashes wanted: so many deliveries are expected.
+    /// The number of wanted hashes, and so of expected deliveries.
     pub count: usize,
-    /// Topmost of the offer, if the exchange is thereby complete.
+    /// The offer's topmost ID, if the exchange is already complete.
     pub topmost: Option<u64>,
 }
 
-/// What a delivery leads to.
+/// The result of handling a delivery.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Delivered<S: Space> {
-    /// Its stamp was not verifiable: it was dropped.
+    /// Whether the chunk was dropped because its stamp failed verification.
     pub rejected: bool,
-    /// Deliveries still expected.
+    /// The number of deliveries still expected.
     pub remaining: usize,
-    /// If it was the last one. The exchange succeeds once the kept chunks are stored.
+    /// The completed page, after the last delivery. The exchange succeeds once its chunks are stored.
     pub complete: Option<Complete<S>>,
 }
 
-/// All deliveries arrived.
+/// The result of an exchange whose deliveries have all arrived.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Complete<S: Space> {
-    /// Topmost of the offer, up to which the range is to be sealed.
+    /// The offer's topmost ID, which ends the range to seal.
     pub topmost: u64,
-    /// To be stored in one put, in the order of delivery.
+    /// The accepted chunks in delivery order, to be stored in one put.
     pub kept: Vec<Chunk<S>>,
-    /// Chunks whose stamp was not verifiable, in the order of delivery.
+    /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
 }
 
-/// What a broken exchange leaves (7, rule 8).
+/// The partial result of an exchange whose stream broke (spec 7, rule 8).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Broken<S: Space> {
-    /// To be stored in one put, in the order of delivery; nothing is sealed.
+    /// The accepted chunks in delivery order, to be stored in one put. No range is sealed.
     pub kept: Vec<Chunk<S>>,
-    /// Chunks whose stamp was not verifiable, in the order of delivery.
+    /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
-    /// Topmost of the offer, if deliveries were expected. For faulty code (D43).
+    /// The offer's topmost ID, if deliveries were expected. Faulty variants only (D43).
     #[doc(hidden)]
     pub topmost: Option<u64>,
-    /// To be cancelled at the server.
+    /// The request ID to cancel at the server.
     pub ruid: u32,
 }
 
 impl<S: Space> Exchange<S> {
-    /// Checks the arguments (range before bin), and gives the messages to begin with: ruid, get_range.
+    /// Starts an exchange, and returns it with the `Ruid` and `GetRange` messages to send. Validates the range before
+    /// the bin.
     pub fn open(
         bin: i32,
         from: u64,
@@ -124,8 +126,8 @@ impl<S: Space> Exchange<S> {
         Ok((exchange, messages))
     }
 
-    /// Takes the offer (rules 4 to 6). `has` says whether a chunk is in the pull index. Any failure ends
-    /// the exchange. O(n log n) for n hashes.
+    /// Handles the offer (spec 7, rules 4 to 6). `has` returns whether a chunk is in the pull index. Any error ends the
+    /// exchange. O(n log n) for n hashes.
     pub fn offer(
         &mut self,
         topmost: u64,
@@ -157,8 +159,8 @@ impl<S: Space> Exchange<S> {
         Ok(offered)
     }
 
-    /// Takes a delivery (rule 7). A failure ends the exchange, and nothing of it is stored. O(n) for n
-    /// outstanding hashes, O(1) for the first of them.
+    /// Handles a delivery (spec 7, rule 7). An error ends the exchange and discards its chunks. O(n) for n outstanding
+    /// hashes, or O(1) in offer order.
     pub fn delivery(
         &mut self,
         delivery: Delivery<S>,
@@ -183,7 +185,7 @@ impl<S: Space> Exchange<S> {
         })
     }
 
-    /// Ends an exchange whose stream broke, and gives what is to be kept of it (rule 8).
+    /// Ends an exchange whose stream broke, and returns the chunks accepted so far (spec 7, rule 8).
     pub fn broken(&mut self) -> Broken<S> {
         let ruid = self.ruid;
         match mem::replace(&mut self.phase, Phase::Ended) {
@@ -202,32 +204,32 @@ impl<S: Space> Exchange<S> {
         }
     }
 
-    /// The number by which the server knows the exchange.
+    /// Returns the request ID that identifies the exchange at the server.
     pub const fn ruid(&self) -> u32 {
         self.ruid
     }
 
-    /// The bin of the server, below [`BINS`].
+    /// Returns the server's bin, which is below [`BINS`].
     pub const fn bin(&self) -> u8 {
         self.bin
     }
 
-    /// The range asked for, ends included.
+    /// Returns the requested range of bin IDs, inclusive.
     pub const fn range(&self) -> (u64, u64) {
         (self.from, self.to)
     }
 
-    /// Whether it succeeded, failed or broke.
+    /// Returns whether the exchange has succeeded, failed or broken off.
     pub const fn is_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended)
     }
 
-    /// Whether the offer came and deliveries are expected.
+    /// Returns whether the offer has arrived and deliveries are expected.
     pub const fn is_delivering(&self) -> bool {
         matches!(self.phase, Phase::Deliveries(_))
     }
 
-    /// Addresses still to be delivered, in the order of the offer.
+    /// Returns the addresses not yet delivered, in offer order.
     pub fn outstanding(&self) -> &[S::Address] {
         match &self.phase {
             Phase::Deliveries(delivering) => &delivering.outstanding,
@@ -261,7 +263,7 @@ impl<S: Space> Delivering<S> {
         }
     }
 
-    /// Strikes a delivery off and keeps it, unless its stamp is not verifiable; whether that is so.
+    /// Marks a chunk as delivered, and keeps it unless its stamp fails verification. Returns whether it was rejected.
     fn take(
         &mut self,
         delivery: Delivery<S>,
@@ -311,7 +313,7 @@ fn check_zero<S: Space>(hashes: &[S::Address], how: ZeroAddress) -> Result<(), E
     }
 }
 
-/// Indices of the hashes wanted, ascending.
+/// Returns the indices of the wanted hashes in ascending order.
 fn wanted<S: Space>(
     hashes: &[S::Address],
     mut has: impl FnMut(&S::Address) -> Result<bool, StoreError>,

@@ -4,27 +4,27 @@
 pub const HASH_SIZE: usize = 32;
 /// Leaves of the hash tree of a chunk.
 pub const BRANCHES: usize = 128;
-/// Longest payload of a chunk, in bytes.
+/// Maximum payload of a chunk, in bytes.
 pub const CHUNK_SIZE: usize = HASH_SIZE * BRANCHES;
 /// Length of a span, in bytes.
 pub const SPAN_SIZE: usize = 8;
 /// Length of a signature, in bytes.
 pub const SIGNATURE_SIZE: usize = 65;
-/// Least length of the data of a single-owner chunk, in bytes.
+/// Minimum length of a single-owner chunk's data, in bytes.
 pub const MIN_SOC_SIZE: usize = HASH_SIZE + SIGNATURE_SIZE + SPAN_SIZE;
 /// Length of a stamp, in bytes.
 pub const STAMP_SIZE: usize = HASH_SIZE + SIGNATURE_SIZE;
 /// Number of bins of a store; the greatest proximity order is one less.
 pub const BINS: u8 = 32;
-/// Hashes in an offer, at most, unless configured otherwise.
+/// Default maximum number of hashes in an offer.
 pub const MAX_PAGE: usize = 50;
-/// Longest body of a message, in bytes.
+/// Maximum length of a message body, in bytes.
 pub const MAX_MESSAGE: usize = 128 * 1024;
-/// Pending cancels of one peer, at most, unless configured otherwise.
+/// Default maximum number of pending cancels per peer.
 pub const PENDING_CANCELS: usize = 128;
-/// Epochs that a store keeps and tells its peers, at most.
+/// Maximum number of epochs that a store keeps and reports to peers.
 pub const EPOCHS: usize = 64;
-/// The least insertion number; 0 means "nothing yet".
+/// The first bin ID. The value 0 means "nothing yet".
 pub const FIRST: u64 = 1;
-/// Upper bound of a live range.
+/// Upper bound of a live range, which stays open for future chunks.
 pub const MAX: u64 = u64::MAX;

@@ -1,4 +1,4 @@
-//! Inputs and outputs of a node, and what travels on its streams.
+//! A node's inputs and outputs, and the messages on its streams.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -13,15 +13,15 @@ use super::store::{Mode, Placed, Write};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Protocol {
-    /// Ranges are pulled (7, 8.1).
+    /// A stream that pulls a range (spec 7 and 8.1).
     Pullsync,
-    /// Cursors are fetched (8.2).
+    /// A stream that fetches cursors (spec 8.2).
     Cursors,
-    /// A ruid is cancelled (8.3).
+    /// A stream that cancels an exchange (spec 8.3).
     Cancel,
 }
 
-/// A message (6) with its addresses told apart.
+/// A protocol message with typed addresses (spec 6).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(
     bound(
@@ -31,54 +31,54 @@ pub enum Protocol {
     rename_all = "snake_case"
 )]
 pub enum Message<S: Space> {
-    /// Asks for the cursors.
+    /// Requests the peer's cursors.
     Syn,
-    /// Answers it, as a store does that keeps no epochs.
+    /// The reply to [`Message::Syn`] from a store without epochs.
     Ack {
-        /// The highest number ever assigned, per bin.
+        /// The highest ID ever assigned in each bin.
         cursors: Vec<u64>,
     },
-    /// Answers it with the latest epochs of the store.
+    /// The reply to [`Message::Syn`] from a store with epochs.
     AckWithEpochs {
-        /// As in [`Message::Ack`].
+        /// The highest ID ever assigned in each bin.
         cursors: Vec<u64>,
-        /// At least one, oldest first.
+        /// The store's latest epochs, oldest first. Never empty.
         epochs: Vec<Epoch>,
     },
-    /// Names an exchange; the first message of its stream.
+    /// Identifies an exchange. The first message on its stream.
     Ruid {
-        /// Its number, chosen by the puller.
+        /// The request ID, chosen by the puller.
         ruid: u32,
     },
-    /// Asks for a range; the second message.
+    /// Requests a range of bin IDs. The second message of an exchange.
     GetRange {
-        /// The server's bin, not checked yet.
+        /// The server's bin, not yet validated.
         bin: i32,
-        /// The first insertion number.
+        /// The first bin ID.
         from: u64,
-        /// The last one; the largest number if the range is live.
+        /// The last bin ID, or `u64::MAX` for a live range.
         to: u64,
     },
-    /// A page of the range.
+    /// Offers one page of the requested range.
     Offer {
-        /// Up to which number the page tells all.
+        /// The highest bin ID that the page covers.
         topmost: u64,
-        /// The chunks in it, by insertion number.
+        /// The addresses of the page's chunks, ordered by bin ID.
         hashes: Vec<S::Address>,
     },
-    /// Which of the offered chunks are wanted.
+    /// Selects the offered chunks to deliver.
     Want {
-        /// One bit for each hash, as it is on the wire (5).
+        /// One bit per offered hash, in wire form (spec 5).
         bit_vector: Bytes,
     },
     /// A wanted chunk.
     Delivery(Delivery<S>),
-    /// Ends an exchange.
+    /// Cancels the exchange with this request ID.
     Cancel { ruid: u32 },
 }
 
 impl<S: Space> Message<S> {
-    /// The answer of a store with these cursors and latest epochs.
+    /// Returns the reply to [`Message::Syn`] for a store with these cursors and epochs.
     pub fn ack(cursors: Vec<u64>, epochs: Vec<Epoch>) -> Self {
         match epochs.is_empty() {
             true => Self::Ack { cursors },
@@ -87,30 +87,30 @@ impl<S: Space> Message<S> {
     }
 }
 
-/// For what a node opens a stream.
+/// The reason for which a node opens a stream.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Purpose {
     /// To fetch cursors (9.1).
     Fetch,
     /// To pull a range (9.4).
     Pull {
-        /// The bin, as the peer numbers them.
+        /// The peer's bin.
         bin: u8,
-        /// For which of its workers.
+        /// The worker that pulls the range.
         worker: Worker,
-        /// What is asked for.
+        /// The range to request.
         range: Range,
     },
-    /// To cancel a ruid, under a deadline of its own (7). The driver tells nothing of its fate but
-    /// [`Input::Opened`].
+    /// To cancel an exchange, under a separate deadline (spec 7). The driver reports only [`Input::Opened`] for this
+    /// stream.
     Cancel {
-        /// That of an exchange which failed.
+        /// The request ID of the failed exchange.
         ruid: u32,
     },
 }
 
 impl Purpose {
-    /// Of which kind the stream is.
+    /// Returns the protocol of a stream with this purpose.
     pub const fn protocol(self) -> Protocol {
         match self {
             Self::Fetch => Protocol::Cursors,
@@ -120,37 +120,36 @@ impl Purpose {
     }
 }
 
-/// What reaches a node.
+/// An input to a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// Chunks are put from outside; waiting handlers look again.
+    /// Stores chunks for a local caller, and wakes waiting handlers.
     Put {
         mode: Mode,
-        /// They are not validated.
+        /// The chunks, which are not validated.
         chunks: Vec<Chunk<S>>,
     },
-    /// A chunk is collected as garbage.
+    /// Garbage-collects a chunk.
     Delete { address: S::Address },
-    /// Chunks that were synced are evicted: all interval sets are deleted, then the chunks, and the active
-    /// bins are started anew (9.5).
+    /// Evicts synced chunks: deletes all interval sets, then the chunks, and restarts the active bins (spec 9.5).
     Evict { addresses: Vec<S::Address> },
-    /// The topology changed, or it is time to try again (9.1). A decreasing depth deletes the sets of bins
-    /// below the former one first (9.5). Ignored once the node is closed.
+    /// Reports a topology change, or triggers a retry (spec 9.1). If the depth decreases, the interval sets of bins
+    /// below the old depth are deleted first (spec 9.5). Ignored once the node is closed.
     Change {
         depth: u8,
         /// All connected peers, each once.
         peers: Vec<Neighbour<S>>,
     },
-    /// A stream was opened as asked by [`Output::Open`].
+    /// A stream requested by [`Output::Open`] was opened.
     Opened {
         peer: S::Peer,
         purpose: Purpose,
         stream: S::Stream,
-        /// A random number, by which an exchange is known.
+        /// A random request ID for the exchange.
         ruid: u32,
     },
-    /// It could not be opened.
+    /// A stream requested by [`Output::Open`] could not be opened.
     Unopened { peer: S::Peer, purpose: Purpose },
     /// A peer opened a stream.
     Accepted {
@@ -158,106 +157,105 @@ pub enum Input<S: Space> {
         stream: S::Stream,
         protocol: Protocol,
     },
-    /// A message arrives. Ignored if the stream is not known (any more). One that is not expected now ends
-    /// the stream as malformed bytes do.
+    /// A message arrived. Ignored if the stream is unknown. An unexpected message ends the stream as malformed.
     Message {
-        /// On which stream.
+        /// The stream on which the message arrived.
         stream: S::Stream,
         message: Message<S>,
     },
-    /// Nothing more arrives on a stream. Ignored if the stream is not known (any more).
+    /// A stream's input ended. Ignored if the stream is unknown.
     Ended { stream: S::Stream, reason: Reason },
     /// The idle timer of a handler fires (3.1).
     Idle {
         /// The stream of the handler.
         stream: S::Stream,
     },
-    /// A peer is not connected any more: its handlers are cancelled, all streams to and from it are ended
-    /// (8.4). What is tracked changes with the next [`Input::Change`] only.
+    /// A peer disconnected: its handlers are cancelled and all its streams end (spec 8.4). It stays tracked until the
+    /// next [`Input::Change`].
     Disconnected { peer: S::Peer },
-    /// The node closes (8.4): handlers are cancelled, exchanges too.
+    /// Closes the node, cancelling all handlers and exchanges (spec 8.4).
     Close,
 }
 
-/// What a node wants done, in this order.
+/// An effect or answer of a step. The caller must perform outputs in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<S: Space> {
-    /// Open a stream; [`Input::Opened`] or [`Input::Unopened`] answers.
+    /// Open a stream, and report the result with [`Input::Opened`] or [`Input::Unopened`].
     Open { peer: S::Peer, purpose: Purpose },
     /// Send a message.
     Send {
-        /// On which stream.
+        /// The stream to send on.
         stream: S::Stream,
         message: Message<S>,
     },
-    /// Close the own direction, and wait for the other's end for a while.
+    /// Half-close the stream, and wait a limited time for the peer to close its half.
     Finish {
-        /// Of which stream.
+        /// The stream to close.
         stream: S::Stream,
     },
     /// Reset the stream.
     Reset { stream: S::Stream },
-    /// Start the idle timer of a handler, anew if it runs (3.1).
+    /// Start or restart a handler's idle timer (spec 3.1).
     Arm {
         /// The stream of the handler.
         stream: S::Stream,
     },
     /// Answers [`Input::Put`].
     Placed(Result<Vec<Placed>, StoreError>),
-    /// Answers [`Input::Delete`]: whether there was anything.
+    /// Answers [`Input::Delete`] with whether the chunk existed.
     Deleted(Result<bool, StoreError>),
     /// Answers [`Input::Evict`].
     Evicted(Result<(), StoreError>),
-    /// Chunks came to be indexed by an exchange: the hook of 7e.
+    /// An exchange stored chunks in the pull index (the hook of spec 7, rule 7e).
     Received {
-        /// In the order of delivery.
+        /// The chunks' addresses, in delivery order.
         addresses: Vec<S::Address>,
     },
     /// An exchange ended.
     Exchanged(Exchanged<S>),
-    /// A change of the topology, a cursor list or the next range of a worker could not be dealt with; nothing
-    /// else came of it, and the next change tries again.
+    /// Handling a topology change, a cursor list or a worker's next range failed without effect. The next change
+    /// retries it.
     Failed(CursorsError),
-    /// From [`super::State`] only: a write that was made.
+    /// A write that was made. Emitted only by [`super::State`].
     Write(Write<S>),
-    /// From [`super::State`] only: the writes so far must be durable before what follows.
+    /// A barrier: all earlier writes must be durable before any later output. Emitted only by [`super::State`].
     Sync,
 }
 
-/// How an exchange ended.
+/// The outcome of an exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Exchanged<S: Space> {
     pub peer: S::Peer,
-    /// The bin, as the peer numbers them.
+    /// The peer's bin.
     pub bin: u8,
-    /// For which worker.
+    /// The worker that ran the exchange.
     pub worker: Worker,
     pub ruid: u32,
-    /// What was asked for.
+    /// The requested range.
     pub range: Range,
-    /// Addresses that were put, in the order of delivery, present or not.
+    /// The addresses that were put, in delivery order, including those already present.
     pub stored: Vec<S::Address>,
-    /// Addresses left out for their stamps, in the order of delivery.
+    /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
-    /// The topmost that was sealed.
+    /// The end of the sealed range, or the reason why none was sealed.
     pub result: Result<u64, Failure>,
 }
 
-/// Why an exchange did not lead to a seal.
+/// Why an exchange did not seal a range.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum Failure {
-    /// Its arguments are outside their domain; nothing was sent. Needs a faulty interval set (D3, D5).
+    /// The arguments were invalid, so nothing was sent. Requires a faulty interval set (D3, D5).
     #[error(transparent)]
     Argument(ArgumentError),
-    /// Reading ended (7, rule 8).
+    /// The stream ended early (spec 7, rule 8).
     #[error("reading ended: {0:?}")]
     Broken(Reason),
-    /// What was read, or the storage (7).
+    /// A message was invalid, or the storage failed (spec 7).
     #[error(transparent)]
     Exchange(ExchangeError),
-    /// The exchange succeeded and could not be sealed (9.4, step 4).
+    /// The exchange succeeded, but sealing its range failed (spec 9.4, step 4).
     #[error(transparent)]
     Seal(SealError),
     /// The worker was stopped (9.4, step 5).

@@ -1,11 +1,17 @@
-//! Replication of content-addressed chunks between neighbours, by intervals of insertion numbers.
+//! Pull-based replication of content-addressed chunks between neighbouring nodes.
 //!
-//! Claim: what a puller sealed it holds, no chunk is fetched twice, every exchange ends, and when uploads
-//! stop every node ends up with every admissible chunk of the bins it syncs (section 10 of the spec).
-//! Assumed: what was synced to the disk survives; servers offer what they hold; a stream delivers in
-//! order until it ends.
+//! A store groups its chunks into *bins* by proximity, and numbers them in insertion order with *bin IDs*. A bin's
+//! highest ID is its *cursor*. In an *exchange*, identified by a *ruid* (request ID), a puller requests a range of IDs,
+//! gets an offer of hashes up to a *topmost* ID, and fetches the chunks that it lacks. It then *seals* the range by
+//! adding it to its interval set for that peer and bin.
 //!
-//! Source: `docs/spec/pullsync.md`, whose sections are cited by number. Models: `pullsync/*`.
+//! Guarantee: a puller holds the chunks of every range that it sealed, no chunk is fetched twice, and every exchange
+//! ends. Once uploads stop, every node eventually has every admissible chunk of the bins that it syncs (spec 10).
+//! Assumptions: synced writes survive, servers offer the chunks that they hold, and streams deliver in order until they
+//! end.
+//!
+//! Specification: `docs/spec/pullsync.md`. Comments cite its sections by number, and the upstream defects in its
+//! section 11 as D1, D2 and so on. Models: `pullsync/*`.
 
 pub mod bits;
 pub mod chunk;

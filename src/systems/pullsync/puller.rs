@@ -1,4 +1,4 @@
-//! What a node pulls from whom: peers, cursors, workers, seals (9).
+//! The puller, which tracks peers and their cursors, schedules workers and seals ranges (spec 9).
 
 mod faulty;
 mod lost;
@@ -16,16 +16,17 @@ use super::space::Space;
 use super::store::Storage;
 use super::strategy::{FailedWorker, Ranges, Strategies, WrongLength};
 
-/// The tracked peers, what is known of their numbers, and the two workers of each active bin.
+/// The tracked peers, their cursors, and the two workers of each active bin.
 ///
-/// It decides what is to be fetched, started and stopped; whoever calls it does so.
+/// The puller only decides which cursors to fetch and which workers to start or stop. The caller performs these
+/// actions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Puller<S: Space> {
     bins: u8,
     depth: u8,
     tracked: SortedMap<S::Peer, Tracked>,
-    /// Cursors of peers that were dropped. For faulty code (D37): otherwise empty.
+    /// The cursors of dropped peers. Faulty variants only (D37).
     remembered: SortedMap<S::Peer, Vec<u64>>,
     how: Strategies,
 }
@@ -33,7 +34,7 @@ pub struct Puller<S: Space> {
 /// A peer from which ranges are pulled.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Tracked {
-    /// One per bin. None until they are fetched; no bin is active before.
+    /// One cursor per bin, or `None` until they are fetched. No bin is active before that.
     cursors: Option<Vec<u64>>,
     /// The active bins.
     bins: SortedMap<u8, Workers>,
@@ -45,24 +46,24 @@ struct Workers {
     live: WorkerState,
 }
 
-/// What became of a worker.
+/// The state of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum WorkerState {
-    /// It has a range to ask for.
+    /// The worker has a range to request.
     Running,
-    /// Nothing is left to ask for; it is not started again while its bin stays active.
+    /// The worker has nothing left to request. It is not restarted while its bin stays active.
     Finished,
-    /// Its last exchange failed; it is started again at the next change.
+    /// The worker's last exchange failed. The next topology change restarts it.
     Failed,
 }
 
-/// The two workers of an active bin.
+/// One of the two workers of an active bin.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Worker {
-    /// Pulls what the peer had when its cursors were fetched.
+    /// The historical worker, which pulls the chunks up to the peer's fetched cursor.
     Hist,
-    /// Pulls what comes after.
+    /// The live worker, which pulls the chunks after the peer's fetched cursor.
     Live,
 }
 
@@ -70,18 +71,18 @@ pub enum Worker {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
-    /// Nothing is left to ask for.
+    /// The worker has nothing left to request.
     Finished,
-    /// An exchange or its seal failed, or it was cancelled.
+    /// An exchange or its seal failed, or the worker was cancelled.
     Failed,
 }
 
-/// A range of insertion numbers to ask for, ends included. An end at the largest number is live.
+/// An inclusive range of bin IDs to request. A range that ends at `u64::MAX` is live: it waits for new chunks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Range {
-    /// The first number.
+    /// The first bin ID.
     pub from: u64,
-    /// The last number.
+    /// The last bin ID.
     pub to: u64,
 }
 
@@ -90,7 +91,7 @@ pub struct Range {
 #[serde(bound = "")]
 pub struct Neighbour<S: Space> {
     pub peer: S::Peer,
-    /// Its proximity order.
+    /// The peer's proximity order to this node.
     pub order: u8,
 }
 
@@ -98,62 +99,62 @@ pub struct Neighbour<S: Space> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Start<S: Space> {
-    /// From whom it pulls.
+    /// The peer to pull from.
     pub peer: S::Peer,
-    /// The bin, as the peer numbers them.
+    /// The peer's bin.
     pub bin: u8,
-    /// Which of the two.
+    /// The kind of worker.
     pub worker: Worker,
-    /// What it asks for first.
+    /// The first range to request.
     pub range: Range,
 }
 
-/// What a change of the topology led to (12.9).
+/// The actions that a topology change requires (spec 12.9).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Changed<S: Space> {
-    /// Whose cursors are to be fetched, ascending. Fetches that still run are listed again.
+    /// The peers whose cursors must be fetched, in ascending order. Includes running fetches.
     pub fetch: Vec<S::Peer>,
-    /// By peer, bin, hist before live. A worker that counts as finished at once is not listed.
+    /// The workers to start, ordered by peer, then bin, then hist before live. Omits workers with nothing to pull.
     pub start: Vec<Start<S>>,
-    /// By peer, bin. Bins of dropped peers are not listed.
+    /// The bins to stop, ordered by peer and bin. Omits the bins of dropped peers.
     pub stop: Vec<(S::Peer, u8)>,
-    /// Peers that are not tracked any more, ascending.
+    /// The peers that are no longer tracked, in ascending order.
     pub drop: Vec<S::Peer>,
 }
 
-/// What a cursor list led to.
+/// The result of handling a peer's cursors.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Arrived<S: Space> {
-    /// Bins whose set was deleted, ascending.
+    /// The bins whose interval sets were deleted, in ascending order.
     pub reset: Vec<u8>,
-    /// As in [`Changed::start`].
+    /// The workers to start, ordered as in [`Changed::start`].
     pub start: Vec<Start<S>>,
 }
 
-/// Why a cursor list led to nothing; the peer still needs a fetch.
+/// Why a cursor list was discarded. The peer's cursors must be fetched again.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum CursorsError {
-    /// It has not one cursor per bin (9.2).
+    /// The list does not have one cursor per bin (spec 9.2).
     #[error("{length} cursors, expected {bins}; the list is discarded")]
     LengthMismatch {
         length: usize,
-        /// With how many bins the puller works.
+        /// The puller's number of bins.
         bins: u8,
     },
-    /// The interval sets could not be read, or not be deleted.
+    /// The interval sets could not be read or deleted.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl<S: Space> Puller<S> {
-    /// No peers, depth 0. `bins` is 1 to 32.
+    /// Creates a puller with no peers and depth 0. `bins` must be from 1 to 32.
     pub const fn with_bins(bins: u8) -> Self {
         Self::new(bins, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Self::with_bins`], but with a choice of seeded bugs.
     #[doc(hidden)]
     pub const fn new(bins: u8, how: Strategies) -> Self {
         Self {
@@ -165,8 +166,8 @@ impl<S: Space> Puller<S> {
         }
     }
 
-    /// Takes in the connected peers (9.1). Deletes no sets: that a smaller depth asks for it is the caller's
-    /// to know (9.5).
+    /// Handles a topology change (spec 9.1). If the depth decreases, the caller must delete the affected interval sets
+    /// (spec 9.5).
     ///
     /// # Errors
     /// The interval sets could not be read; nothing was changed.
@@ -209,8 +210,8 @@ impl<S: Space> Puller<S> {
         Ok(changed)
     }
 
-    /// Takes in the cursors of a peer, none if they could not be fetched (9.2). Nothing comes of them if the
-    /// peer is not tracked or has cursors already; their number is not looked at then.
+    /// Handles a peer's cursors, or `None` if the fetch failed (spec 9.2). The list is ignored, and its length
+    /// unchecked, if the peer is untracked or already has cursors.
     ///
     /// # Errors
     /// The list has the wrong length, or the storage failed; either way the peer has no cursors yet.
@@ -223,7 +224,8 @@ impl<S: Space> Puller<S> {
         self.cursors_since(storage, peer, cursors, &[])
     }
 
-    /// The same with the latest epochs of the peer, oldest first; none if it names none.
+    /// Like [`Puller::cursors`], with the peer's latest epochs, oldest first. `epochs` is empty if the peer reports
+    /// none.
     ///
     /// # Errors
     /// As [`Puller::cursors`].
@@ -256,7 +258,8 @@ impl<S: Space> Puller<S> {
         Ok(arrived)
     }
 
-    /// Starts all workers of all active bins anew, whatever became of them, for their sets were deleted (9.5).
+    /// Restarts all workers of all active bins, whatever their state, after their interval sets were deleted (spec
+    /// 9.5).
     ///
     /// # Errors
     /// The interval sets could not be read; nothing was changed.
@@ -274,7 +277,7 @@ impl<S: Space> Puller<S> {
         Ok(starts)
     }
 
-    /// Records how a worker ended, whatever state it was in. No effect if its bin is not active.
+    /// Records a worker's outcome, whatever its state. Has no effect if its bin is not active.
     pub fn worker_done(&mut self, peer: S::Peer, bin: u8, worker: Worker, outcome: Outcome) {
         let tracked = self.tracked.get_mut(&peer);
         let workers = tracked.and_then(|tracked| tracked.bins.get_mut(&bin));
@@ -286,8 +289,8 @@ impl<S: Space> Puller<S> {
         }
     }
 
-    /// What a worker asks for after it sealed up to `topmost` (9.4, step 3); none if nothing is missing or
-    /// the peer has no cursors.
+    /// Returns a worker's next range after it sealed up to `topmost` (spec 9.4, step 3). Returns `None` if no ID is
+    /// missing or the peer has no cursors.
     ///
     /// # Errors
     /// The interval set could not be read.
@@ -305,25 +308,25 @@ impl<S: Space> Puller<S> {
         };
         match worker {
             Worker::Hist => Ok(hist_range(&set_of(storage, &peer, bin)?, cursor, &self.how)),
-            // The worker knows where it is (D42).
+            // Continue after the last seal without reading the set (D42).
             Worker::Live if self.how.ranges == Ranges::ByCursor => Ok(after(topmost)),
             Worker::Live => live_next(storage, &peer, bin, cursor, &self.how),
         }
     }
 
-    /// State of a worker, none if its bin is not active.
+    /// Returns a worker's state, or `None` if its bin is not active.
     pub fn worker(&self, peer: &S::Peer, bin: u8, worker: Worker) -> Option<WorkerState> {
         let workers = self.tracked.get(peer)?.bins.get(&bin)?;
         Some(workers.state(worker))
     }
 
-    /// The tracked peers, ascending, each with its cursors once they are known.
+    /// Returns the tracked peers in ascending order, each with its cursors if they are known.
     pub fn tracked(&self) -> impl Iterator<Item = (&S::Peer, Option<&[u64]>)> {
         let tracked = self.tracked.iter();
         tracked.map(|(peer, tracked)| (peer, tracked.cursors.as_deref()))
     }
 
-    /// The workers of active bins by peer and bin, hist before live.
+    /// Returns the workers of all active bins, ordered by peer, then bin, then hist before live.
     pub fn workers(&self) -> impl Iterator<Item = (S::Peer, u8, Worker, WorkerState)> + '_ {
         self.tracked.iter().flat_map(|(peer, tracked)| {
             tracked.bins.iter().flat_map(|(bin, workers)| {
@@ -333,18 +336,18 @@ impl<S: Space> Puller<S> {
         })
     }
 
-    /// The depth of the last change.
+    /// Returns the depth from the last topology change.
     pub const fn depth(&self) -> u8 {
         self.depth
     }
 
-    /// Tracked peers whose cursors are not known, ascending.
+    /// Returns the tracked peers whose cursors are unknown, in ascending order.
     pub(super) fn without_cursors(&self) -> impl Iterator<Item = &S::Peer> {
         let unknown = self.tracked().filter(|(_, cursors)| cursors.is_none());
         unknown.map(|(peer, _)| peer)
     }
 
-    /// Whether a change with the same peers would start a failed worker again.
+    /// Returns whether a change with the same peers would restart a failed worker.
     pub(super) fn has_restarts(&self) -> bool {
         self.how.failed_worker == FailedWorker::StartedAgain
             && self
@@ -352,12 +355,12 @@ impl<S: Space> Puller<S> {
                 .any(|(.., state)| state == WorkerState::Failed)
     }
 
-    /// The bins that are to be synced under the current depth; never bin 0.
+    /// Returns the bins to sync at the current depth. Bin 0 is never synced.
     fn wanted(&self) -> std::ops::Range<u8> {
         self.depth.max(1)..self.bins
     }
 
-    /// Stops tracking all others, and says whom.
+    /// Stops tracking all peers outside `near`, and returns them.
     fn drop_all_but(&mut self, near: &SortedSet<S::Peer>) -> Vec<S::Peer> {
         faulty::remember_all_but(self, near);
         let mut dropped = Vec::new();
@@ -379,7 +382,7 @@ impl<S: Space> Puller<S> {
 }
 
 impl Tracked {
-    /// Starts what does not run in the wanted bins (9.3), once the cursors are known.
+    /// Starts the new and failed workers of the wanted bins, if the cursors are known (spec 9.3).
     fn start<S: Space>(
         &mut self,
         storage: &impl Storage<S>,
@@ -430,7 +433,7 @@ impl Tracked {
 }
 
 impl Workers {
-    /// Neither runs, and both are to be started.
+    /// The state in which both workers need to be started.
     const FAILED: Self = Self {
         hist: WorkerState::Failed,
         live: WorkerState::Failed,
@@ -451,8 +454,8 @@ impl Workers {
     }
 }
 
-/// What a hist worker asks for next (9.3, 12.9); none if nothing up to `cursor` is missing. Creates and
-/// persists the empty set if there is none.
+/// Returns a historical worker's next range, or `None` if no ID up to `cursor` is missing (spec 9.3 and 12.9). Persists
+/// an empty interval set if there is none.
 ///
 /// # Errors
 /// The interval set could not be read or written.
@@ -474,7 +477,7 @@ pub fn hist_next<S: Space>(
     Ok(hist_range(&set, cursor, how))
 }
 
-/// What a live worker asks for next; none if nothing above `cursor` is missing. Persists nothing.
+/// Returns a live worker's next range, or `None` if no ID above `cursor` is missing. Does not write to the storage.
 ///
 /// # Errors
 /// The interval set could not be read.
@@ -488,11 +491,11 @@ pub fn live_next<S: Space>(
     Ok(live_range(&set_of(storage, peer, bin)?, cursor, how))
 }
 
-/// Seals `from..=topmost` (9.4): read, add, write as one step, since nobody else has the storage meanwhile.
-/// Gives the set after it.
+/// Adds `from..=topmost` to the interval set of a peer's bin, and returns the new set (spec 9.4). The update is atomic,
+/// because the storage is borrowed exclusively.
 ///
 /// # Errors
-/// The topmost is below `from` or the largest number, or the storage failed; nothing was sealed.
+/// If `topmost` is below `from` or is `u64::MAX`, or the storage fails. Nothing is sealed.
 pub fn seal<S: Space>(
     storage: &mut impl Storage<S>,
     peer: &S::Peer,
@@ -505,7 +508,7 @@ pub fn seal<S: Space>(
     seal_in(storage, set, peer, bin, from, topmost, how)
 }
 
-/// Seals in a set that was read before.
+/// Like [`seal`], but adds to a set that was already read.
 pub(super) fn seal_in<S: Space>(
     storage: &mut impl Storage<S>,
     mut set: IntervalSet,
@@ -525,7 +528,7 @@ pub(super) fn seal_in<S: Space>(
     Ok(set)
 }
 
-/// The set of a peer's bin; an absent one counts as empty.
+/// Returns the interval set of a peer's bin, or an empty set if there is none.
 pub(super) fn set_of<S: Space>(
     storage: &impl Storage<S>,
     peer: &S::Peer,
@@ -535,9 +538,9 @@ pub(super) fn set_of<S: Space>(
     Ok(set.unwrap_or(const { IntervalSet::new(FIRST) }))
 }
 
-/// The first gap up to the cursor.
+/// Returns the first gap up to the cursor.
 fn hist_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range> {
-    // As a ceiling, 0 would be none.
+    // A ceiling of 0 would mean no ceiling.
     if cursor == 0 {
         return None;
     }
@@ -548,7 +551,7 @@ fn hist_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range>
     Some(Range { from, to })
 }
 
-/// From the smallest missing number above the cursor on.
+/// Returns the live range from the first missing ID above the cursor.
 fn live_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range> {
     let above = after(cursor)?;
     if how.ranges == Ranges::ByCursor {
@@ -558,7 +561,7 @@ fn live_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range>
     Some(Range { from, ..above })
 }
 
-/// All numbers above this one.
+/// Returns the range of all IDs above `number`.
 const fn after(number: u64) -> Option<Range> {
     match number.checked_add(1) {
         Some(from) => Some(Range { from, to: MAX }),
@@ -566,7 +569,7 @@ const fn after(number: u64) -> Option<Range> {
     }
 }
 
-/// One cursor per bin.
+/// Checks that there is one cursor per bin.
 fn checked(cursors: &[u64], bins: u8, how: WrongLength) -> Result<Vec<u64>, CursorsError> {
     let length = cursors.len();
     if length != usize::from(bins) && how == WrongLength::Discarded {

@@ -1,4 +1,4 @@
-//! Serving ranges: handlers, their registry, cancels (8).
+//! The server, which serves ranges: handlers, their registry and cancels (spec 8).
 
 mod faulty;
 mod pending;
@@ -18,16 +18,16 @@ use super::strategy::{EarlyCancel, EarlyWant, Gone, Strategies};
 use pending::Pending;
 use registry::Registry;
 
-/// All handlers of a node. A handler is named by its stream.
+/// A node's request handlers, each identified by its stream.
 ///
-/// A handler that was cancelled stays [`HandlerState::Canceled`], and one that finished
-/// [`HandlerState::Finished`], until it is [forgotten](Self::forget).
+/// An ended handler stays [`HandlerState::Canceled`] or [`HandlerState::Finished`] until it is
+/// [forgotten](Self::forget).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Server<S: Space> {
-    /// Those that were not forgotten, registered or not.
+    /// All handlers that were not forgotten, including ended ones.
     handlers: SortedMap<S::Stream, Handler<S>>,
-    /// Exactly the handlers that run: neither cancelled nor finished.
+    /// Exactly the running handlers: those neither cancelled nor finished.
     registry: Registry<S>,
     pending: Pending<S>,
     closed: bool,
@@ -35,118 +35,118 @@ pub struct Server<S: Space> {
     how: Strategies,
 }
 
-/// One handler.
+/// The server's side of one exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Handler<S: Space> {
-    /// Who opened its stream.
+    /// The peer that opened the stream.
     pub peer: S::Peer,
-    /// By what number the peer may cancel it.
+    /// The request ID with which the peer can cancel the handler.
     pub ruid: u32,
-    /// How far it got.
+    /// The handler's progress.
     pub state: HandlerState<S>,
-    /// A want that came before the offer was sent; to be given to [`Server::want`] after the offer.
+    /// A want that arrived before the offer was sent. Pass it to [`Server::want`] after the offer.
     pub early: Option<Bytes>,
 }
 
-/// How far a handler got.
+/// A handler's progress through an exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum HandlerState<S: Space> {
-    /// The range is expected.
+    /// The handler waits for the range request.
     Open,
-    /// The page is not complete.
+    /// The handler waits for more entries to complete its page.
     Waiting {
-        /// The bin asked for.
+        /// The requested bin.
         bin: i32,
-        /// The first number asked for.
+        /// The first requested bin ID.
         from: u64,
-        /// The last number asked for.
+        /// The last requested bin ID.
         to: u64,
-        /// So many entries of the page are there; if any, the idle timer runs.
+        /// The number of entries found so far. The idle timer runs if there are any.
         found: usize,
     },
-    /// The want is expected.
+    /// The handler has sent its offer, and waits for the want.
     Offered {
-        /// Topmost of the page.
+        /// The highest bin ID that the page covers.
         topmost: u64,
-        /// The page, which the bits of the want stand for.
+        /// The offered addresses, one per bit of the want.
         hashes: Vec<S::Address>,
     },
-    /// It stops at its next step.
+    /// The handler was cancelled, and stops at its next step.
     Canceled,
-    /// It did all it had to, or failed.
+    /// The handler succeeded or failed.
     Finished,
 }
 
 impl<S: Space> Handler<S> {
-    /// Whether it is neither cancelled nor finished.
+    /// Returns whether the handler is neither cancelled nor finished.
     pub const fn is_running(&self) -> bool {
         !matches!(self.state, HandlerState::Canceled | HandlerState::Finished)
     }
 }
 
-/// What registering a handler led to.
+/// The result of registering a handler.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Opened<S: Space> {
-    /// A pending cancel was consumed: the handler starts out cancelled.
+    /// Whether the handler starts cancelled, because it consumed a pending cancel.
     pub canceled: bool,
-    /// The handler that was cancelled and replaced.
+    /// The stream of an earlier handler with this ruid, which was cancelled and replaced.
     pub replaced: Option<S::Stream>,
 }
 
-/// What asking for a range led to.
+/// The result of collecting a page for a range request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Ranged<S: Space> {
-    /// The offer to be sent; a want is expected.
+    /// Send this offer. The handler then expects a want.
     Offered {
-        /// Topmost of the page.
+        /// The highest bin ID that the page covers.
         topmost: u64,
-        /// The page, in the order of the numbers.
+        /// The page's addresses, ordered by bin ID.
         hashes: Vec<S::Address>,
     },
-    /// The offer to be sent; the handler has finished.
+    /// Send an empty offer. The handler has finished.
     Empty {
-        /// Topmost of the empty page.
+        /// The highest bin ID that the empty page covers.
         topmost: u64,
     },
-    /// Nothing to be sent yet.
+    /// The page is incomplete, so there is nothing to send yet.
     Waiting {
-        /// So many entries were found; if any, the idle timer runs, anew whenever there are more.
+        /// The number of entries found so far. Each new one restarts the idle timer.
         found: usize,
     },
 }
 
-/// What a want led to.
+/// The result of handling a want.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Ending<S: Space> {
-    /// To be sent, in the order of the offer.
+    /// The chunks to send, in offer order.
     pub deliveries: Vec<Chunk<S>>,
-    /// Wanted and no longer there, in the order of the offer.
+    /// The wanted chunks that are no longer stored, in offer order.
     pub missing: Vec<S::Address>,
 }
 
-/// What a cancel led to.
+/// The result of handling a cancel.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Canceled<S: Space> {
-    /// The handler that was ended.
+    /// The stream of the cancelled handler, if there was one.
     pub canceled: Option<S::Stream>,
-    /// It is pending now.
+    /// Whether the cancel was recorded as pending.
     pub pending: bool,
 }
 
 impl<S: Space> Server<S> {
-    /// One without handlers. `max_page`: hashes in an offer, at least 1; `pending_cancels`: of one peer, at
-    /// most.
+    /// Creates a server without handlers. `max_page` is the maximum number of hashes in an offer, at least 1.
+    /// `pending_cancels` is the maximum per peer.
     pub const fn with_limits(max_page: usize, pending_cancels: usize) -> Self {
         Self::new(max_page, pending_cancels, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Self::with_limits`], but with a choice of seeded bugs.
     #[doc(hidden)]
     pub const fn new(max_page: usize, pending_cancels: usize, how: Strategies) -> Self {
         Self {
@@ -159,8 +159,8 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Registers a handler (8.1, step 1). Fails with [`HandlerError::Shutdown`] after a close, and with
-    /// [`HandlerError::OutOfTurn`] if the stream has one; there is no new handler then.
+    /// Registers a handler (spec 8.1, step 1). Fails without effect with [`HandlerError::Shutdown`] after a close, and
+    /// with [`HandlerError::OutOfTurn`] if the stream already has a handler.
     pub fn open(
         &mut self,
         stream: S::Stream,
@@ -193,8 +193,8 @@ impl<S: Space> Server<S> {
         Ok(Opened { canceled, replaced })
     }
 
-    /// Collects the page of an open handler (8.1, steps 2 to 4). An error in the range or of the storage
-    /// finishes the handler.
+    /// Collects the page for an open handler (spec 8.1, steps 2 to 4). An invalid range or a storage error finishes the
+    /// handler.
     pub fn range(
         &mut self,
         storage: &impl Storage<S>,
@@ -208,7 +208,7 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Looks again for a handler that waits. An error of the storage finishes it.
+    /// Collects a waiting handler's page again. A storage error finishes the handler.
     pub fn poll(
         &mut self,
         storage: &impl Storage<S>,
@@ -223,8 +223,7 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Keeps a want that came before the offer, the first one if there are several; nothing for handlers
-    /// that expect none.
+    /// Keeps the first want that arrives before the offer. Has no effect on handlers at other steps.
     pub fn early_want(&mut self, stream: S::Stream, bit_vector: Bytes) {
         let Some(handler) = self.handlers.get_mut(&stream) else {
             return;
@@ -238,7 +237,8 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Answers the want of a handler that offered (8.1, steps 5 to 7); it is finished whatever comes of it.
+    /// Handles the want that answers a handler's offer (spec 8.1, steps 5 to 7). The handler finishes, even on an
+    /// error.
     pub fn want(
         &mut self,
         storage: &impl Storage<S>,
@@ -253,7 +253,7 @@ impl<S: Space> Server<S> {
         ending
     }
 
-    /// Finishes a handler whose stream broke; nothing if it does not run.
+    /// Finishes a handler whose stream broke. Has no effect unless it is running.
     pub fn broken(&mut self, stream: S::Stream) {
         let running = self.handlers.get(&stream).is_some_and(Handler::is_running);
         if running {
@@ -261,7 +261,7 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Forgets a handler that is cancelled or finished; nothing if it runs.
+    /// Removes a cancelled or finished handler. Has no effect on a running one.
     pub fn forget(&mut self, stream: S::Stream) {
         let Some(handler) = self.handlers.get(&stream) else {
             return;
@@ -270,13 +270,13 @@ impl<S: Space> Server<S> {
             return;
         }
         if matches!(handler.state, HandlerState::Canceled) {
-            // It ends only now; nothing of its own is left to unregister (D25).
+            // A cancelled handler ends only now. It is already unregistered, so this matters only for D25.
             self.registry.leave(handler.peer, handler.ruid, stream);
         }
         self.handlers.remove(&stream);
     }
 
-    /// Cancels the handler of a peer with this ruid, or notes the cancel as pending (8.3).
+    /// Cancels the peer's handler with this ruid, or records the cancel as pending (spec 8.3).
     pub fn cancel(&mut self, peer: S::Peer, ruid: u32) -> Canceled<S> {
         let canceled = self.registry.take(peer, ruid);
         if let Some(stream) = &canceled {
@@ -288,48 +288,48 @@ impl<S: Space> Server<S> {
         Canceled { canceled, pending }
     }
 
-    /// Cancels the handlers of a peer that is not connected any more, gives them by ruid, and forgets its
-    /// pending cancels (8.4). O(n) in all handlers.
+    /// Cancels a disconnected peer's handlers, and drops its pending cancels (spec 8.4). Returns the handlers' streams,
+    /// ordered by ruid. Linear in the number of all handlers.
     pub fn peer_gone(&mut self, peer: S::Peer) -> Vec<S::Stream> {
         self.pending.forget(&peer);
         let ends = self.how.gone == Gone::Canceled;
         self.cancel_where(|handler| ends && handler.peer == peer)
     }
 
-    /// Cancels all handlers, gives them by peer and ruid, forgets all pending cancels, and refuses
-    /// handlers from now on (8.4).
+    /// Cancels all handlers, drops all pending cancels, and refuses new handlers (spec 8.4). Returns the handlers'
+    /// streams, ordered by peer and ruid.
     pub fn close(&mut self) -> Vec<S::Stream> {
         self.closed = true;
         self.pending.clear();
         self.cancel_where(|_| true)
     }
 
-    /// Whether it was closed.
+    /// Returns whether the server is closed.
     pub const fn is_closed(&self) -> bool {
         self.closed
     }
 
-    /// A handler that was not forgotten.
+    /// Returns a stream's handler, unless it was forgotten.
     pub fn handler(&self, stream: &S::Stream) -> Option<&Handler<S>> {
         self.handlers.get(stream)
     }
 
-    /// All handlers that were not forgotten, by stream.
+    /// Returns all handlers that were not forgotten, by stream.
     pub fn handlers(&self) -> impl Iterator<Item = (&S::Stream, &Handler<S>)> {
         self.handlers.iter()
     }
 
-    /// The registered handlers, by peer and ruid.
+    /// Returns the streams of the registered handlers, by peer and ruid.
     pub fn registered(&self) -> impl Iterator<Item = (&(S::Peer, u32), &S::Stream)> {
         self.registry.iter()
     }
 
-    /// The pending cancels of a peer, oldest first.
+    /// Returns the ruids of a peer's pending cancels, oldest first.
     pub fn pending(&self, peer: &S::Peer) -> &[u32] {
         self.pending.of(peer)
     }
 
-    /// State of a handler that runs.
+    /// Returns a handler's state, or an error if it is not running.
     fn running(&self, stream: &S::Stream) -> Result<&HandlerState<S>, HandlerError> {
         match self.handlers.get(stream).map(|handler| &handler.state) {
             None => Err(HandlerError::OutOfTurn),
@@ -382,7 +382,7 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Cancels the running handlers that `which` says, and gives them by peer and ruid.
+    /// Cancels the running handlers that `which` selects, and returns their streams, ordered by peer and ruid.
     fn cancel_where(&mut self, which: impl Fn(&Handler<S>) -> bool) -> Vec<S::Stream> {
         let which = |handler: &Handler<S>| handler.is_running() && which(handler);
         let running = self.handlers.iter().filter(|(_, handler)| which(handler));
@@ -408,8 +408,8 @@ impl<S: Space> Server<S> {
     }
 }
 
-/// What is delivered for the set bits of a want (8.1, steps 5 and 6). Fails with
-/// [`HandlerError::InvalidLength`] if there are fewer bits than hashes or no hash, and if the storage does.
+/// Reads the chunks that a want's set bits select (spec 8.1, steps 5 and 6). Fails with [`HandlerError::InvalidLength`]
+/// if there are no hashes or fewer bits than hashes. Also fails on a storage error.
 pub fn process_want<S: Space>(
     storage: &impl Storage<S>,
     hashes: &[S::Address],

@@ -1,4 +1,4 @@
-//! What the exchange does not look into: addresses, payloads, stamps; real ones and small ones.
+//! The types that are opaque to the protocol (addresses, data and stamps), in real and small model versions.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -11,66 +11,66 @@ use serde::{Deserialize, Serialize};
 use super::chunk;
 use super::limits::{HASH_SIZE, STAMP_SIZE};
 
-/// Identifiers and verdicts over which the exchange is generic.
+/// The identifier types and validity checks over which the protocol is generic.
 pub trait Space:
     Copy + Eq + Ord + Hash + Debug + Default + Serialize + Send + Sync + 'static
 {
     /// Number of bins of a store.
     const BINS: u8 = super::limits::BINS;
 
-    /// A node as its neighbours know it: its overlay.
+    /// A node's overlay address, by which its neighbours identify it.
     type Peer: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
     /// A chunk address.
     type Address: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
     /// Data of a chunk.
     type Data: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// A stamp.
+    /// A stamp, which authorizes the storage of a chunk.
     type Stamp: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// What decides on stamps.
+    /// The state needed to verify stamps.
     type Verifier: Clone + Eq + Hash + Debug + Serialize + Send + Sync;
-    /// A stream, as the transport of a node numbers it; never used again during the life of a node.
+    /// A stream identifier, assigned by the transport. It is never reused while the node runs.
     type Stream: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
 
-    /// The bin of a chunk on a node (2.3), below [`super::limits::BINS`].
+    /// Returns a chunk's bin on the node with this overlay, below [`super::limits::BINS`] (spec 2.3).
     fn bin(overlay: &Self::Peer, address: &Self::Address) -> u8;
 
-    /// Whether an address is all zero (7, 4d).
+    /// Returns whether an address is all zeros (spec 7, rule 4d).
     fn is_zero(address: &Self::Address) -> bool;
 
-    /// Whether the data belong to the address: content-addressed or, failing that, single-owner (2.2).
+    /// Returns whether `data` is a valid content-addressed or single-owner chunk for `address` (spec 2.2).
     fn is_valid(address: &Self::Address, data: &Self::Data) -> bool;
 
-    /// Whether the stamp is verifiable (2.4).
+    /// Returns whether the stamp passes verification (spec 2.4).
     fn is_stamped(verifier: &Self::Verifier, address: &Self::Address, stamp: &Self::Stamp) -> bool;
 }
 
-/// A chunk with its stamp. Nothing says that it is valid or its stamp verifiable.
+/// A chunk with its stamp. Neither is necessarily valid.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(
     serialize = "",
     deserialize = "S::Address: Deserialize<'de>, S::Data: Deserialize<'de>, S::Stamp: Deserialize<'de>"
 ))]
 pub struct Chunk<S: Space> {
-    /// Under which it is held.
+    /// The address under which the chunk is stored.
     pub address: S::Address,
-    /// With span, and what else its kind puts before the payload.
+    /// The span and payload, after the ID and signature for a single-owner chunk.
     pub data: S::Data,
-    /// Which may differ from node to node (3).
+    /// The chunk's stamp, which may differ between nodes (spec 3).
     pub stamp: S::Stamp,
 }
 
-/// A chunk as it is delivered.
+/// A chunk as received in a delivery message.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(
     serialize = "",
     deserialize = "S::Address: Deserialize<'de>, S::Data: Deserialize<'de>, S::Stamp: Deserialize<'de>"
 ))]
 pub struct Delivery<S: Space> {
-    /// None if the bytes sent are no address, which nobody can have asked for.
+    /// The chunk's address, or `None` if the bytes sent have the wrong length. Such a chunk is always unsolicited.
     pub address: Option<S::Address>,
-    /// As in [`Chunk`].
+    /// The chunk's data, as in [`Chunk::data`].
     pub data: S::Data,
-    /// As in [`Chunk`].
+    /// The chunk's stamp.
     pub stamp: S::Stamp,
 }
 
@@ -84,7 +84,7 @@ impl<S: Space> From<Chunk<S>> for Delivery<S> {
     }
 }
 
-/// Addresses, data and stamps as in the spec.
+/// The production [`Space`], with addresses, data and stamps as in the specification.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub struct Real;
 
@@ -92,7 +92,7 @@ pub struct Real;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Address(pub [u8; HASH_SIZE]);
 
-/// The batches that a node knows (2.4): a stamp is verifiable if it has 97 bytes and begins with one.
+/// The batch IDs that a node accepts. A stamp is valid if it has 97 bytes and starts with one of them (spec 2.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Batches(pub Arc<BTreeSet<[u8; HASH_SIZE]>>);
 
@@ -121,19 +121,19 @@ impl Space for Real {
     }
 }
 
-/// Small integers: peers are numbers, the upper half of an address is its bin, 0 is the zero address.
+/// A [`Space`] of small integers, for models. An address's upper four bits are its bin, and 0 is the zero address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub struct Small<const BINS: u8 = 32>;
 
-/// Data of a small chunk.
+/// The data of a chunk in [`Small`], reduced to its validity.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum SmallData {
-    /// Belong to every address.
+    /// Valid for every address.
     Valid,
-    /// Belong to none.
+    /// Invalid for every address.
     Invalid,
 }
 
@@ -143,13 +143,13 @@ impl<const BINS: u8> Space for Small<BINS> {
     type Peer = u8;
     type Address = u8;
     type Data = SmallData;
-    /// Whether it is verifiable.
+    /// Whether the stamp is valid.
     type Stamp = bool;
     type Verifier = ();
-    /// The opener and a number of its own.
+    /// The node that opened the stream, and its own number for it.
     type Stream = (u8, u32);
 
-    /// The upper half of the address.
+    /// Returns the upper four bits of the address.
     fn bin(_: &u8, address: &u8) -> u8 {
         address >> 4
     }

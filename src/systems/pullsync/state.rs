@@ -13,7 +13,8 @@ use super::space::Space;
 use super::store::{Disk, Failing, Recording, Write};
 use super::strategy::Syncing;
 
-/// A node and its disk. Outputs include the writes; all but sealed ranges are synced before what follows.
+/// A node with its disk. Outputs include the writes, each synced before later outputs unless it only records a seal or
+/// a peer's epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct State<S: Space> {
@@ -23,7 +24,7 @@ pub struct State<S: Space> {
 }
 
 impl<S: Space> State<S> {
-    /// A node that starts on a disk, without peers.
+    /// Starts a node without peers on `disk`.
     pub fn new(settings: Arc<Settings<S>>, disk: Disk<S>) -> Self {
         Self {
             node: Node::new(settings),
@@ -32,17 +33,17 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The node.
+    /// Returns the node's volatile state.
     pub const fn node(&self) -> &Node<S> {
         &self.node
     }
 
-    /// Its disk, all writes carried out.
+    /// Returns the disk with all writes applied.
     pub const fn disk(&self) -> &Disk<S> {
         &self.disk
     }
 
-    /// Lets the next put or scan fail.
+    /// Makes the next put or scan fail.
     pub const fn fail_next(&mut self, failing: Failing) {
         self.failing = Some(failing);
     }
@@ -69,7 +70,7 @@ impl<S: Space> Machine for State<S> {
     }
 }
 
-/// A disk whose writes stand among the outputs, in the order in which all came about.
+/// A host that interleaves the disk's writes with the outputs, in the order of occurrence.
 struct Recorded<'a, S: Space> {
     storage: Recording<'a, S>,
     outputs: &'a mut Vec<Output<S>>,
@@ -77,9 +78,9 @@ struct Recorded<'a, S: Space> {
 }
 
 impl<S: Space> Recorded<'_, S> {
-    /// Others learn of what is in the pull index and of what is not, so both must be durable first. Of a
-    /// sealed range nobody learns; lost with a crash, it is asked for once more. Nor do they of the epochs
-    /// of peers: without the latest nothing is there that was sealed in it.
+    /// Emits the recorded writes, and a sync if peers can observe them. Peers see the pull index, so its changes must
+    /// be durable first. A lost seal only repeats a request, and a peer's epoch is lost only together with the ranges
+    /// sealed in it.
     fn tell_writes(&mut self) {
         let told = |write: &Write<S>| {
             !matches!(write, Write::SetIntervals { .. } | Write::MeetEpoch { .. })

@@ -1,437 +1,436 @@
-//! Where the correct code and upstream differ: one choice for each known defect (section 11), and for
-//! each defect of our own.
+//! Switches between correct and defective behavior: one per known upstream defect (spec 11) or additional seeded bug.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// The choices of one node. [`Strategies::CORRECT`] is what the spec demands and what users run.
+/// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// D1 to D5, D7.
+    /// The behavior of interval sets (D1 to D5, D7).
     pub intervals: Intervals,
-    /// D22.
+    /// How an invalid bin in a request is handled (D22).
     pub bin: BinCheck,
-    /// D23.
+    /// How an invalid range in a request is handled (D23).
     pub range: RangeCheck,
-    /// D30.
+    /// How a bin's cursor is computed (D30).
     pub cursor: Cursor,
-    /// D31.
+    /// How a failed index scan is handled (D31).
     pub failed_scan: FailedScan,
-    /// D20.
+    /// Whether cached chunks count as present (D20).
     pub presence: Presence,
-    /// D29.
+    /// How chunks deleted after the offer are handled (D29).
     pub collected: Collected,
-    /// D13.
+    /// How a repeated hash in an offer is handled (D13).
     pub repeats: Repeats,
-    /// D14.
+    /// How a zero hash in an offer is handled (D14).
     pub zero: ZeroAddress,
-    /// D15, D16.
+    /// How an offer's topmost ID is validated (D15, D16).
     pub topmost: Topmost,
-    /// D17.
+    /// How an unverifiable stamp is handled (D17).
     pub stamps: Stamps,
-    /// D18.
+    /// Whether a put error after a broken stream is reported (D18).
     pub put_error: PutError,
-    /// D19.
+    /// When received chunks are reported (D19).
     pub hook: Hook,
-    /// D43.
+    /// Whether a partly delivered page is sealed (D43).
     pub partial: Partial,
-    /// D24.
+    /// Whether ruids are scoped by peer (D24).
     pub keys: Keys,
-    /// D25.
+    /// Which registration an ending handler removes (D25).
     pub unregister: Unregister,
-    /// D26.
+    /// How a cancel that precedes its handler is handled (D26).
     pub early_cancel: EarlyCancel,
-    /// D12.
+    /// How a want that precedes the offer is handled (D12).
     pub early_want: EarlyWant,
-    /// D33.
+    /// The effect of closing the node twice (D33).
     pub second_close: SecondClose,
-    /// D27.
+    /// The deadline for sending a cancel (D27).
     pub cancel_deadline: CancelDeadline,
-    /// D28.
+    /// Whether a cancel is sent for a stream that never opened (D28).
     pub unopened: Unopened,
-    /// D35.
+    /// Whether sealing is atomic (D35).
     pub sealing: Sealing,
-    /// D36.
+    /// Whether a failed worker is restarted (D36).
     pub failed_worker: FailedWorker,
-    /// D37.
+    /// Whether a dropped peer's cursors are kept (D37).
     pub returning: Returning,
-    /// D38.
+    /// How a cursor list of the wrong length is handled (D38).
     pub wrong_length: WrongLength,
-    /// D39.
+    /// Whether cursor fetches are concurrent (D39).
     pub fetching: Fetching,
-    /// D40.
+    /// How an interval set beyond the peer's cursor is handled (D40).
     pub lost_database: LostDatabase,
-    /// D41.
+    /// Whether eviction resets the interval sets (D41).
     pub eviction: Eviction,
-    /// D42.
+    /// How workers choose their ranges (D42).
     pub ranges: Ranges,
-    /// D44.
+    /// Where a live worker resumes after a failure (D44).
     pub live_retry: LiveRetry,
-    /// D45.
+    /// How storage keys are matched to bins (D45).
     pub keys_of_bins: KeysOfBins,
-    /// When writes are synced that others hear of. A defect of our own.
+    /// When writes that peers can observe are synced.
     pub syncing: Syncing,
-    /// What content is stored. A defect of our own.
+    /// Whether delivered chunks are validated.
     pub content: Content,
-    /// What deliveries are accepted. A defect of our own.
+    /// Whether unsolicited deliveries are accepted.
     pub solicited: Solicited,
-    /// How many hashes an offer has. A defect of our own.
+    /// Whether offers respect the page limit.
     pub pages: Pages,
-    /// What becomes of a chunk that is put again. A defect of our own.
+    /// How a repeated put of an indexed chunk is handled.
     pub again: Again,
-    /// Which number is next. A defect of our own.
+    /// How the next bin ID is chosen.
     pub numbers: Numbers,
-    /// What becomes of the handlers of a peer that is gone. A defect of our own.
+    /// Whether a disconnected peer's handlers are cancelled.
     pub gone: Gone,
-    /// By what a store is noticed that was lost or set back. A defect of our own.
+    /// How a peer's lost or restored store is detected.
     pub epochs: Epochs,
-    /// What becomes of a chunk that is uploaded again with another stamp. A defect of our own.
+    /// How a repeated upload with another stamp is handled.
     pub restamped: Restamped,
 }
 
-/// How interval sets are added to, searched and parsed.
+/// The correct or defective behaviors of interval set insertion, search and parsing.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Intervals {
-    /// D1.
+    /// How a range inside an existing one is added (D1).
     pub inside: Inside,
-    /// D2.
+    /// How arithmetic at `u64::MAX` behaves (D2).
     pub edge: Edge,
-    /// D3.
+    /// How an inverted range is handled (D3).
     pub inverted: Inverted,
-    /// D4.
+    /// The gap reported for a full set (D4).
     pub full: Full,
-    /// D5.
+    /// How a gap that ends at 0 is reported (D5).
     pub zero_end: ZeroEnd,
-    /// D7.
+    /// Whether parsing replaces a set atomically (D7).
     pub parse: Parse,
 }
 
 choices! {
-    /// A range added that lies inside another.
+    /// The effect of adding a range that lies inside an existing one.
     Inside {
-        /// It changes nothing (4).
+        /// The set is unchanged (spec 4).
         Merged,
-        /// It is kept beside the other (D1).
+        /// Both ranges are stored (D1).
         Kept,
     }
-    /// Neighbours of a range that ends at the largest number.
+    /// The arithmetic that finds the neighbours of a range ending at `u64::MAX`.
     Edge {
-        /// No arithmetic overflows (4).
+        /// Addition saturates (spec 4).
         Saturating,
-        /// The number after the largest is 0 (D2).
+        /// Addition wraps to 0 (D2).
         Wrapping,
     }
-    /// An inverted range.
+    /// The effect of adding an inverted range.
     Inverted {
-        /// It is refused (4).
+        /// The range is rejected (spec 4).
         Refused,
-        /// It is stored (D3).
+        /// The range is stored (D3).
         Stored,
     }
-    /// What is missing from a set that is full.
+    /// The gap reported for a set that contains every number.
     Full {
-        /// Nothing (4).
+        /// No gap (spec 4).
         Nothing,
-        /// What begins at 0 (D4).
+        /// A gap that starts at 0 (D4).
         FromZero,
     }
-    /// A gap that ends at 0.
+    /// The interpretation of a gap that ends at 0.
     ZeroEnd {
-        /// 0 is its end (4).
+        /// The gap is bounded by 0 (spec 4).
         Bound,
-        /// It has no end (D5).
+        /// The gap is unbounded (D5).
         Unbounded,
     }
-    /// What parsing leaves of the former set.
+    /// How parsing replaces an existing set.
     Parse {
-        /// All if it fails, nothing otherwise (4).
+        /// Atomically: an error leaves the set unchanged (spec 4).
         Whole,
-        /// What was not overwritten yet (D7).
+        /// Range by range, so parts of the old set may remain (D7).
         Piecewise,
     }
-    /// A bin outside 0..=31 in a request.
+    /// The handling of a requested bin outside 0..=31.
     BinCheck {
-        /// It is refused (3.1).
+        /// The request is rejected (spec 3.1).
         Refused,
-        /// Its lowest eight bits are taken (D22).
+        /// The bin is truncated to eight bits (D22).
         Truncated,
     }
-    /// A requested range that is inverted or ends at 0.
+    /// The handling of a requested range that is inverted or ends at 0.
     RangeCheck {
-        /// It is refused (3.1).
+        /// The request is rejected (spec 3.1).
         Refused,
-        /// An inverted one is an empty page, an end of 0 is none (D23).
+        /// An inverted range yields an empty page, and an end of 0 means unbounded (D23).
         Served,
     }
-    /// What the cursor of a bin is.
+    /// The definition of a bin's cursor.
     Cursor {
-        /// The highest number ever assigned (3).
+        /// The highest ID ever assigned (spec 3).
         EverAssigned,
-        /// The highest number whose entry survives (D30).
+        /// The highest ID of an undeleted entry (D30).
         Surviving,
     }
-    /// An index iteration that fails.
+    /// The result of a failed scan of the pull index.
     FailedScan {
-        /// An error (3.1).
+        /// The error is reported (spec 3.1).
         Reported,
-        /// A page that is complete up to the end of the range (D31).
+        /// The page is reported as complete up to the end of the range (D31).
         Complete,
     }
-    /// Which chunks a node has.
+    /// The chunks that a puller considers present.
     Presence {
-        /// Those in the pull index (3).
+        /// Only chunks in the pull index (spec 3).
         Index,
-        /// Those whose data it holds (D20).
+        /// All chunks whose data is stored, including cached ones (D20).
         Data,
     }
-    /// Wanted chunks of which some vanished since the offer.
+    /// The handling of wanted chunks that were deleted after the offer.
     Collected {
-        /// The others are delivered (8.1).
+        /// The remaining chunks are delivered (spec 8.1).
         LeftOut,
-        /// Nothing is delivered (D29).
+        /// No chunk is delivered (D29).
         NothingDelivered,
     }
-    /// A hash that occurs twice in an offer.
+    /// The handling of a hash that occurs twice in an offer.
     Repeats {
-        /// It is wanted once (7).
+        /// The chunk is requested once (spec 7).
         Once,
-        /// It is wanted twice (D13).
+        /// The chunk is requested twice (D13).
         EachTime,
     }
-    /// A zero hash in an offer.
+    /// The handling of a zero hash in an offer.
     ZeroAddress {
-        /// It is refused (7).
+        /// The offer is rejected (spec 7).
         Refused,
-        /// It is wanted (D14).
+        /// The chunk is requested (D14).
         Wanted,
     }
-    /// The topmost of an offer.
+    /// The accepted values of an offer's topmost ID.
     Topmost {
-        /// It lies in the requested range and is not the largest number (7).
+        /// Any value in the requested range, except `u64::MAX` (spec 7).
         Checked,
-        /// It may be anything but the largest number (D15).
+        /// Any value except `u64::MAX` (D15).
         Unchecked,
-        /// It may be anything, the largest number too (D15, D16).
+        /// Any value, including `u64::MAX` (D15, D16).
         MaxAllowed,
     }
-    /// A chunk whose stamp is not verifiable.
+    /// The handling of a delivered chunk whose stamp fails verification.
     Stamps {
-        /// It is left out (7).
+        /// The chunk is skipped (spec 7).
         LeftOut,
-        /// It ends the exchange (D17).
+        /// The exchange fails (D17).
         Fatal,
-        /// It ends the exchange if it is the last one (D17, first repair).
+        /// The exchange fails if the chunk is the page's last (D17, after upstream's first repair).
         FatalIfLast,
     }
-    /// A put that fails after the stream broke.
+    /// The error reported when a put fails after the stream broke.
     PutError {
-        /// Its error is that of the exchange (7).
+        /// The put error is reported (spec 7).
         Reported,
-        /// The error of reading is (D18).
+        /// The read error is reported, which hides the put error (D18).
         Hidden,
     }
     /// When the hook for received chunks is called.
     Hook {
-        /// For what was stored (7).
+        /// After the chunks are stored (spec 7).
         AfterPut,
-        /// For what was accepted (D19).
+        /// When a chunk is accepted, before it is stored (D19).
         BeforePut,
     }
-    /// A page of which a part arrived.
+    /// The handling of a page that was only partly delivered.
     Partial {
-        /// The part is stored and nothing is sealed (7).
+        /// The delivered chunks are stored, and no range is sealed (spec 7).
         Unsealed,
-        /// The part is stored and the page sealed (D43).
+        /// The delivered chunks are stored, and the whole page is sealed (D43).
         Sealed,
     }
-    /// Whose ruids share a table.
+    /// The scope within which a ruid identifies a handler.
     Keys {
-        /// Those of one peer (8.1).
+        /// Each peer has its own ruids (spec 8.1).
         PerPeer,
-        /// All (D24).
+        /// All peers share one table of ruids (D24).
         Shared,
     }
-    /// What a handler that ends unregisters.
+    /// The registration that an ending handler removes.
     Unregister {
-        /// Its own registration (8.1).
+        /// Only the handler's own registration (spec 8.1).
         Own,
-        /// Whatever stands under its key (D25).
+        /// Any registration under the handler's key (D25).
         Key,
     }
-    /// A cancel that finds no handler.
+    /// The handling of a cancel that matches no handler.
     EarlyCancel {
-        /// It is remembered (8.3).
+        /// The cancel is kept as pending (spec 8.3).
         Pending,
-        /// It is forgotten (D26).
+        /// The cancel is dropped (D26).
         Forgotten,
     }
-    /// A want that arrives before the offer was sent.
+    /// The handling of a want that arrives before the offer is sent.
     EarlyWant {
-        /// It is kept (6).
+        /// The want is kept (spec 6).
         Kept,
-        /// It is lost (D12).
+        /// The want is lost (D12).
         Lost,
     }
-    /// A second close.
+    /// The effect of closing a node twice.
     SecondClose {
-        /// It does nothing (8.4).
+        /// The second close has no effect (spec 8.4).
         Harmless,
-        /// It ends the node (D33).
+        /// The second close crashes the node (D33).
         Fatal,
     }
-    /// Under which deadline a cancel is sent.
+    /// The deadline under which a cancel is sent.
     CancelDeadline {
-        /// Its own (7).
+        /// The cancel has its own deadline (spec 7).
         Own,
-        /// That of the exchange: after a timeout it is not sent (D27).
+        /// The cancel shares the exchange's deadline, so it is not sent after a timeout (D27).
         OfExchange,
     }
-    /// A stream that could not be opened.
+    /// The handling of a stream that could not be opened.
     Unopened {
-        /// Nothing is cancelled (7).
+        /// No cancel is sent (spec 7).
         NothingCanceled,
-        /// Ruid 0 is cancelled (D28).
+        /// A cancel is sent for ruid 0 (D28).
         ZeroCanceled,
     }
     /// How a range is sealed.
     Sealing {
-        /// Read, add and write in one step (9.4).
+        /// The interval set is read, extended and written atomically (spec 9.4).
         OneStep,
-        /// The set is read when the exchange begins (D35).
+        /// The interval set is read when the exchange begins, so concurrent seals are lost (D35).
         ReadEarly,
     }
-    /// A worker that failed.
+    /// The handling of a failed worker.
     FailedWorker {
-        /// It is started again at the next change (9.1).
+        /// The worker restarts at the next topology change (spec 9.1).
         StartedAgain,
-        /// It stays as it is while its bin is active (D36).
+        /// The worker is not restarted while its bin is active (D36).
         LeftAlone,
     }
-    /// The cursors of a peer that was dropped.
+    /// The handling of a dropped peer's cursors.
     Returning {
-        /// They are forgotten (9.1).
+        /// The cursors are discarded (spec 9.1).
         Forgotten,
-        /// They are kept (D37).
+        /// The stale cursors are reused when the peer returns (D37).
         Kept,
     }
-    /// A cursor list of the wrong length.
+    /// The handling of a cursor list of the wrong length.
     WrongLength {
-        /// It is discarded (9.2).
+        /// The list is discarded (spec 9.2).
         Discarded,
-        /// It is kept, and bins beyond it are never started (D38).
+        /// The list is kept, and the bins beyond it are never started (D38).
         Kept,
     }
     /// How cursors are fetched.
     Fetching {
         /// From all peers at once (9.1).
         Concurrent,
-        /// From one peer after the other (D39).
+        /// From one peer at a time (D39).
         OneByOne,
     }
-    /// A set that reaches beyond the cursor.
+    /// The handling of an interval set that extends beyond the peer's cursor.
     LostDatabase {
-        /// It is deleted (9.2).
+        /// The set is deleted (spec 9.2).
         Reset,
-        /// It stays (D40).
+        /// The set is kept (D40).
         Kept,
     }
-    /// Sets that vouch for chunks that the node evicts.
+    /// The handling of interval sets that cover evicted chunks.
     Eviction {
-        /// They are deleted (9.5).
+        /// The sets are deleted (spec 9.5).
         Reset,
-        /// They stay (D41).
+        /// The sets are kept (D41).
         Kept,
     }
-    /// With what ranges workers start.
+    /// The ranges with which workers start.
     Ranges {
-        /// With what is missing (9.3).
+        /// Workers start at the first missing ID (spec 9.3).
         Missing,
-        /// Hist up to the cursor, live after it (D42).
+        /// The historical worker requests up to the cursor, and the live worker after it, including sealed IDs (D42).
         ByCursor,
     }
-    /// Where a live worker goes on after a failure.
+    /// Where a live worker resumes after a failure.
     LiveRetry {
-        /// At the smallest missing number above the cursor (9.3).
+        /// At the first missing ID above the cursor (spec 9.3).
         Missing,
-        /// At 1 (D44).
+        /// At ID 1 (D44).
         One,
     }
-    /// Which sets belong to a bin.
+    /// How the storage keys of interval sets are matched to a bin.
     KeysOfBins {
-        /// Those whose whole key says so (4).
+        /// By the whole key (spec 4).
         Whole,
-        /// Those whose key begins so (D45).
+        /// By prefix, so bin 1 also matches bins 10 to 19 (D45).
         Prefix,
     }
     /// When a put or a deletion is synced.
     Syncing {
-        /// Before anybody can hear of it.
+        /// Before any peer can observe the change.
         BeforeTold,
         Later,
     }
-    /// A delivered chunk that is not valid.
+    /// The handling of a delivered chunk whose data does not match its address.
     Content {
-        /// It ends the exchange (7).
+        /// The exchange fails (spec 7).
         Checked,
-        /// It is stored.
+        /// The invalid chunk is stored.
         Unchecked,
     }
-    /// A delivered chunk that was not wanted.
+    /// The handling of a delivered chunk that was not requested.
     Solicited {
-        /// It ends the exchange (7).
+        /// The exchange fails (spec 7).
         Checked,
-        /// It is stored in place of the next one that was.
+        /// The chunk is stored in place of the next requested one.
         Unchecked,
     }
-    /// The page limit.
+    /// Whether offers respect the page limit.
     Pages {
-        /// It is kept (3.1).
+        /// Offers stay within the limit (spec 3.1).
         Limited,
-        /// It is exceeded by one.
+        /// Offers may exceed the limit by one hash.
         OneMore,
     }
-    /// A chunk in the pull index that is put.
+    /// The effect of putting a chunk that is already indexed.
     Again {
-        /// It stays as it is (3).
+        /// The chunk is unchanged (spec 3).
         LeftAlone,
-        /// It gets another number beside the one it has.
+        /// The chunk gets an additional ID.
         Numbered,
     }
-    /// The number that is assigned next.
+    /// The bin ID that is assigned next.
     Numbers {
-        /// The one after the highest ever assigned (3).
+        /// One above the highest ID ever assigned (spec 3).
         AfterHighest,
-        /// The one after the highest that survives.
+        /// One above the highest ID of an undeleted entry.
         AfterSurviving,
     }
-    /// A peer that lost its store or set it back.
+    /// How a peer's lost or restored store is detected.
     Epochs {
-        /// Its epochs say up to where sets still vouch for what it has (9.2).
+        /// The peer's epochs show up to which ID the interval sets are still valid (spec 9.2).
         Followed,
-        /// Only a set that reaches beyond its cursor shows it.
+        /// Only an interval set beyond the peer's cursor reveals the loss.
         Ignored,
     }
-    /// A chunk in the pull index that is uploaded with another stamp.
+    /// The effect of uploading an indexed chunk with another stamp.
     Restamped {
-        /// It takes the new stamp, and the next number of its bin (3).
+        /// The chunk gets the new stamp and the next ID of its bin (spec 3).
         Numbered,
-        /// It takes the new stamp under the number that it has.
+        /// The chunk gets the new stamp, but keeps its ID.
         InPlace,
-        /// It keeps its stamp.
+        /// The chunk keeps its old stamp.
         Ignored,
     }
-    /// Handlers of a peer that is not connected any more.
+    /// The handling of a disconnected peer's handlers.
     Gone {
-        /// They are cancelled (8.4).
+        /// The handlers are cancelled (spec 8.4).
         Canceled,
-        /// They go on.
+        /// The handlers keep running.
         LeftRunning,
     }
 }
 
 impl Intervals {
-    /// What the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         inside: Inside::Merged,
         edge: Edge::Saturating,
@@ -441,7 +440,7 @@ impl Intervals {
         parse: Parse::Whole,
     };
 
-    /// No remedy.
+    /// Upstream's behavior, with all its interval set defects.
     pub const UPSTREAM: Self = Self {
         inside: Inside::Kept,
         edge: Edge::Wrapping,
@@ -459,7 +458,7 @@ impl Default for Intervals {
 }
 
 impl Strategies {
-    /// What the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         intervals: Intervals::CORRECT,
         bin: BinCheck::Refused,
@@ -503,7 +502,7 @@ impl Strategies {
         restamped: Restamped::Numbered,
     };
 
-    /// The version that was studied, with no remedy.
+    /// The behavior of the upstream version that the specification describes, with all its defects.
     pub const UPSTREAM: Self = Self {
         intervals: Intervals::UPSTREAM,
         bin: BinCheck::Truncated,

@@ -1,12 +1,12 @@
-//! Content addresses (2.1): the root of a binary Merkle tree, hashed with the span.
+//! Content addresses: the root of a binary Merkle tree, hashed with the span (spec 2.1).
 
 use crate::pullsync::limits::{CHUNK_SIZE, SPAN_SIZE};
 
 use super::keccak::{Hash, hash_blocks, keccak};
 use super::{Address, SizeError};
 
-/// The address of data with span: 8 to 4104 bytes (2.1). At most 128 hashes, fewer if the payload is
-/// short or ends in zeros; allocates nothing.
+/// Returns the content address of 8 to 4104 bytes of span and payload (spec 2.1). Computes at most 128 hashes, fewer if
+/// the payload is short or ends in zeros. Does not allocate.
 pub fn address(data: &[u8]) -> Result<Address, SizeError> {
     let length = data.len();
     let (span, payload) = data
@@ -25,9 +25,9 @@ pub fn address(data: &[u8]) -> Result<Address, SizeError> {
     Ok(Address(keccak(&[span, root.as_flattened()])))
 }
 
-/// The root of the tree over a payload of at most 4096 bytes, padded with zeros.
+/// Returns the Merkle root of a payload, zero-padded to 4096 bytes.
 fn root(payload: &[u8]) -> Hash {
-    // Zeros at the end are padding like any other, and what lies under zeros alone is known.
+    // Trailing zeros equal padding, and the roots of all-zero subtrees are precomputed.
     let end = payload.iter().rposition(|byte| *byte != 0);
     let payload = &payload[..end.map_or(0, |end| end + 1)];
 

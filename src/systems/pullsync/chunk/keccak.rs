@@ -1,7 +1,7 @@
-//! Keccak-256 with the padding of before the standard (1).
+//! Legacy Keccak-256, whose padding differs from SHA-3 (spec 1).
 //!
-//! The tree of a chunk hashes many blocks that do not wait for each other. The library hashes one after
-//! the other; eight at once, each in its lane of a vector, take a fraction of the time.
+//! A chunk's Merkle tree hashes many independent blocks. The library hashes them one at a time; hashing eight in SIMD
+//! lanes is several times faster.
 
 use multiversion::multiversion;
 use sha3::{Digest as _, Keccak256};
@@ -14,21 +14,21 @@ pub(super) type Hash = [u64; 4];
 /// 64 bytes as little-endian words: two hashes.
 type Block = [u64; 8];
 
-/// Blocks hashed at once.
+/// The number of blocks hashed in parallel.
 const LANES: usize = 8;
 
-/// So many blocks are worth hashing [`LANES`] at once.
+/// The minimum number of blocks for which a batch of [`LANES`] is faster.
 const FEWEST: usize = 4;
 
-/// The hash of these parts, one after the other.
+/// Returns the hash of the concatenated parts.
 pub(super) fn keccak(parts: &[&[u8]]) -> [u8; HASH_SIZE] {
     let mut hasher = Keccak256::new();
     parts.iter().for_each(|part| hasher.update(part));
     hasher.finalize().into()
 }
 
-/// Puts the hashes of the first `count` blocks of 64 bytes at the beginning. Whatever lies behind them
-/// is of no more use.
+/// Hashes the first `count` 64-byte blocks, and stores the hashes at the start of `words`. The remaining words are
+/// unspecified.
 pub(super) fn hash_blocks(words: &mut [u64], count: usize) {
     let mut done = 0;
     while done < count {
@@ -54,8 +54,8 @@ fn hash_block(block: &Block) -> Hash {
     std::array::from_fn(|word| u64::from_le_bytes(words[word]))
 }
 
-// Wider vectors than the build assumes, if the processor has them: those of 512 bits hold the lanes, and
-// can rotate, in a fifth of the time.
+// Use wider vectors than the build target's if the CPU has them. AVX-512 holds all lanes and has a rotate instruction,
+// which makes it five times as fast.
 #[multiversion(targets("x86_64+avx512f", "x86_64+avx2"))]
 fn hash_batch(blocks: &[Block; LANES]) -> [Hash; LANES] {
     let mut state = [[0; LANES]; 25];
@@ -64,7 +64,7 @@ fn hash_batch(blocks: &[Block; LANES]) -> [Hash; LANES] {
             state[word][lane] = *value;
         }
     }
-    // The padding: the bit behind the block, and the last bit of the rate of 136 bytes.
+    // Padding: the bit after the block, and the last bit of the 136-byte rate.
     state[8] = [1; LANES];
     state[16] = [1 << 63; LANES];
     for constant in ROUND_CONSTANTS {
@@ -73,8 +73,8 @@ fn hash_batch(blocks: &[Block; LANES]) -> [Hash; LANES] {
     std::array::from_fn(|lane| std::array::from_fn(|word| state[word][lane]))
 }
 
-/// One round of Keccak-f\[1600\] on every lane. The compiler makes vectors of the lanes as long as it
-/// unrolls all other loops: whoever rewrites one should run the bench.
+/// Applies one round of Keccak-f\[1600\] to every lane. The compiler vectorizes the lanes only if it unrolls all other
+/// loops, so run the bench after changing one.
 #[inline(always)]
 fn round(state: &mut [[u64; LANES]; 25], constant: u64) {
     for lane in 0..LANES {
@@ -126,7 +126,7 @@ fn chi(words: &mut [u64; 25]) {
     }
 }
 
-/// Where each word goes, beginning with word 1, and how far it is rotated.
+/// The destination and rotation of each word, starting with word 1.
 const MOVES: [(usize, u32); 24] = [
     (10, 1),
     (7, 3),

@@ -1,4 +1,4 @@
-//! Chunks, their addresses and proximity (2).
+//! Chunks, their addresses and proximity (spec 2).
 
 mod bmt;
 mod keccak;
@@ -13,19 +13,19 @@ use serde::Serialize;
 use super::limits::{BINS, CHUNK_SIZE, HASH_SIZE, SPAN_SIZE};
 use super::space::Address;
 
-/// What data are under an address (2).
+/// The result of validating a chunk's data against its address (spec 2).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// Content-addressed (2.1).
+    /// A content-addressed chunk (spec 2.1).
     Cac,
-    /// Single-owner (2.2).
+    /// A single-owner chunk (spec 2.2).
     Soc,
-    /// Neither.
+    /// The data does not match the address.
     Invalid,
 }
 
-/// A number of bytes that no chunk has.
+/// The error for chunk data of an invalid length.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SizeError {
     /// Too few bytes.
@@ -33,7 +33,7 @@ pub enum SizeError {
     TooShort {
         /// Length in bytes.
         length: usize,
-        /// The least that is accepted.
+        /// The minimum length.
         least: usize,
     },
     /// Too many bytes.
@@ -41,12 +41,13 @@ pub enum SizeError {
     TooLarge {
         /// Length in bytes.
         length: usize,
-        /// The most that is accepted.
+        /// The maximum length.
         most: usize,
     },
 }
 
-/// Address and data of the chunk of a payload of 1 to 4096 bytes; its span is their number (2.1).
+/// Returns the address and data of a content-addressed chunk with 1 to 4096 bytes of payload. Its span is the payload's
+/// length (spec 2.1).
 pub fn new(payload: &[u8]) -> Result<(Address, Bytes), SizeError> {
     let length = payload.len();
     if length == 0 {
@@ -64,8 +65,8 @@ pub fn new(payload: &[u8]) -> Result<(Address, Bytes), SizeError> {
     Ok((address(&data)?, data.freeze()))
 }
 
-/// What kind of chunk these data are under an address of any length (2). At most two trees and one
-/// recovery of a key; a content-addressed chunk takes one tree.
+/// Validates `data` against an address of any length (spec 2). Costs one Merkle tree for a content-addressed chunk, and
+/// otherwise at most two trees and one key recovery.
 pub fn kind(address: &[u8], data: &[u8]) -> Kind {
     if address.len() != HASH_SIZE {
         Kind::Invalid
@@ -78,7 +79,7 @@ pub fn kind(address: &[u8], data: &[u8]) -> Kind {
     }
 }
 
-/// Number of leading equal bits, at most 31 (2.3). The first 32 bits decide.
+/// Returns the proximity order of two addresses: the number of equal leading bits, at most 31 (spec 2.3).
 pub fn proximity(one: &Address, other: &Address) -> u8 {
     let [one, other] = [one, other].map(|address| {
         let [first, second, third, fourth, ..] = address.0;

@@ -7,39 +7,38 @@ use crate::pullsync::limits::{HASH_SIZE, SIGNATURE_SIZE};
 use super::keccak::keccak;
 use super::{Address, SizeError, bmt};
 
-/// Length of the name of an owner, in bytes.
+/// The length of an owner's identifier in bytes.
 pub const OWNER_SIZE: usize = 20;
 
-/// What the data of a single-owner chunk say (2.2).
+/// A parsed single-owner chunk (spec 2.2).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Soc {
-    /// Chosen by the owner.
+    /// The identifier that the owner chose.
     pub id: [u8; HASH_SIZE],
-    /// Whoever signed: the end of the hash of the public key.
+    /// The signer: the last 20 bytes of the public key's hash.
     pub owner: [u8; OWNER_SIZE],
-    /// Address of the content-addressed chunk in it.
+    /// The address of the wrapped content-addressed chunk.
     pub wrapped: Address,
-    /// The only address under which the data are valid.
+    /// The only address under which the chunk is valid.
     pub address: Address,
 }
 
-/// Why data are no single-owner chunk, in the order in which it is looked at.
+/// Why data is not a single-owner chunk. Variants are in the order of the checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SocError {
-    /// Too short for id, signature and span.
+    /// The data is too short for ID, signature and span.
     #[error("{0} bytes, expected at least 105")]
     WrongChunkSize(usize),
-    /// What follows the signature is no content-addressed chunk.
+    /// The wrapped chunk after the signature is too large.
     #[error("{0} bytes of wrapped chunk, expected at most 4104")]
     TooLarge(usize),
-    /// The bytes from 32 to 97 are no signature, or none of any key.
+    /// No public key can be recovered from the signature in bytes 32 to 97.
     #[error("the signature does not recover a key")]
     InvalidSignature,
 }
 
 impl Soc {
-    /// Takes the data apart and finds out who signed them. One recovery of a key and the hashes of
-    /// [`bmt::address`].
+    /// Parses a single-owner chunk and recovers its owner. Costs one key recovery and one [`bmt::address`].
     pub fn parse(data: &[u8]) -> Result<Self, SocError> {
         let too_short = SocError::WrongChunkSize(data.len());
         let (id, rest) = data.split_first_chunk().ok_or(too_short)?;
@@ -59,25 +58,25 @@ impl Soc {
     }
 }
 
-/// `keccak256(id | owner)` (2.2, step 5).
+/// Returns a single-owner chunk's address, `keccak256(id | owner)` (spec 2.2, step 5).
 pub fn soc_address(id: &[u8; HASH_SIZE], owner: &[u8; OWNER_SIZE]) -> Address {
     Address(keccak(&[id, owner]))
 }
 
-/// Whoever made the signature, none if nobody can have made it (2.2, steps 2 to 4).
+/// Recovers the owner from a signature, or returns `None` if it is invalid (spec 2.2, steps 2 to 4).
 fn signer(signed: &[u8; HASH_SIZE], signature: &[u8; SIGNATURE_SIZE]) -> Option<[u8; OWNER_SIZE]> {
     let [scalars @ .., v] = signature;
     if !(27..=34).contains(v) {
         return None;
     }
     let id = RecoveryId::from_byte((v - 27) % 4)?;
-    // It refuses scalars of 0 or beyond the order. Neither it nor the recovery minds a high s, other
-    // than the verification of signatures, which has no part in this.
+    // Parsing rejects scalars that are 0 or beyond the curve order. Parsing and recovery accept a high s; only
+    // signature verification, which is not used, rejects it.
     let signature = Signature::from_slice(scalars).ok()?;
     let message = keccak(&[b"\x19Ethereum Signed Message:\n32", signed]);
     let key = VerifyingKey::recover_from_prehash(&message, &signature, id).ok()?;
     let point = key.to_sec1_point(false);
-    // Without the byte that says how the point is encoded.
+    // Skip the tag byte of the point encoding.
     let (_, coordinates) = point.as_bytes().split_first()?;
     keccak(&[coordinates]).last_chunk().copied()
 }

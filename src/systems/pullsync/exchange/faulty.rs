@@ -1,11 +1,10 @@
-//! What upstream takes in where the correct code refuses it or leaves it out (D15 to D17), and a defect of
-//! our own.
+//! Seeded bugs: mishandled topmost IDs and stamps (D15 to D17), and accepted unsolicited chunks.
 
 use crate::pullsync::error::ExchangeError;
 use crate::pullsync::limits::MAX;
 use crate::pullsync::strategy::{Solicited, Stamps, Topmost};
 
-/// Whether a topmost is accepted wherever it lies (D15, D16).
+/// Returns whether `topmost` is accepted even outside the requested range (D15, D16).
 pub(in crate::pullsync) const fn accepts(topmost: u64, how: Topmost) -> bool {
     match how {
         Topmost::Checked => false,
@@ -14,12 +13,12 @@ pub(in crate::pullsync) const fn accepts(topmost: u64, how: Topmost) -> bool {
     }
 }
 
-/// The chunk for which one that is not outstanding is taken.
+/// Returns the index of the outstanding chunk that an unsolicited one is mistaken for.
 pub(super) fn any_other<A>(outstanding: &[A], how: Solicited) -> Option<usize> {
     (how == Solicited::Unchecked && !outstanding.is_empty()).then_some(0)
 }
 
-/// Ends the exchange for a stamp that is not verifiable (D17); `left`: deliveries still expected.
+/// Fails the exchange for an unverifiable stamp (D17). `left` is the number of deliveries still expected.
 pub(super) fn refuse_stamp(left: usize, how: Stamps) -> Result<(), ExchangeError> {
     match how {
         Stamps::Fatal => Err(ExchangeError::InvalidStamp),

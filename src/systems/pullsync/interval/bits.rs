@@ -1,39 +1,38 @@
-//! Many ranges close together: a bit for each number of a window. Adding a range then sets bits, whatever
-//! stands around it. Marks lead past words that are full or empty.
+//! The dense form of an interval set: a bitmap over a window of numbers. Adding a range only sets bits. Summary bitmaps
+//! let searches skip full and empty words.
 
 use std::iter;
 
 use super::list::Range;
 
-/// Bits of a word.
+/// The number of bits in a word.
 const WORD: usize = u64::BITS as usize;
 
-/// Words that a range may take on average when a window is made; a listed range takes two.
+/// The maximum average words per range for creating a bitmap. A listed range takes two.
 const DENSE: usize = 4;
 
-/// Words that a range may take on average before the window is given up.
+/// The maximum average words per range for keeping a bitmap.
 const SPARSE: usize = 2 * DENSE;
 
-/// Everything from the start limit up to the window, and what the window says.
+/// A set of all numbers from the start limit up to the window, plus the window's set bits.
 #[derive(Clone)]
 pub(super) struct Bits {
     /// The start limit of the set.
     start: u64,
-    /// The number of the first bit, a multiple of [`WORD`]. If it is above the limit, it is in the set.
+    /// The number that bit 0 represents, a multiple of [`WORD`]. If it is above the start limit, it is in the set.
     base: u64,
-    /// The last one is not empty.
+    /// The bitmap. Its last word is nonzero.
     words: Vec<u64>,
-    /// A bit for each word that has a number.
+    /// One bit per word, set if the word is not empty.
     taken: Vec<u64>,
-    /// A bit for each word that lacks a number.
+    /// One bit per word, set if the word is not full.
     lacking: Vec<u64>,
     /// The number of ranges.
     count: usize,
 }
 
 impl Bits {
-    /// A window for so many ranges, of which these are the first and the last, if they are close together.
-    /// It still lacks all of them.
+    /// Returns an empty window for `count` ranges from `first` to `last`, or `None` if they are too sparse.
     pub(super) fn around(start: u64, [first, last]: [Range; 2], count: usize) -> Option<Self> {
         let from = if first.0 == start { first.1 } else { start };
         let base = from - from % WORD as u64;
@@ -60,7 +59,7 @@ impl Bits {
         self.lacking.resize(marks, u64::MAX);
     }
 
-    /// Whether count and marks are those of the words.
+    /// Checks that the count and the summary bitmaps match the words.
     #[cfg(test)]
     pub(super) fn held(&self) -> Result<(), String> {
         let mut marked = self.clone();
@@ -77,17 +76,17 @@ impl Bits {
         Ok(())
     }
 
-    /// The number of ranges.
+    /// Returns the number of ranges.
     pub(super) fn count(&self) -> usize {
         self.count
     }
 
-    /// Whether a list is better.
+    /// Returns whether the ranges are too sparse for a bitmap.
     pub(super) fn is_sparse(&self) -> bool {
         self.words.len() > SPARSE * self.count
     }
 
-    /// End of the last range.
+    /// Returns the end of the last range.
     pub(super) fn last(&self) -> u64 {
         let behind = self.words.last().map_or(0, |word| word.leading_zeros());
         self.base + (WORD * self.words.len() - 1) as u64 - u64::from(behind)
@@ -101,20 +100,20 @@ impl Bits {
         }
     }
 
-    /// The first missing run at or above `from`, which is not below the limit.
+    /// Returns the first gap at or above `from`, which must be at least the start limit.
     pub(super) fn gap(&self, from: u64) -> Option<(u64, Option<u64>)> {
         let at = from.saturating_sub(self.base);
         if at / WORD as u64 >= self.words.len() as u64 {
             return Some((from, None));
         }
         let missing = self.missing(at as usize);
-        // None is, if the window ends with the largest number.
+        // There is no gap if the window ends at `u64::MAX`.
         let start = self.base.checked_add(missing as u64)?;
         let behind = self.present(missing);
         Some((start, behind.map(|behind| self.base + behind as u64 - 1)))
     }
 
-    /// The ranges, ascending.
+    /// Returns the ranges in ascending order.
     pub(super) fn ranges(&self) -> impl Iterator<Item = Range> + '_ {
         let mut behind = 0;
         iter::from_fn(move || {
@@ -128,8 +127,8 @@ impl Bits {
         })
     }
 
-    /// Adds `from..=to`, which is not below the limit, unless the window would become sparse: then nothing
-    /// changes. O(1) for a short range; a long one costs what it fills.
+    /// Adds `from..=to`, which must not be below the start limit. Returns false, and changes nothing, if the window
+    /// would become sparse. O(1) for a short range, otherwise linear in the words filled.
     pub(super) fn add(&mut self, from: u64, to: u64) -> bool {
         let Some(last) = to.checked_sub(self.base) else {
             return true;
@@ -146,8 +145,8 @@ impl Bits {
         true
     }
 
-    /// Adds all that another one has, as far as it is not below the limit, unless the window would become
-    /// sparse: then nothing changes. O(words).
+    /// Adds the numbers of `other` from the start limit on. Returns false, and changes nothing, if the window would
+    /// become sparse. O(words).
     pub(super) fn merge(&mut self, other: &Self) -> bool {
         let word = WORD as u64;
         let skipped = (self.base.saturating_sub(other.base) / word) as usize;
@@ -157,7 +156,7 @@ impl Bits {
         if !others.is_empty() && !self.reach(at + others.len() as u64, count) {
             return false;
         }
-        // What the other one has between its limit and its window.
+        // Add the part of `other` between its start limit and its window.
         if other.base > other.start.max(self.start) {
             self.add(other.start.max(self.start), other.base - 1);
         }
@@ -170,7 +169,7 @@ impl Bits {
         true
     }
 
-    /// Makes the window so many words long, if it is shorter, and not sparse with so many ranges.
+    /// Grows the window to at least `words` words. Returns false if that would be sparse for `count` ranges.
     #[inline]
     fn reach(&mut self, words: u64, count: usize) -> bool {
         if words > self.words.len() as u64 {
@@ -182,12 +181,12 @@ impl Bits {
         true
     }
 
-    /// Less than a word. Nothing branches on what is there, which is as good as random.
+    /// Adds a range shorter than a word. Branch-free, because the existing bits are unpredictable.
     fn add_short(&mut self, first: usize, last: usize) {
         let added = !(u64::MAX << (last - first + 1));
         let (at, shift) = (first / WORD, first % WORD);
         let next = self.words.get(at + 1).copied().unwrap_or(0);
-        // What is there of these numbers, and of the one behind.
+        // The existing bits of the range and of the number after it.
         let held = self.words[at] >> shift | next << 1 << (WORD - 1 - shift);
         let held = held & (added << 1 | 1);
         let before = u64::from(self.has_before(first));
@@ -200,7 +199,7 @@ impl Bits {
         }
     }
 
-    /// Run by run of what is missing.
+    /// Adds a range of any length, gap by gap.
     fn add_long(&mut self, first: usize, last: usize) {
         let mut from = self.missing(first);
         while from <= last {
@@ -226,7 +225,7 @@ impl Bits {
         }
     }
 
-    /// Counts the ranges and sets the marks anew.
+    /// Recomputes the range count and the summary bitmaps.
     fn mark_all(&mut self) {
         let mut count = usize::from(self.base > self.start);
         let mut before = count as u64;
@@ -256,7 +255,7 @@ impl Bits {
         }
     }
 
-    /// The first bit from here on that is set.
+    /// Returns the first set bit at or after `at`.
     #[inline]
     fn present(&self, at: usize) -> Option<usize> {
         let rest = self.words.get(at / WORD)? >> (at % WORD);
@@ -267,7 +266,7 @@ impl Bits {
         Some(word * WORD + self.words[word].trailing_zeros() as usize)
     }
 
-    /// The first bit from here on that is not set; all behind the window are not.
+    /// Returns the first unset bit at or after `at`. All bits beyond the window are unset.
     #[inline]
     fn missing(&self, at: usize) -> usize {
         let rest = !self.words[at / WORD] >> (at % WORD);
@@ -280,7 +279,7 @@ impl Bits {
     }
 }
 
-/// The first mark from here on.
+/// Returns the first set bit of a summary bitmap at or after `at`.
 fn first_mark(marks: &[u64], at: usize) -> Option<usize> {
     let rest = marks.get(at / WORD)? >> (at % WORD);
     if rest != 0 {

@@ -1,32 +1,32 @@
-//! Many ascending ranges in short blocks, under a directory of where each block starts. What changes a
-//! block leaves the others where they are.
+//! The blocked form of an interval set: sorted ranges in short blocks, with an index of the blocks' starts. An
+//! insertion shifts only one block.
 
 use std::hint::select_unpredictable;
 use std::mem;
 
 use super::list::{self, Range};
 
-/// The most ranges in a block.
+/// The maximum number of ranges in a block.
 pub(super) const CAPACITY: usize = 64;
 
-/// Neighbours that hold no more than this together become one.
+/// The maximum combined size at which adjacent blocks are merged.
 const JOINED: usize = CAPACITY / 2;
 
-/// How many ranges a block gets of what is known to be ascending: the rest is room.
+/// The number of ranges per block when building from sorted input. The rest is spare capacity.
 const FILL: usize = CAPACITY / 4 * 3;
 
-/// At least one block, none of them empty.
+/// Sorted ranges in one or more nonempty blocks.
 #[derive(Clone)]
 pub(super) struct Blocks {
-    /// Where the first range of each block starts.
+    /// The start of each block's first range.
     firsts: Vec<u64>,
     blocks: Vec<Vec<Range>>,
-    /// With how many blocks [`Self::has_grown`] says so.
+    /// The block count at which [`Self::has_grown`] next returns true.
     grown: usize,
 }
 
 impl Blocks {
-    /// A list as it is.
+    /// Splits a list of ranges into blocks, without normalizing it.
     pub(super) fn cut(ranges: &[Range]) -> Self {
         Self::of(ranges.chunks(FILL).map(<[_]>::to_vec).collect())
     }
@@ -39,17 +39,17 @@ impl Blocks {
         }
     }
 
-    /// The ranges, block by block.
+    /// Returns the ranges of each block.
     pub(super) fn slices(&self) -> &[Vec<Range>] {
         &self.blocks
     }
 
-    /// The last range of all.
+    /// Returns the last range of the last block.
     pub(super) fn last(&self) -> Option<&Range> {
         self.blocks.last()?.last()
     }
 
-    /// Whether the blocks are as they should be.
+    /// Checks the invariants of the blocks and their index.
     #[cfg(test)]
     pub(super) fn held(&self) -> Result<(), String> {
         let firsts: Vec<u64> = self.blocks.iter().map(|block| block[0].0).collect();
@@ -62,8 +62,8 @@ impl Blocks {
         Ok(())
     }
 
-    /// Whether there are more than a quarter more blocks than when this was so last, or at first: often enough
-    /// to see what becomes of them, and so rarely that an addition can pay for a look at all.
+    /// Returns whether the block count has grown by more than a quarter since creation or the last true result. This
+    /// amortizes the caller's scan of all blocks.
     pub(super) fn has_grown(&mut self) -> bool {
         let has_grown = self.blocks.len() >= self.grown;
         if has_grown {
@@ -72,7 +72,7 @@ impl Blocks {
         has_grown
     }
 
-    /// The only block, once only one is left.
+    /// Takes the only block, if just one is left.
     pub(super) fn single(&mut self) -> Option<Vec<Range>> {
         match &mut self.blocks[..] {
             [single] => Some(mem::take(single)),
@@ -80,26 +80,26 @@ impl Blocks {
         }
     }
 
-    /// The block in which `number` belongs. O(log n).
+    /// Returns the index of the block in which `number` belongs. O(log n).
     fn find(&self, number: u64) -> usize {
         let started = self.firsts.partition_point(|first| *first <= number);
         started.saturating_sub(1)
     }
 
-    /// As [`list::contains`].
+    /// Returns whether some range contains `number`.
     pub(super) fn contains(&self, number: u64) -> bool {
         list::contains(&self.blocks[self.find(number)], number)
     }
 
-    /// As [`list::gap`].
+    /// Returns the first gap at or above `from`, like [`list::gap`].
     pub(super) fn gap(&self, from: u64) -> Option<(u64, Option<u64>)> {
         let at = self.find(from);
         let next = || self.firsts.get(at + 1).copied();
         list::gap(&self.blocks[at], from, next)
     }
 
-    /// As [`list::add`]. O(log n), a shift within a block, and one of the directory if a block becomes
-    /// full or sparse; what is swallowed was added before.
+    /// Adds `from..=to`. Amortized O(log n), plus a shift within a block, and one of the index if a block is split or
+    /// merged.
     pub(super) fn add(&mut self, from: u64, mut to: u64) {
         let at = self.find(from);
         let mut shrank = false;
@@ -124,8 +124,8 @@ impl Blocks {
         }
     }
 
-    /// Takes out what starts up to just behind `to` from the blocks from `start` on, and returns where
-    /// all that ends, at least `to`.
+    /// Removes the ranges that start at or before `to + 1` from block `start` onwards. Returns the maximum of their
+    /// ends and `to`.
     fn swallow(&mut self, start: usize, to: u64) -> u64 {
         let touched = to.saturating_add(1);
         let behind = self.firsts[start..].partition_point(|first| *first <= touched);
@@ -146,7 +146,7 @@ impl Blocks {
         to.max(end)
     }
 
-    /// Halves a block; the last one gives only its last range away, since more will follow there.
+    /// Splits a block in half. The last block gives up only its last range, since appends are likely.
     fn split_block(&mut self, at: usize) {
         let is_last = at + 1 == self.blocks.len();
         let block = &mut self.blocks[at];
@@ -157,7 +157,7 @@ impl Blocks {
         self.blocks.insert(at + 1, behind);
     }
 
-    /// Joins a block that shrank, and the one behind it, with their neighbours, where both are sparse.
+    /// Merges a shrunken block and its successor with their neighbours, where both are sparse.
     fn join_around(&mut self, at: usize) {
         for first in [at + 1, at, at.wrapping_sub(1)] {
             let Some([left, right]) = self
@@ -176,13 +176,13 @@ impl Blocks {
     }
 }
 
-/// Ranges that arrive in ascending order of their starts, joined where they touch.
+/// A builder that takes ranges sorted by start, and merges those that touch.
 pub(super) struct Collector {
     full: Vec<Vec<Range>>,
     buffer: [Range; FILL],
-    /// How much of the buffer is in use.
+    /// The number of ranges in the buffer.
     length: usize,
-    /// The last one, which may still grow.
+    /// The last range, which may still grow.
     open: Range,
 }
 
@@ -196,8 +196,8 @@ impl Collector {
         }
     }
 
-    /// Takes from two lists what starts first, until one of them is empty, and returns the rest. Which
-    /// list is next and what touches is as good as random, so nothing branches on it.
+    /// Merges two sorted lists until one is empty, and returns the remainders. Branch-free, because order and overlap
+    /// are unpredictable.
     pub(super) fn take<'a>(&mut self, [left, right]: [&'a [Range]; 2]) -> [&'a [Range]; 2] {
         let (mut i, mut j) = (0, 0);
         while i < left.len() && j < right.len() {
@@ -221,7 +221,7 @@ impl Collector {
         [&left[i..], &right[j..]]
     }
 
-    /// Adds a range that starts nowhere below those before.
+    /// Adds a range that does not start before any earlier one.
     pub(super) fn push(&mut self, range: Range) {
         if range.0 > self.open.1.saturating_add(1) {
             self.make_room();
@@ -246,7 +246,7 @@ impl Collector {
         block
     }
 
-    /// All of them, in one vector if that is enough.
+    /// Returns the ranges as `Ok` if they fit in one vector, and otherwise as `Err` with blocks.
     pub(super) fn finish(mut self) -> Result<Vec<Range>, Blocks> {
         let mut last = self.block();
         last.push(self.open);

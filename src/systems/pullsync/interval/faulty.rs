@@ -1,4 +1,4 @@
-//! Sets as upstream adds to, searches and parses them: D1 to D5 and D7, each on its own.
+//! Seeded bugs: upstream's interval set insertion, search and parsing (D1 to D5 and D7), individually selectable.
 
 use super::blocks::{Blocks, CAPACITY};
 use super::list::Range;
@@ -27,13 +27,13 @@ pub fn merge(set: &mut IntervalSet, other: &IntervalSet, how: Intervals) {
     }
     let mut ranges: Vec<Range> = set.ranges().collect();
     for range in other.ranges() {
-        // Only a set that was made here holds inverted ranges.
+        // Only a set built by this module can hold inverted ranges.
         let _: Result<(), InvalidRange> = add_to(&mut ranges, set.start, range, how);
     }
     set.form = Form::listed(ranges);
 }
 
-/// The first missing run (D4, D5).
+/// Returns the first gap (D4, D5).
 pub fn next(set: &IntervalSet, ceiling: Option<u64>, how: Intervals) -> Gap {
     if how == Intervals::CORRECT {
         return set.next(ceiling);
@@ -42,8 +42,8 @@ pub fn next(set: &IntervalSet, ceiling: Option<u64>, how: Intervals) -> Gap {
     Gap::below(gap(set.start, ranges.next(), ranges.next(), how), ceiling)
 }
 
-/// Replaces a set by what `text` says (D1 to D3, D7): range by range, unless `how` says that it is replaced
-/// as a whole, and a failure leaves it untouched.
+/// Parses `text` into `set` (D1 to D3, D7). Depending on `how`, the set is replaced range by range, or atomically so
+/// that an error leaves it unchanged.
 ///
 /// # Errors
 /// As [`IntervalSet::decode`].
@@ -58,7 +58,7 @@ pub fn decode_into(set: &mut IntervalSet, text: &[u8], how: Intervals) -> Result
         Parse::Piecewise => &mut *set,
     };
     let (start, fields) = text::fields(text)?;
-    // Bits depend on the limit.
+    // The dense form depends on the start limit.
     target.form = Form::listed(target.ranges().collect());
     target.start = start;
     for (field, range) in fields {
@@ -75,7 +75,7 @@ pub fn decode_into(set: &mut IntervalSet, text: &[u8], how: Intervals) -> Result
     Ok(())
 }
 
-/// Walks the list as it stands, whether or not it is canonical.
+/// Adds a range to a list that may not be canonical.
 fn add_to(
     ranges: &mut Vec<Range>,
     start: u64,
@@ -123,7 +123,7 @@ fn unite(ranges: &mut Vec<Range>, mut added: Range, edge: Edge) {
     ranges.insert(place, added);
 }
 
-/// The first missing run, judged by the first two ranges alone.
+/// Returns the first gap, computed from the first two ranges only.
 fn gap(
     start: u64,
     first: Option<Range>,
@@ -144,7 +144,7 @@ fn gap(
 }
 
 impl Form {
-    /// A list as it is, canonical or not.
+    /// Wraps a list without normalizing it.
     fn listed(ranges: Vec<Range>) -> Self {
         if ranges.len() <= CAPACITY {
             Self::Flat(ranges)

@@ -1,19 +1,19 @@
-//! Ascending ranges in one vector.
+//! The flat form of an interval set: sorted ranges in one vector.
 
 use std::hint::select_unpredictable;
 
-/// Inclusive ends.
+/// A range with inclusive ends.
 pub(super) type Range = (u64, u64);
 
-/// How many ranges start at or below `number`. O(log n).
+/// Returns the number of ranges that start at or below `number`. O(log n).
 pub(super) fn started(ranges: &[Range], number: u64) -> usize {
     ranges.partition_point(|range| range.0 <= number)
 }
 
-/// How many ranges at the end are looked at one by one: most additions belong there.
+/// The number of trailing ranges searched linearly. Most additions belong there.
 const NEAR: usize = 8;
 
-/// Adds `from..=to`. O(log n), and what is swallowed and a shift of what stands behind.
+/// Adds `from..=to`. O(log n), plus the ranges merged and a shift of the later ones.
 #[inline]
 pub(super) fn add(ranges: &mut Vec<Range>, from: u64, to: u64) {
     let (below, above) = (from.saturating_sub(1), to.saturating_add(1));
@@ -35,7 +35,7 @@ pub(super) fn add(ranges: &mut Vec<Range>, from: u64, to: u64) {
     ranges.drain(first + 1..behind);
 }
 
-/// The first missing run at or above `from`, where `next` is the range behind these.
+/// Returns the first gap at or above `from`. `next` returns the start of the range that follows `ranges`.
 pub(super) fn gap(
     ranges: &[Range],
     from: u64,
@@ -44,7 +44,7 @@ pub(super) fn gap(
     let behind = started(ranges, from);
     let mut start = from;
     if let Some(before) = behind.checked_sub(1) {
-        // Whether a point lies in a range is as good as random, so nothing branches on it.
+        // Branch-free, because containment is unpredictable.
         let end = ranges[before].1;
         let is_inside = end >= from;
         if is_inside & (end == u64::MAX) {
@@ -56,7 +56,7 @@ pub(super) fn gap(
     Some((start, next.map(|next| next.saturating_sub(1))))
 }
 
-/// Whether one of them has `number`.
+/// Returns whether some range contains `number`.
 pub(super) fn contains(ranges: &[Range], number: u64) -> bool {
     let before = started(ranges, number).checked_sub(1);
     before.is_some_and(|before| number <= ranges[before].1)

@@ -1,7 +1,7 @@
-//! Sets of insertion numbers as disjoint ranges with inclusive ends (4).
+//! Sets of bin IDs, stored as disjoint inclusive ranges (spec 4).
 //!
-//! Most sets are a range or two, in model states by the million: those are one sorted vector. Many ranges
-//! close together are bits. Others are kept in blocks, so that an addition shifts a block and not the set.
+//! Most sets have one or two ranges and occur in millions of model states, so they are a sorted vector. Many dense
+//! ranges use a bitmap. Other large sets use blocks, so that an addition shifts only one block.
 
 mod bits;
 mod blocks;
@@ -24,9 +24,9 @@ use list::Range;
 
 pub use text::ParseError;
 
-/// A set of numbers from a start limit on, as ranges in canonical form: ascending, none inverted, at
-/// least one number missing between neighbours, nothing below the limit. Equal, hashed and serialised
-/// (text form) by its content, however it is held. n is the number of its ranges.
+/// A set of numbers at or above a start limit, stored as canonical ranges: ascending, not inverted, and separated by
+/// gaps. Equality, hashing and serialization (as text) depend only on the contents. In complexities, n is the number of
+/// ranges.
 #[derive(Clone)]
 pub struct IntervalSet {
     start: u64,
@@ -37,24 +37,24 @@ pub struct IntervalSet {
 enum Form {
     /// Up to [`CAPACITY`] ranges.
     Flat(Vec<Range>),
-    /// Close together.
+    /// A bitmap, for many ranges close together.
     Dense(Box<Bits>),
     /// At least two blocks.
     Blocked(Box<Blocks>),
 }
 
-/// The first missing run of a set (4, `next`).
+/// The first run of numbers missing from a set (spec 4, `next`).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Gap {
-    /// None if nothing is missing and there was no ceiling.
+    /// The first missing number. `None` if nothing is missing and there was no ceiling.
     pub start: Option<u64>,
-    /// None if unbounded or nothing is missing.
+    /// The last missing number. `None` if the gap is unbounded or nothing is missing.
     pub end: Option<u64>,
     /// Whether nothing is missing up to the ceiling.
     pub empty: bool,
 }
 
-/// A range whose start is above its end.
+/// The error for a range whose start is above its end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the range {from}..={to} is inverted; the set is unchanged")]
 pub struct InvalidRange {
@@ -63,7 +63,7 @@ pub struct InvalidRange {
 }
 
 impl IntervalSet {
-    /// The empty set of numbers from `start` on. Allocates nothing.
+    /// Creates an empty set with the start limit `start`. Does not allocate.
     pub const fn new(start: u64) -> Self {
         Self {
             start,
@@ -71,8 +71,8 @@ impl IntervalSet {
         }
     }
 
-    /// Adds `from..=to`, as far as it is not below the start limit. O(log n) and a shift within a block, O(1) if
-    /// the ranges are close together; ranges that it swallows cost what adding them did.
+    /// Adds `from..=to`, ignoring numbers below the start limit. Amortized O(log n) plus a shift within a block, or
+    /// O(1) for a dense set.
     ///
     /// # Errors
     /// If the range is inverted; the set is unchanged.
@@ -84,15 +84,15 @@ impl IntervalSet {
         Ok(())
     }
 
-    /// Adds all ranges of `other`, as far as they are not below the own start limit. O(n + m), or
-    /// O(m log n) if the other is small.
+    /// Adds all ranges of `other`, ignoring numbers below this set's start limit. O(n + m), or O(m log n) if `other` is
+    /// small.
     pub fn merge(&mut self, other: &Self) {
         if let (Form::Dense(bits), Form::Dense(others)) = (&mut self.form, &other.form)
             && bits.merge(others)
         {
             return self.settle();
         }
-        // One range at most begins below the limit and ends above it.
+        // At most one range straddles the start limit.
         let cut = other
             .ranges()
             .take_while(|(from, _)| *from < self.start)
@@ -121,14 +121,14 @@ impl IntervalSet {
         self.condense();
     }
 
-    /// The first missing run; a ceiling of 0 is none. As [`Self::gap_from`], but O(1) in a list.
+    /// Returns the first gap up to `ceiling`, where 0 means no ceiling. Costs as much as [`Self::gap_from`], but O(1)
+    /// unless the set is dense.
     pub fn next(&self, ceiling: Option<u64>) -> Gap {
         Gap::below(self.gap_from(self.start), ceiling)
     }
 
-    /// The first missing run at or above `from` and the start limit, with its end, none if nothing is
-    /// missing from there on. The end is `None` if the run never ends. O(log n) in a list; in bits, a step for each
-    /// 4096 numbers of the runs that it passes.
+    /// Returns the start and end of the first gap at or above both `from` and the start limit, or `None` if there is
+    /// none. The end is `None` for an unbounded gap. O(log n), or one step per 4096 numbers skipped in a dense set.
     pub fn gap_from(&self, from: u64) -> Option<(u64, Option<u64>)> {
         let from = from.max(self.start);
         match &self.form {
@@ -138,7 +138,7 @@ impl IntervalSet {
         }
     }
 
-    /// Whether `number` is in the set. O(log n).
+    /// Returns whether `number` is in the set. O(log n).
     pub fn contains(&self, number: u64) -> bool {
         match &self.form {
             Form::Flat(ranges) => list::contains(ranges, number),
@@ -147,7 +147,7 @@ impl IntervalSet {
         }
     }
 
-    /// End of the last range, 0 for the empty set. O(1).
+    /// Returns the end of the last range, or 0 if the set is empty. O(1).
     pub fn last(&self) -> u64 {
         let last = match &self.form {
             Form::Flat(ranges) => ranges.last(),
@@ -157,12 +157,12 @@ impl IntervalSet {
         last.map_or(0, |range| range.1)
     }
 
-    /// The start limit.
+    /// Returns the start limit, below which numbers are ignored.
     pub const fn start(&self) -> u64 {
         self.start
     }
 
-    /// The ranges, ascending.
+    /// Returns the ranges in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
         let bits = match &self.form {
             Form::Dense(bits) => Some(bits.ranges()),
@@ -172,31 +172,31 @@ impl IntervalSet {
         listed.chain(bits.into_iter().flatten())
     }
 
-    /// Whether the ranges are in canonical form; always so unless faulty code made the set. O(n).
+    /// Returns whether the ranges are canonical, which holds unless faulty code built the set. O(n).
     pub fn is_canonical(&self) -> bool {
         let mut least = Some(self.start);
         self.ranges().all(|(from, to)| {
             let is_apart = least.is_some_and(|least| least <= from);
-            // The number behind a range is missing.
+            // Ranges must be separated by at least one missing number.
             least = to.checked_add(2);
             is_apart && from <= to
         })
     }
 
-    /// The binary form, which is ASCII. O(n).
+    /// Encodes the set in its stored form, which is ASCII. O(n).
     pub fn encode(&self) -> String {
         text::encode(self)
     }
 
-    /// Parses a binary form. O(k log k) for k ranges, O(k) if they are ascending.
+    /// Parses the output of [`Self::encode`]. O(k log k) for k ranges, or O(k) if they are ascending.
     ///
     /// # Errors
-    /// What is wrong with the first field that is.
+    /// Describes the first invalid field.
     pub fn decode(text: &[u8]) -> Result<Self, ParseError> {
         text::decode(text)
     }
 
-    /// Adds what is not inverted, as far as it is not below the limit.
+    /// Adds a range that is not inverted, ignoring numbers below the start limit.
     #[inline]
     fn insert(&mut self, from: u64, to: u64) {
         if to < self.start {
@@ -214,7 +214,7 @@ impl IntervalSet {
         }
     }
 
-    /// Out of the way of small sets.
+    /// The slow path of `insert`, kept apart so that small sets stay fast.
     #[inline(never)]
     fn insert_into_many(&mut self, from: u64, to: u64) {
         match &mut self.form {
@@ -239,7 +239,7 @@ impl IntervalSet {
         }
     }
 
-    /// Makes bits of blocks that are close together.
+    /// Converts blocks to a bitmap if their ranges are dense.
     fn condense(&mut self) {
         if let Form::Blocked(blocks) = &self.form
             && let Some(bits) = dense(self.start, blocks.slices())
@@ -248,7 +248,7 @@ impl IntervalSet {
         }
     }
 
-    /// Gives bits up that have become sparse.
+    /// Converts a bitmap to ranges if it has become sparse.
     fn settle(&mut self) {
         if let Form::Dense(bits) = &self.form
             && bits.is_sparse()
@@ -257,7 +257,7 @@ impl IntervalSet {
         }
     }
 
-    /// The ranges in as many pieces as they are held, unless they are bits.
+    /// Returns the stored slices of ranges. A bitmap has none.
     fn slices(&self) -> impl Iterator<Item = &[Range]> {
         let (flat, blocks) = match &self.form {
             Form::Flat(ranges) => (&ranges[..], &[][..]),
@@ -267,7 +267,7 @@ impl IntervalSet {
         iter::once(flat).chain(blocks.iter().map(Vec::as_slice))
     }
 
-    /// The number of ranges.
+    /// Returns the number of ranges.
     fn count(&self) -> usize {
         match &self.form {
             Form::Dense(bits) => bits.count(),
@@ -277,7 +277,7 @@ impl IntervalSet {
 }
 
 impl Form {
-    /// The best one for ranges in canonical form.
+    /// Chooses the best form for canonical ranges.
     fn of(start: u64, ranges: Vec<Range>) -> Self {
         if ranges.len() <= CAPACITY {
             return Self::Flat(ranges);
@@ -289,7 +289,7 @@ impl Form {
     }
 }
 
-/// Bits of ranges in canonical form, if these are close together.
+/// Converts canonical ranges to a bitmap, if they are dense enough.
 fn dense(start: u64, slices: &[Vec<Range>]) -> Option<Bits> {
     let ends = [slices.first()?.first()?, slices.last()?.last()?];
     let count = slices.iter().map(Vec::len).sum();
@@ -300,7 +300,7 @@ fn dense(start: u64, slices: &[Vec<Range>]) -> Option<Bits> {
     Some(bits)
 }
 
-/// All ranges of two lists, each in pieces, in canonical form.
+/// Returns the canonical union of two sorted lists, each given as slices.
 fn union<'a>(
     left: impl Iterator<Item = &'a [Range]>,
     right: impl Iterator<Item = &'a [Range]>,
@@ -337,7 +337,7 @@ fn union<'a>(
 }
 
 impl Gap {
-    /// What of a missing run is left below a ceiling.
+    /// Clips a gap to a ceiling.
     fn below(gap: Option<(u64, Option<u64>)>, ceiling: Option<u64>) -> Self {
         match (gap, ceiling.filter(|ceiling| *ceiling != 0)) {
             (None, None) => Self {
@@ -388,7 +388,7 @@ impl fmt::Debug for IntervalSet {
     }
 }
 
-/// As its text.
+/// Serializes the set as its encoded text.
 impl Serialize for IntervalSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.encode())

@@ -1,25 +1,25 @@
-//! The binary form of a set, which is ASCII: its limit and its ranges in base 36 (4).
+//! The stored form of an interval set: its start limit and ranges as base-36 ASCII (spec 4).
 
 use super::IntervalSet;
 
-/// Why a text is no set (4, parsing). `field` counts from 0.
+/// Why text is not a valid interval set (spec 4). `field` is the index of the invalid field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ParseError {
-    /// The limit is no number.
+    /// The start limit is not a valid number.
     #[error("field {field}: no start in base 36 up to 3w5e11264sgsf; the set is unchanged")]
     Start {
         /// Always 0.
         field: usize,
     },
-    /// A range is one word.
+    /// A range has no comma.
     #[error("field {field}: no comma, expected two numbers; the set is unchanged")]
     TooShort { field: usize },
-    /// What stands before the comma is no number.
+    /// The start of a range is not a valid number.
     #[error(
         "field {field}: no start of a range in base 36 up to 3w5e11264sgsf; the set is unchanged"
     )]
     RangeStart { field: usize },
-    /// What stands behind the comma is no number.
+    /// The end of a range is not a valid number.
     #[error(
         "field {field}: no end of a range in base 36 up to 3w5e11264sgsf; the set is unchanged"
     )]
@@ -52,10 +52,10 @@ pub(super) fn decode(text: &[u8]) -> Result<IntervalSet, ParseError> {
     Ok(set)
 }
 
-/// A range and its place among the fields.
+/// A field's index, and its parsed range.
 pub(super) type Field = (usize, Result<(u64, u64), ParseError>);
 
-/// The limit, and each range with its place, as far as the numbers are some.
+/// Parses the start limit, and returns it with an iterator over the range fields.
 pub(super) fn fields(text: &[u8]) -> Result<(u64, impl Iterator<Item = Field>), ParseError> {
     let mut fields = text.split(|byte| *byte == b';').enumerate();
     let start = fields.next().and_then(|(_, start)| number(start));
@@ -73,7 +73,7 @@ fn parse_range(field: usize, text: &[u8]) -> Result<(u64, u64), ParseError> {
 }
 
 const BASE: u64 = 36;
-/// Digits of the largest number.
+/// The number of base-36 digits in `u64::MAX`.
 const LONGEST: usize = 13;
 const DIGITS: &[u8; BASE as usize] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 

@@ -1,5 +1,5 @@
-//! Fetches that wait for each other (D39), and exchanges that seal, tell or cancel what they should not (D19,
-//! D27, D28, D35, D43).
+//! Seeded bugs: serialized cursor fetches (D39), and exchanges that wrongly seal, report or cancel (D19, D27, D28, D35,
+//! D43).
 
 use super::pull::{Cause, cancel};
 use super::{Host, Node, Running};
@@ -13,14 +13,14 @@ use crate::pullsync::store::Storage;
 use crate::pullsync::strategy::{CancelDeadline, Fetching, Hook, Partial, Sealing, Unopened};
 
 impl<S: Space> Node<S> {
-    /// Whether the node ended by a fault of its own: it takes nothing in any more (D33).
+    /// Returns whether the node has crashed and ignores all input (D33).
     #[doc(hidden)]
     pub const fn halted(&self) -> bool {
         self.halted
     }
 }
 
-/// How many fetches may begin: one at a time (D39).
+/// Returns the number of cursor fetches that may start. With D39, only one runs at a time.
 pub(super) fn room_for_fetches<S: Space>(node: &Node<S>) -> usize {
     match node.how().fetching {
         Fetching::Concurrent => usize::MAX,
@@ -28,7 +28,7 @@ pub(super) fn room_for_fetches<S: Space>(node: &Node<S>) -> usize {
     }
 }
 
-/// After the fetch from `peer` came to its end, the next peer has its turn (D39).
+/// Starts the next peer's fetch after the one from `peer` has ended (D39).
 pub(super) fn fetch_next<S: Space>(node: &mut Node<S>, host: &mut impl Host<S>, peer: S::Peer) {
     let is_due = node.how().fetching == Fetching::OneByOne && !node.server.is_closed();
     if is_due && room_for_fetches(node) > 0 {
@@ -44,7 +44,7 @@ pub(super) fn cancel_unopened<S: Space>(host: &mut impl Host<S>, peer: S::Peer, 
     }
 }
 
-/// The set to which the exchange that begins will add, whatever is sealed meanwhile (D35).
+/// Reads the interval set at the start of an exchange, so that its seal overwrites concurrent ones (D35).
 pub(super) fn read_early<S: Space>(
     storage: &impl Storage<S>,
     peer: &S::Peer,
@@ -60,7 +60,7 @@ pub(super) fn read_early<S: Space>(
     }
 }
 
-/// Tells of a chunk that was accepted and is not stored yet (D19).
+/// Reports an accepted chunk before it is stored (D19).
 pub(super) fn receive_early<S: Space>(
     host: &mut impl Host<S>,
     address: Option<S::Address>,
@@ -73,7 +73,7 @@ pub(super) fn receive_early<S: Space>(
     }
 }
 
-/// Whether a cancel has no time left, being sent under the deadline of the exchange (D27).
+/// Returns whether a cancel is dropped because it shares the exchange's expired deadline (D27).
 pub(super) const fn is_too_late(cause: &Cause, how: CancelDeadline) -> bool {
     let has_expired = matches!(
         cause,
@@ -82,7 +82,7 @@ pub(super) const fn is_too_late(cause: &Cause, how: CancelDeadline) -> bool {
     has_expired && matches!(how, CancelDeadline::OfExchange)
 }
 
-/// Seals a page of which a part arrived. What comes of it is lost together with the exchange (D43).
+/// Seals a page that arrived only in part, and ignores the result (D43).
 pub(super) fn seal_part<S: Space>(
     node: &Node<S>,
     host: &mut impl Host<S>,

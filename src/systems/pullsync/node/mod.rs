@@ -1,4 +1,4 @@
-//! One node: server, puller and the exchanges that run, around a storage.
+//! A node: a server, a puller and their running exchanges, on top of a storage.
 
 mod faulty;
 mod pull;
@@ -23,71 +23,71 @@ use super::wire::Kind;
 
 use pull::Cause;
 
-/// What never changes of a node.
+/// A node's immutable configuration.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Settings<S: Space> {
     pub overlay: S::Peer,
-    /// With how many bins the puller works, 1 to 32.
+    /// The number of bins that the puller syncs, from 1 to 32.
     pub bins: u8,
-    /// Hashes in an offer, at most.
+    /// The maximum number of hashes in an offer.
     pub max_page: usize,
-    /// Pending cancels of one peer, at most.
+    /// The maximum number of pending cancels per peer.
     pub pending_cancels: usize,
-    /// What decides on the stamps of deliveries.
+    /// The verifier for the stamps of delivered chunks.
     pub verifier: S::Verifier,
     pub strategies: Strategies,
 }
 
-/// The volatile state of a node; what is durable is the [`Storage`] that each step is given.
+/// The volatile state of a node. Its durable state is the [`Storage`] passed to each step.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Node<S: Space> {
     settings: Arc<Settings<S>>,
     server: Server<S>,
     puller: Puller<S>,
-    /// Workers that run and wait for their stream, each with what it will ask for.
+    /// The running workers that wait for a stream, with the ranges that they will request.
     opening: SortedMap<Place<S>, Range>,
-    /// The own exchanges. A worker that runs either has one or waits for a stream.
+    /// This node's exchanges. Each running worker has one, or waits for a stream.
     exchanges: SortedMap<S::Stream, Running<S>>,
-    /// Peers to which a stream for a fetch of cursors is being opened.
+    /// The peers to which a cursor stream is being opened.
     asked: SortedSet<S::Peer>,
-    /// Own fetches of cursors, and from whom.
+    /// This node's running cursor fetches, with their peers.
     fetches: SortedMap<S::Stream, S::Peer>,
-    /// Streams that peers opened and whose first message has not come.
+    /// Incoming streams whose first message has not arrived.
     accepted: SortedMap<S::Stream, (S::Peer, Protocol)>,
-    /// It takes nothing in any more. For faulty code (D33): otherwise false.
+    /// Whether the node has crashed. Faulty variants only (D33).
     halted: bool,
 }
 
-/// Where a worker stands: its peer and bin, and which of the two it is.
+/// Identifies a worker by peer, bin and kind.
 type Place<S> = (<S as Space>::Peer, u8, Worker);
 
-/// An exchange of a worker.
+/// A worker's running exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Running<S: Space> {
     pub peer: S::Peer,
-    /// The bin, as the peer numbers them.
+    /// The peer's bin.
     pub bin: u8,
-    /// For which worker.
+    /// The worker that runs the exchange.
     pub worker: Worker,
-    /// How far it is.
+    /// The exchange's state.
     pub exchange: Exchange<S>,
-    /// The set as it was when the exchange began. For faulty code (D35): otherwise none.
+    /// The interval set at the start of the exchange. Faulty variants only (D35).
     early: Option<IntervalSet>,
 }
 
-/// What a step works on: the storage, and where its outputs go.
+/// The environment of a step: a storage and a sink for outputs.
 pub(super) trait Host<S: Space> {
     type Storage: Storage<S>;
 
     fn storage(&mut self) -> &mut Self::Storage;
-    /// Appends an output, after the writes that were made before.
+    /// Appends an output, ordered after all earlier writes.
     fn emit(&mut self, output: Output<S>);
 }
 
-/// A storage that does not tell its writes, and the outputs.
+/// A host that does not report writes as outputs.
 struct Plain<'a, S: Space, T> {
     storage: &'a mut T,
     outputs: &'a mut Vec<Output<S>>,
@@ -106,7 +106,7 @@ impl<S: Space, T: Storage<S>> Host<S> for Plain<'_, S, T> {
 }
 
 impl<S: Space> Node<S> {
-    /// A node without peers and streams.
+    /// Creates a node without peers or streams.
     pub fn new(settings: Arc<Settings<S>>) -> Self {
         let how = settings.strategies;
         Self {
@@ -122,10 +122,10 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Takes one input and appends what is to be done.
+    /// Handles one input, and appends the resulting outputs.
     ///
-    /// All writes of the storage but [`Storage::set_intervals`] must be durable when they return: what
-    /// follows tells others of them.
+    /// Every storage write except [`Storage::set_intervals`] must be durable when it returns, because later outputs
+    /// reveal it to peers.
     pub fn step(
         &mut self,
         storage: &mut impl Storage<S>,
@@ -135,7 +135,7 @@ impl<S: Space> Node<S> {
         self.take(&mut Plain { storage, outputs }, input);
     }
 
-    /// Takes one input.
+    /// Handles one input on `host`.
     pub(super) fn take(&mut self, host: &mut impl Host<S>, input: Input<S>) {
         if self.halted {
             return;
@@ -170,8 +170,8 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// The kind of message that comes next on a stream, by which a driver decodes it; none if the stream is
-    /// not known or nothing more is expected.
+    /// Returns the kind of the next message on a stream, which the driver needs for decoding. Returns `None` if the
+    /// stream is unknown or expects no more messages.
     pub fn expects(&self, stream: &S::Stream) -> Option<Kind> {
         if let Some(running) = self.exchanges.get(stream) {
             return Some(match running.exchange.is_delivering() {
@@ -198,33 +198,33 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// What never changes.
+    /// Returns the node's configuration.
     pub const fn settings(&self) -> &Arc<Settings<S>> {
         &self.settings
     }
 
-    /// The handlers.
+    /// Returns the server, which holds the handlers.
     pub const fn server(&self) -> &Server<S> {
         &self.server
     }
 
-    /// The workers.
+    /// Returns the puller, which holds the workers.
     pub const fn puller(&self) -> &Puller<S> {
         &self.puller
     }
 
-    /// The own exchanges by stream.
+    /// Returns this node's running exchanges, by stream.
     pub fn exchanges(&self) -> impl Iterator<Item = (&S::Stream, &Running<S>)> {
         self.exchanges.iter()
     }
 
-    /// Own fetches of cursors by stream.
+    /// Returns this node's running cursor fetches, by stream.
     pub fn fetches(&self) -> impl Iterator<Item = (&S::Stream, &S::Peer)> {
         self.fetches.iter()
     }
 
-    /// Whether a change with the same peers would start or fetch anything: a worker failed, or a tracked
-    /// peer has no cursors and no fetch of them runs.
+    /// Returns whether a change with the same peers would retry anything: a failed worker, or a tracked peer with
+    /// neither cursors nor a running fetch.
     pub fn has_retries(&self) -> bool {
         let down = self.halted || self.server.is_closed();
         !down && (self.puller.has_restarts() || !self.to_fetch().is_empty())
@@ -234,16 +234,16 @@ impl<S: Space> Node<S> {
         &self.settings.strategies
     }
 
-    /// Chunks from outside.
+    /// Stores chunks for a local caller, and wakes waiting handlers.
     fn put(&mut self, host: &mut impl Host<S>, mode: Mode, chunks: &[Chunk<S>]) {
         let placed = host.storage().put(mode, chunks);
         host.emit(Output::Placed(placed.clone()));
-        // An upload may have given a chunk another number that was there before.
+        // An upload may have given an existing chunk a new bin ID.
         let entered = |placed: &Placed| mode == Mode::Upload || !placed.exists;
         self.wake(host, placed.unwrap_or_default().into_iter().filter(entered));
     }
 
-    /// A message that is not expected ends its stream as bytes do that are none.
+    /// Dispatches a message. An unexpected one ends its stream as malformed.
     fn message(&mut self, host: &mut impl Host<S>, stream: S::Stream, message: Message<S>) {
         match (self.expects(&stream), message) {
             (Some(Kind::Ruid), Message::Ruid { ruid }) => self.register(host, stream, ruid),
@@ -271,7 +271,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Nothing more arrives on a stream.
+    /// Handles the end of a stream's input.
     fn ended(&mut self, host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
         if self.exchanges.contains(&stream) {
             return self.break_off(host, stream, Cause::Read(reason));
@@ -285,7 +285,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 8.4. All streams to and from the peer are gone already, so nothing is said on them.
+    /// Drops a peer's handlers, exchanges and fetches (spec 8.4). Its streams are already gone, so nothing is sent.
     fn disconnected(&mut self, host: &mut impl Host<S>, peer: S::Peer) {
         for stream in self.server.peer_gone(peer) {
             self.server.forget(stream);
@@ -300,7 +300,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 8.4.
+    /// Closes the node, cancelling all handlers and exchanges (spec 8.4).
     fn close(&mut self, host: &mut impl Host<S>) {
         if self.server.is_closed() {
             self.halted = self.how().second_close == SecondClose::Fatal;
@@ -313,7 +313,7 @@ impl<S: Space> Node<S> {
         self.stop_fetching(host, |_| true);
     }
 
-    /// Lets handlers that wait for what came into their bins look again (3.1).
+    /// Polls the handlers that wait on a bin with a new entry (spec 3.1).
     fn wake(&mut self, host: &mut impl Host<S>, entered: impl Iterator<Item = Placed>) {
         let indexed = entered.filter(|placed| placed.bin_id.is_some());
         let bins: SortedSet<u8> = indexed.map(|placed| (placed.bin, ())).collect();
@@ -325,8 +325,8 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Deletes all sets, since they vouch for what is evicted, and starts over (9.5). The sets go first: a
-    /// crash between may leave chunks without sets, never the reverse.
+    /// Evicts chunks, deletes all interval sets, since they cover these chunks, and restarts the workers (spec 9.5).
+    /// The sets are deleted first, so a crash can leave chunks without sets, but never the reverse.
     fn evict(&mut self, host: &mut impl Host<S>, addresses: &[S::Address]) {
         if self.how().eviction == Eviction::Kept {
             return delete(host, addresses);
@@ -342,14 +342,14 @@ impl<S: Space> Node<S> {
     }
 }
 
-/// Deletes what is evicted, and answers.
+/// Deletes evicted chunks, and emits the answer.
 fn delete<S: Space>(host: &mut impl Host<S>, addresses: &[S::Address]) {
     let mut addresses = addresses.iter();
     let evicted = addresses.try_for_each(|address| host.storage().delete(address).map(drop));
     host.emit(Output::Evicted(evicted));
 }
 
-/// A side that fails resets its stream, unless the other did (6).
+/// Resets a failed stream, unless the peer already did (spec 6).
 fn reset_unless_reset<S: Space>(host: &mut impl Host<S>, stream: S::Stream, reason: Reason) {
     if reason != Reason::Reset {
         host.emit(Output::Reset { stream });

@@ -1,4 +1,4 @@
-//! The streams that a node opens: fetches, exchanges of its workers, cancels (7, 9).
+//! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
 use super::{Host, Node, Place, Running, failed, faulty, reset_unless_reset};
 use crate::pullsync::epoch::Epoch;
@@ -10,20 +10,20 @@ use crate::pullsync::space::{Chunk, Delivery, Space};
 use crate::pullsync::store::{Mode, Storage as _};
 use crate::pullsync::strategy::{Eviction, Hook, PutError};
 
-/// What ends an exchange without success.
+/// Why an exchange is aborted.
 #[derive(Clone)]
 pub(super) enum Cause {
-    /// Nothing more is read (7, rule 8).
+    /// The stream's input ended (spec 7, rule 8).
     Read(Reason),
     /// The worker was stopped (9.4, step 5).
     Stopped,
-    /// The connection is gone.
+    /// The peer disconnected.
     Gone,
-    /// What was read, or the storage.
+    /// A message was invalid, or the storage failed.
     Error(ExchangeError),
 }
 
-/// What an exchange came to.
+/// The outcome of an exchange.
 struct End<S: Space> {
     stored: Vec<S::Address>,
     rejected: Vec<S::Address>,
@@ -31,8 +31,8 @@ struct End<S: Space> {
 }
 
 impl<S: Space> Node<S> {
-    /// 9.1. A depth that decreases makes lower bins its own again, whose sets vouch for what it may have
-    /// evicted meanwhile (9.5).
+    /// Handles a topology change (spec 9.1). A lower depth reactivates bins whose interval sets may cover evicted
+    /// chunks, so these sets are deleted (spec 9.5).
     pub(super) fn change(&mut self, host: &mut impl Host<S>, depth: u8, peers: &[Neighbour<S>]) {
         if self.server.is_closed() {
             return;
@@ -57,7 +57,7 @@ impl<S: Space> Node<S> {
         self.open(host, changed.start);
     }
 
-    /// Starts all active bins anew.
+    /// Restarts all active bins.
     pub(super) fn start_over(&mut self, host: &mut impl Host<S>) {
         match self.puller.restart(host.storage()) {
             Ok(starts) => self.open(host, starts),
@@ -66,7 +66,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// A stream was opened. Nobody waits for it any more if its worker was stopped meanwhile.
+    /// Handles an opened stream. It is unused if its worker was stopped meanwhile.
     pub(super) fn opened(
         &mut self,
         host: &mut impl Host<S>,
@@ -96,7 +96,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// A stream could not be opened: no ruid exists, so nothing is cancelled (7, rule 2).
+    /// Handles a stream that could not be opened. No ruid exists, so no cancel is sent (spec 7, rule 2).
     pub(super) fn unopened(&mut self, host: &mut impl Host<S>, peer: S::Peer, purpose: Purpose) {
         match purpose {
             Purpose::Fetch => {
@@ -116,7 +116,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Cursors arrived (9.2).
+    /// Handles a peer's cursors (spec 9.2).
     pub(super) fn fetched(
         &mut self,
         host: &mut impl Host<S>,
@@ -139,13 +139,13 @@ impl<S: Space> Node<S> {
         faulty::fetch_next(self, host, peer);
     }
 
-    /// Tracked peers from whom cursors are to be fetched now, ascending.
+    /// Returns the tracked peers whose cursors should be fetched now, in ascending order.
     pub(super) fn to_fetch(&self) -> Vec<S::Peer> {
         let room = faulty::room_for_fetches(self);
         self.unfetched().take(room).collect()
     }
 
-    /// Tracked peers whose cursors are neither known nor under way, ascending.
+    /// Returns the tracked peers with neither cursors nor a running fetch, in ascending order.
     pub(super) fn unfetched(&self) -> impl Iterator<Item = S::Peer> {
         let is_fetched = |peer: &S::Peer| self.fetches.values().any(|other| other == peer);
         let unknown = self.puller.without_cursors().copied();
@@ -164,7 +164,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Gives up fetches from the peers for which `ends` holds.
+    /// Aborts the fetches from the peers that `ends` selects.
     pub(super) fn stop_fetching(
         &mut self,
         host: &mut impl Host<S>,
@@ -180,7 +180,7 @@ impl<S: Space> Node<S> {
         });
     }
 
-    /// Asks for the streams of workers that start.
+    /// Requests a stream for each starting worker.
     fn open(&mut self, host: &mut impl Host<S>, starts: impl IntoIterator<Item = Start<S>>) {
         for start in starts {
             let Start {
@@ -240,7 +240,7 @@ impl<S: Space> Node<S> {
         }));
     }
 
-    /// 7, rules 4 to 6.
+    /// Handles an offer, and sends the want (spec 7, rules 4 to 6).
     pub(super) fn take_offer(
         &mut self,
         host: &mut impl Host<S>,
@@ -273,7 +273,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 7, rule 7.
+    /// Handles a delivered chunk (spec 7, rule 7).
     pub(super) fn take_delivery(
         &mut self,
         host: &mut impl Host<S>,
@@ -296,7 +296,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// All of a page arrived: it is stored, then sealed, then the worker goes on (7, rule 9; 9.4).
+    /// Stores a complete page, seals its range and continues the worker (spec 7, rule 9, and 9.4).
     fn complete(&mut self, host: &mut impl Host<S>, stream: S::Stream, complete: Complete<S>) {
         let Complete {
             topmost,
@@ -330,7 +330,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// The next range of a worker (9.4, step 3).
+    /// Continues a worker with its next range (spec 9.4, step 3).
     fn go_on(&mut self, host: &mut impl Host<S>, (peer, bin, worker): Place<S>, topmost: u64) {
         let next = self.puller.next(host.storage(), peer, bin, worker, topmost);
         let outcome = match next {
@@ -352,8 +352,8 @@ impl<S: Space> Node<S> {
         self.puller.worker_done(peer, bin, worker, outcome);
     }
 
-    /// Ends an exchange without success: what was kept of a stream that broke is stored, nothing is sealed,
-    /// the ruid is cancelled (7, rule 8; 9.4, step 4).
+    /// Aborts an exchange and cancels its ruid. If the stream broke, the accepted chunks are stored. No range is sealed
+    /// (spec 7, rule 8, and 9.4, step 4).
     pub(super) fn break_off(&mut self, host: &mut impl Host<S>, stream: S::Stream, cause: Cause) {
         let Some(mut running) = self.exchanges.remove(&stream) else {
             return;
@@ -374,7 +374,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// The partial-batch rule (7, rule 8). After an error of its own there is nothing to be stored.
+    /// Stores the chunks accepted before a stream broke (spec 7, rule 8). After an exchange error, none are stored.
     fn salvage(
         &mut self,
         host: &mut impl Host<S>,
@@ -407,7 +407,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Stores what was kept, in one put, and lets waiting handlers look again.
+    /// Stores the accepted chunks in one put, and wakes waiting handlers.
     fn store(
         &mut self,
         host: &mut impl Host<S>,
@@ -430,7 +430,7 @@ impl<S: Space> Node<S> {
         Ok(kept.iter().map(|chunk| chunk.address).collect())
     }
 
-    /// 9.4, step 2.
+    /// Adds the exchange's range up to `topmost` to the peer's interval set (spec 9.4, step 2).
     pub(super) fn seal(
         &self,
         host: &mut impl Host<S>,
@@ -442,13 +442,13 @@ impl<S: Space> Node<S> {
         let storage = host.storage();
         match &running.early {
             None => seal(storage, peer, bin, from, topmost, how),
-            // What was sealed meanwhile is lost (D35).
+            // Ranges sealed since the early read are lost (D35).
             Some(set) => seal_in(storage, set.clone(), peer, bin, from, topmost, how),
         }
         .map(|_| topmost)
     }
 
-    /// Ends the workers for which `ends` holds (9.4, step 5).
+    /// Stops the workers that `ends` selects (spec 9.4, step 5).
     pub(super) fn stop_pulling(
         &mut self,
         host: &mut impl Host<S>,
@@ -492,7 +492,7 @@ impl<S: Space> Running<S> {
     }
 }
 
-/// Asks for the stream of a cancel.
+/// Requests a stream to cancel `ruid` at `peer`.
 pub(super) fn cancel<S: Space>(host: &mut impl Host<S>, peer: S::Peer, ruid: u32) {
     let purpose = Purpose::Cancel { ruid };
     host.emit(Output::Open { peer, purpose });

@@ -1,4 +1,4 @@
-//! The streams that peers open (8).
+//! Incoming streams (spec 8).
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::pullsync::space::Space;
 use crate::pullsync::store::Storage as _;
 
 impl<S: Space> Node<S> {
-    /// 8.1, step 1.
+    /// Registers the stream's handler (spec 8.1, step 1).
     pub(super) fn register(&mut self, host: &mut impl Host<S>, stream: S::Stream, ruid: u32) {
         let Some((peer, _)) = self.accepted.remove(&stream) else {
             return;
@@ -29,7 +29,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 8.1, steps 2 to 4.
+    /// Collects a page for the requested range, and offers it if it is complete (spec 8.1, steps 2 to 4).
     pub(super) fn serve_range(
         &mut self,
         host: &mut impl Host<S>,
@@ -40,7 +40,7 @@ impl<S: Space> Node<S> {
         self.answer(host, stream, ranged, 0);
     }
 
-    /// Looks again for a handler, if it waits; `idle` if its timer fired (3.1).
+    /// Polls a waiting handler's page again. `idle` is whether its timer fired (spec 3.1).
     pub(super) fn look_again(&mut self, host: &mut impl Host<S>, stream: S::Stream, idle: bool) {
         let handler = self.server.handler(&stream);
         let Some(HandlerState::Waiting { found, .. }) = handler.map(|handler| &handler.state)
@@ -52,8 +52,7 @@ impl<S: Space> Node<S> {
         self.answer(host, stream, ranged, found);
     }
 
-    /// Sends the page if it is complete. Its timer starts with the first entry found, and anew with each
-    /// further one.
+    /// Sends the page if it is complete. Otherwise restarts the idle timer if more entries were found.
     fn answer(
         &mut self,
         host: &mut impl Host<S>,
@@ -82,7 +81,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 8.1, step 5. A want that comes before its offer waits for it.
+    /// Handles a want, or keeps it if the offer was not sent yet (spec 8.1, step 5).
     pub(super) fn take_want(
         &mut self,
         host: &mut impl Host<S>,
@@ -96,7 +95,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// 8.1, steps 6 and 7.
+    /// Sends the wanted chunks, and closes the stream (spec 8.1, steps 6 and 7).
     fn deliver(&mut self, host: &mut impl Host<S>, stream: S::Stream, bit_vector: &[u8]) {
         let Ok(ending) = self.server.want(host.storage(), stream, bit_vector) else {
             return self.discard(host, stream);
@@ -108,7 +107,7 @@ impl<S: Space> Node<S> {
         self.finish(host, stream);
     }
 
-    /// 8.2.
+    /// Replies with the store's cursors and epochs (spec 8.2).
     pub(super) fn tell_cursors(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
         self.accepted.remove(&stream);
         let storage = host.storage();
@@ -120,7 +119,7 @@ impl<S: Space> Node<S> {
         host.emit(Output::Finish { stream });
     }
 
-    /// 8.3.
+    /// Cancels the peer's handler for `ruid`, or records a pending cancel (spec 8.3).
     pub(super) fn cancel(&mut self, host: &mut impl Host<S>, stream: S::Stream, ruid: u32) {
         let Some((peer, _)) = self.accepted.remove(&stream) else {
             return;
@@ -131,8 +130,8 @@ impl<S: Space> Node<S> {
         host.emit(Output::Finish { stream });
     }
 
-    /// Ends the handler of a stream on which nothing more arrives; whether there was one to be ended. One
-    /// that has all it needs goes on.
+    /// Ends the handler of a stream whose input ended, and returns whether it did. A handler that already has its want
+    /// continues after a clean end.
     pub(super) fn stop_serving(&mut self, stream: S::Stream, reason: Reason) -> bool {
         let Some(handler) = self.server.handler(&stream) else {
             return false;
@@ -145,7 +144,7 @@ impl<S: Space> Node<S> {
         true
     }
 
-    /// The handlers that wait for entries of these bins, by stream.
+    /// Returns the streams whose handlers wait for entries in these bins.
     pub(super) fn waiting_in(&self, bins: &SortedSet<u8>) -> Vec<S::Stream> {
         let waits = |state: &HandlerState<S>| match state {
             // Faulty code takes the lowest bits only (D22).
@@ -157,13 +156,13 @@ impl<S: Space> Node<S> {
         waiting.map(|(stream, _)| *stream).collect()
     }
 
-    /// A handler that succeeded closes its stream.
+    /// Removes a successful handler, and closes its stream.
     fn finish(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
         self.server.forget(stream);
         host.emit(Output::Finish { stream });
     }
 
-    /// A handler that failed or was cancelled resets its stream.
+    /// Removes a failed or cancelled handler, and resets its stream.
     pub(super) fn discard(&mut self, host: &mut impl Host<S>, stream: S::Stream) {
         self.server.forget(stream);
         host.emit(Output::Reset { stream });

@@ -1,11 +1,11 @@
-//! Cursors that outlive their peer (D37), and live workers that begin again at 1 (D44).
+//! Seeded bugs: cursors that outlive their peer (D37), and live workers that restart at ID 1 (D44).
 
 use super::{Puller, Range, after};
 use crate::map::SortedSet;
 use crate::pullsync::space::Space;
 use crate::pullsync::strategy::{LiveRetry, Returning};
 
-/// Keeps the cursors of all others, which are about to be dropped (D37).
+/// Saves the cursors of the peers outside `near`, which are about to be dropped (D37).
 pub(super) fn remember_all_but<S: Space>(puller: &mut Puller<S>, near: &SortedSet<S::Peer>) {
     if puller.how.returning != Returning::Kept {
         return;
@@ -21,7 +21,7 @@ pub(super) fn remember_all_but<S: Space>(puller: &mut Puller<S>, near: &SortedSe
     }
 }
 
-/// Where a live worker goes on that is started again: behind a topmost of 0 (D44).
+/// Returns the range from ID 1 for a restarted live worker (D44).
 pub(super) fn begin_again(is_retry: bool, how: LiveRetry) -> Option<Range> {
     (is_retry && how == LiveRetry::One).then(|| after(0))?
 }

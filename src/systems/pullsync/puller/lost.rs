@@ -1,4 +1,4 @@
-//! Sets that vouch for numbers of a store which its node lost or set back (9.2).
+//! Deletes stale interval sets after a peer's store was lost or restored from a backup (spec 9.2).
 
 use crate::pullsync::epoch::{Epoch, unchanged};
 use crate::pullsync::error::StoreError;
@@ -6,8 +6,8 @@ use crate::pullsync::space::Space;
 use crate::pullsync::store::Storage;
 use crate::pullsync::strategy::{Epochs, LostDatabase, Strategies};
 
-/// Deletes the sets of a peer that reach beyond what is the same in its store as when they were sealed,
-/// and gives their bins. The latest epoch is remembered last: after a crash before that, all is done again.
+/// Deletes the peer's interval sets that cover IDs which its store may have reassigned, and returns their bins. The
+/// peer's latest epoch is saved last, so a crash before that repeats the deletion.
 pub(super) fn forget<S: Space>(
     storage: &mut impl Storage<S>,
     peer: &S::Peer,

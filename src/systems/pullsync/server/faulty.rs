@@ -1,17 +1,17 @@
-//! Handlers of all peers in one table (D24), and wants that are answered whole or not at all (D29).
+//! Seeded bugs: one handler table for all peers (D24), and all-or-nothing deliveries (D29).
 
 use super::Ending;
 use crate::pullsync::space::Space;
 use crate::pullsync::strategy::Collected;
 
-/// Delivers nothing if anything is missing (D29).
+/// Drops all deliveries if any wanted chunk is missing (D29).
 pub(super) fn withhold<S: Space>(ending: &mut Ending<S>, how: Collected) {
     if how == Collected::NothingDelivered && !ending.missing.is_empty() {
         ending.deliveries.clear();
     }
 }
 
-/// The key under which this ruid stands, whoever registered it (D24).
+/// Returns the key with this ruid, regardless of its peer (D24).
 pub(super) fn shared_key<'a, P: Copy + 'a>(
     mut keys: impl Iterator<Item = &'a (P, u32)>,
     ruid: u32,

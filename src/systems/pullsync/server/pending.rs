@@ -1,4 +1,4 @@
-//! Cancels that overtook the registration of what they cancel (8.3).
+//! Pending cancels: those that arrived before their handler registered (spec 8.3).
 
 use serde::Serialize;
 
@@ -9,9 +9,9 @@ use crate::pullsync::space::Space;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Pending<S: Space> {
-    /// Of each peer that has any, oldest first, without repetition.
+    /// Each peer's distinct pending ruids, oldest first. No list is empty.
     ruids: SortedMap<S::Peer, Vec<u32>>,
-    /// So many of one peer, at most.
+    /// The maximum number of pending ruids per peer.
     limit: usize,
 }
 
@@ -23,8 +23,8 @@ impl<S: Space> Pending<S> {
         }
     }
 
-    /// Notes a ruid at the cost of the oldest; one that is pending keeps its place. Whether it is pending
-    /// now, which it is unless none may be.
+    /// Records a pending ruid, evicting the oldest at the limit. A repeated ruid keeps its position. Returns false only
+    /// if the limit is 0.
     pub(super) fn note(&mut self, peer: S::Peer, ruid: u32) -> bool {
         if self.limit == 0 {
             return false;
@@ -39,7 +39,7 @@ impl<S: Space> Pending<S> {
         true
     }
 
-    /// Consumes the cancel of a ruid; whether there was one.
+    /// Removes a pending cancel, and returns whether there was one.
     pub(super) fn consume(&mut self, peer: &S::Peer, ruid: u32) -> bool {
         let Some(ruids) = self.ruids.get_mut(peer) else {
             return false;

@@ -1,4 +1,4 @@
-//! Which handler a cancel ends (8.1).
+//! The lookup table from a cancel to its handler (spec 8.1).
 
 use serde::Serialize;
 
@@ -25,7 +25,7 @@ impl<S: Space> Registry<S> {
         }
     }
 
-    /// Enters a handler, and gives the one to be cancelled because it stood there.
+    /// Registers a handler, and returns the one that it replaces, which must be cancelled.
     pub(super) fn enter(
         &mut self,
         peer: S::Peer,
@@ -37,13 +37,13 @@ impl<S: Space> Registry<S> {
         replaced.filter(|_| self.keys == Keys::PerPeer)
     }
 
-    /// Takes out the handler under a key.
+    /// Removes and returns the handler for a peer's ruid.
     pub(super) fn take(&mut self, peer: S::Peer, ruid: u32) -> Option<S::Stream> {
         let key = self.key(peer, ruid)?;
         self.entries.remove(&key)
     }
 
-    /// Takes out a handler that ended.
+    /// Unregisters a handler that has ended.
     pub(super) fn leave(&mut self, peer: S::Peer, ruid: u32, stream: S::Stream) {
         let Some(key) = self.key(peer, ruid) else {
             return;
@@ -58,7 +58,7 @@ impl<S: Space> Registry<S> {
         self.entries.iter()
     }
 
-    /// The key under which a handler of this peer and ruid stands.
+    /// Returns the table key for a peer's ruid.
     fn key(&self, peer: S::Peer, ruid: u32) -> Option<(S::Peer, u32)> {
         match self.keys {
             Keys::PerPeer => Some((peer, ruid)),

@@ -1,4 +1,4 @@
-//! Where a locked step may be two: others come in between (D26, D35, and defects of our own).
+//! Seeded bugs that split one critical section in two, so that other tasks can interleave (D26, D35 and others).
 
 use crate::pullsync::{Input, Message, Node, Space, Storage};
 use crate::sync::{Mutex, MutexGuard, let_in, lock};
@@ -6,7 +6,7 @@ use crate::sync::{Mutex, MutexGuard, let_in, lock};
 use super::strategy::{Registering, Sealing, Waiting};
 use super::{Core, Line, Shared};
 
-/// Lets others in between what a step looks at and what it does.
+/// Lets other tasks run between a step's check and its action.
 pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
@@ -28,7 +28,7 @@ pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
     }
 }
 
-/// The core is told of a stream before its outputs find the outbox.
+/// Steps the core on a new stream before registering the stream's outbox.
 pub(super) fn enroll_late<S: Space, D: Storage<S>>(
     shared: &Shared<S, D>,
     core: MutexGuard<'_, Core<S, D>>,
@@ -40,7 +40,7 @@ pub(super) fn enroll_late<S: Space, D: Storage<S>>(
     lock(&shared.core).lines.insert(stream, line);
 }
 
-/// Gives the lock up between finding nothing and leaving a waker.
+/// Releases the lock between an unsuccessful check and storing the waker.
 pub(super) fn check_then_enlist<'a, T>(
     mutex: &'a Mutex<T>,
     guard: MutexGuard<'a, T>,
@@ -55,7 +55,7 @@ pub(super) fn check_then_enlist<'a, T>(
     }
 }
 
-/// What the core holds is taken for what it held before somebody came in between (D26).
+/// Lets other tasks run, then restores the node's stale state (D26).
 fn check_then_let_in<'a, S: Space, D: Storage<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
@@ -66,8 +66,7 @@ fn check_then_let_in<'a, S: Space, D: Storage<S>>(
     core
 }
 
-/// The set that the exchange of a stream adds to is taken for what it was before somebody came in between
-/// (D35).
+/// Lets other tasks run, then restores the stale interval set of the stream's exchange (D35).
 fn read_then_let_in<'a, S: Space, D: Storage<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
@@ -82,7 +81,7 @@ fn read_then_let_in<'a, S: Space, D: Storage<S>>(
     };
     let read = core.storage.intervals(&peer, bin);
     let mut core = let_in(&shared.core, core);
-    // A storage that fails is not what this is about.
+    // Storage errors are irrelevant to this defect.
     let _ = match read {
         Ok(Some(set)) => core.storage.set_intervals(&peer, bin, &set).map(drop),
         _ => core.storage.remove_intervals(&peer, bin).map(drop),

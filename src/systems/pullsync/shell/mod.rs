@@ -1,27 +1,25 @@
-//! What the routines of a running node share: a reader and a writer for each stream, the driver, and whoever
-//! puts chunks, tells of peers, or closes the node.
+//! The state shared by the tasks of a running node: a reader and a writer per stream, the driver, and callers that put
+//! chunks, report peers or close the node.
 //!
-//! Claim: however these run, the core takes one input after the other, and what it wants done reaches the
-//! routine concerned, in order, once, unless a reset makes it void; no wake-up is lost; a handler that is
-//! cancelled ends both its routines (8.1); and once the wait for the end is over, no routine is left, none
-//! joins, and the core and its storage stay as they are (8.4). Assumed: routines end when they are told to, and transports end those
-//! that wait for them. Source: sections 8 and 9.4 of the spec, and its defects D24 to D26, D33 and D35.
-//! Checked by the tests of interleavings, which compile these very files.
+//! Guarantee: under any schedule, the core handles one input at a time. Each output reaches its task once and in order,
+//! unless a reset discards it. No wake-up is lost. Cancelling a handler ends both its tasks (spec 8.1). Once shutdown
+//! completes, no task is left or can join, and the core and its storage no longer change (spec 8.4). Assumptions: tasks
+//! exit when told to, and transports unblock the tasks that wait on them. See spec 8 and 9.4, and defects D24 to D26,
+//! D33 and D35. The loom tests compile these files directly.
 //!
-//! One lock guards the core and its storage. A step and the filing of its outputs are one locked step; since
-//! a seal is part of a step, no two seals and resets come between each other's reading and writing. What
-//! is filed for a stream waits in an outbox under a lock of its own, so that writers do not wait for the
-//! storage.
+//! One lock guards the core and its storage. A step and the queueing of its outputs form one critical section, so seals
+//! and resets of interval sets are atomic. Each stream's outputs wait in an outbox with its own lock, so that writers
+//! do not wait for the storage.
 //!
-//! - The reader of a stream asks what kind of message comes next, reads it, and gives it to the core; it
-//!   is held back while the writer has something to do. It also waits to be stopped.
-//! - The writer does what the core wants done with the stream, and tells it of the idle timer.
-//! - The driver opens streams, and passes on what was received and how exchanges ended.
+//! - A stream's reader asks for the next message's kind, reads the message and passes it to the core. It is held back
+//!   while the writer has work, and also waits for the signal to stop.
+//! - A stream's writer performs the core's actions on the stream, and reports the idle timer.
+//! - The driver opens streams, and forwards received chunks and the outcomes of exchanges.
 //!
-//! Bounds: for a stream, what one message and one put lead to, which is a page of deliveries and a few items
-//! more; for the driver, what one change and the exchanges that run lead to.
+//! Queues are bounded. A stream's holds the outputs of one message and one put: a page of deliveries and a few more
+//! items. The driver's holds the outputs of one topology change and of the running exchanges.
 //!
-//! To stop, close the shell and wait for the end; how long is the caller's to say, who has the clock.
+//! To stop, close the shell and await [`Shell::ended`]. The shell has no clock, so the caller sets the timeout.
 
 mod faulty;
 mod outbox;
@@ -45,44 +43,44 @@ use crate::sync::{Arc, Mutex, MutexGuard, lock, on_drop};
 
 use outbox::{Outbox, Wakers};
 
-/// A node whose core and storage many routines use. Closed, and its end begun, when it is dropped.
+/// A node's core and storage, shared between tasks. Dropping it closes the node and begins shutdown.
 pub struct Shell<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 
-/// What the writer of a stream is to do.
+/// An action for a stream's writer to perform.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action<S: Space> {
     /// Send a message.
     Send(Message<S>),
-    /// Start the idle timer, anew if it runs (3.1).
+    /// Start or restart the idle timer (spec 3.1).
     Arm,
-    /// Close the own direction. The last action.
+    /// Half-close the stream. This is the last action.
     Finish,
-    /// Reset the stream. The last action.
+    /// Reset the stream. This is the last action.
     Reset,
 }
 
-/// What the driver is to do or to pass on.
+/// A request or notification for the driver.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event<S: Space> {
-    /// Open a stream. [`Shell::opened`] or [`Shell::unopened`] answers.
+    /// Open a stream, and report the result with [`Shell::opened`] or [`Shell::unopened`].
     Open { peer: S::Peer, purpose: Purpose },
-    /// Chunks were received and stored (7e).
+    /// Chunks were received and stored (spec 7, rule 7e).
     Received {
-        /// Theirs, in the order of delivery.
+        /// The chunks' addresses, in delivery order.
         addresses: Vec<S::Address>,
     },
     /// An exchange ended.
     Exchanged(Exchanged<S>),
-    /// A topology change or cursor list could not be dealt with; nothing else came of it.
+    /// Handling a topology change or cursor list failed without effect.
     Failed(CursorsError),
 }
 
-/// The node takes nothing in any more.
+/// The error for a request to a node that has begun shutdown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the node has ended: nothing was done")]
 pub struct Refused;
 
-/// The core, or the end of the node, stopped a stream: nothing that arrives on it matters.
+/// The error for a stream that the core or a shutdown has stopped. Further input on it is ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the stream was stopped: what arrives on it is ignored")]
 pub struct Stopped;
@@ -90,7 +88,7 @@ pub struct Stopped;
 /// Why a request was not carried out.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Undone {
-    /// The node has ended.
+    /// The node has begun shutdown.
     #[error(transparent)]
     Refused(#[from] Refused),
     /// The storage failed.
@@ -100,7 +98,7 @@ pub enum Undone {
 
 struct Shared<S: Space, D> {
     how: Strategies,
-    /// Locked before any outbox, never after.
+    /// Lock order: this lock is taken before any outbox lock.
     core: Mutex<Core<S, D>>,
     events: Outbox<Event<S>>,
 }
@@ -108,30 +106,30 @@ struct Shared<S: Space, D> {
 struct Core<S: Space, D> {
     node: Node<S>,
     storage: D,
-    /// Of streams that have a routine.
+    /// The streams that still have a task.
     lines: BTreeMap<S::Stream, Line<S>>,
-    /// Routines that joined and have not ended.
+    /// The number of tasks that have joined and not exited.
     members: usize,
-    /// The wait for the end has begun: nobody joins.
+    /// Whether shutdown has begun, after which no task may join.
     ending: bool,
-    /// Who waits for the end.
+    /// The tasks that wait for shutdown to complete.
     waiting: Wakers,
 }
 
 struct Line<S: Space> {
     peer: S::Peer,
     outbox: Arc<Outbox<Action<S>>>,
-    /// Its routines that have not ended.
+    /// The number of the stream's tasks that have not exited.
     halves: usize,
 }
 
 impl<S: Space, D: Storage<S>> Shell<S, D> {
-    /// Around a core, its storage, and the driver, which counts as a routine.
+    /// Creates a shell around a core and its storage, and returns it with the driver task's handle.
     pub fn around(node: Node<S>, storage: D) -> (Self, Driver<S, D>) {
         Self::new(node, storage, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Self::around`], but with a choice of seeded bugs.
     #[doc(hidden)]
     pub fn new(node: Node<S>, storage: D, how: Strategies) -> (Self, Driver<S, D>) {
         let core = Core {
@@ -150,7 +148,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         (Self(Arc::clone(&shared)), Driver::new(shared))
     }
 
-    /// Puts chunks (3); waiting handlers look again.
+    /// Stores chunks, and wakes waiting handlers (spec 3).
     ///
     /// # Errors
     /// If the storage fails, or the node has ended: nothing was put.
@@ -161,7 +159,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         }
     }
 
-    /// Deletes a chunk (3), and tells whether there was one.
+    /// Deletes a chunk, and returns whether it existed (spec 3).
     ///
     /// # Errors
     /// If the storage fails, or the node has ended: nothing was deleted.
@@ -183,7 +181,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         }
     }
 
-    /// Tells of the topology, or that it is time to try again (9.1).
+    /// Reports a topology change, or triggers a retry (spec 9.1).
     ///
     /// # Errors
     /// If the node has ended.
@@ -191,7 +189,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         self.0.ask(Input::Change { depth, peers }).map(drop)
     }
 
-    /// Tells that a peer is not connected any more (8.4). The routines of its streams end.
+    /// Reports that a peer disconnected, which ends the tasks of its streams (spec 8.4).
     ///
     /// # Errors
     /// If the node has ended.
@@ -199,7 +197,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         self.0.ask(Input::Disconnected { peer }).map(drop)
     }
 
-    /// Tells that a stream of [`Event::Open`] could not be opened.
+    /// Reports that a stream requested by [`Event::Open`] could not be opened.
     ///
     /// # Errors
     /// If the node has ended.
@@ -207,10 +205,11 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         self.0.ask(Input::Unopened { peer, purpose }).map(drop)
     }
 
-    /// Tells that a stream of [`Event::Open`] was opened. Its two routines join. `ruid` is a random number.
+    /// Reports that a stream requested by [`Event::Open`] was opened, and returns its reader and writer. `ruid` must be
+    /// random.
     ///
     /// # Errors
-    /// If the wait for the end has begun.
+    /// If shutdown has begun.
     pub fn opened(
         &self,
         peer: S::Peer,
@@ -227,10 +226,10 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         self.enroll(peer, stream, input)
     }
 
-    /// Tells that a peer opened a stream. Its two routines join.
+    /// Reports that a peer opened a stream, and returns its reader and writer.
     ///
     /// # Errors
-    /// If the wait for the end has begun.
+    /// If shutdown has begun.
     pub fn accepted(
         &self,
         peer: S::Peer,
@@ -245,10 +244,10 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         self.enroll(peer, stream, input)
     }
 
-    /// Lets a routine of another kind join, say one that accepts connections.
+    /// Registers another task for shutdown to wait for, such as one that accepts connections.
     ///
     /// # Errors
-    /// If the wait for the end has begun.
+    /// If shutdown has begun.
     pub fn join(&self) -> Result<Member<S, D>, Refused> {
         let mut core = self.0.joinable()?;
         core.members += 1;
@@ -256,27 +255,26 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         Ok(Member::new(Arc::clone(&self.0)))
     }
 
-    /// Looks at the core and its storage. Everyone else waits for as long as that takes.
+    /// Calls `look` with the core and its storage. All other tasks are blocked meanwhile.
     pub fn inspect<T>(&self, look: impl FnOnce(&Node<S>, &D) -> T) -> T {
         let core = lock(&self.0.core);
         look(&core.node, &core.storage)
     }
 
-    /// Closes the node (8.4): handlers and exchanges are cancelled, no handler is registered any more.
-    /// Streams are still taken in, cursors still answered. May be repeated.
+    /// Closes the node: cancels handlers and exchanges, and refuses new handlers (spec 8.4). Streams are still
+    /// accepted, and cursor requests answered. Idempotent.
     pub fn close(&self) {
         self.0.tell(Input::Close);
     }
 
-    /// Closes the node, and begins the wait for the end with this very call: nobody joins any more, readers
-    /// are stopped, writers and the driver take what was filed before and then learn of the end. The
-    /// future is done once every routine has ended. May be repeated.
+    /// Closes the node and begins shutdown immediately, without being polled. No task can join, readers are stopped,
+    /// and writers and the driver drain their queues. The future completes once every task has exited. Idempotent.
     pub fn ended(&self) -> impl Future<Output = ()> + Unpin + '_ {
         self.0.end();
         poll_fn(|context| self.0.poll_ended(context.waker()))
     }
 
-    /// Lets the routines of a stream join before the core hears of it.
+    /// Registers a stream's reader and writer, and then steps the core with `input`.
     fn enroll(
         &self,
         peer: S::Peer,
@@ -304,7 +302,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
 }
 
 impl<S: Space, D: Storage<S>> Shared<S, D> {
-    /// Gives the core an input, and what the core answers.
+    /// Steps the core and returns its answer, unless shutdown has begun.
     fn ask(&self, input: Input<S>) -> Result<Option<Output<S>>, Refused> {
         let core = lock(&self.core);
         if core.ending {
@@ -313,12 +311,12 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         Ok(self.step(core, input))
     }
 
-    /// As [`Self::ask`], for a routine that joined.
+    /// Steps the core for a registered task, even during shutdown.
     fn tell(&self, input: Input<S>) {
         self.step(lock(&self.core), input);
     }
 
-    /// Steps the core and files what it wants done, before anyone else steps it.
+    /// Steps the core and queues its outputs in one critical section.
     fn step(&self, core: MutexGuard<'_, Core<S, D>>, input: Input<S>) -> Option<Output<S>> {
         let (gone, ended) = match input {
             Input::Disconnected { peer } => (Some(peer), None),
@@ -374,7 +372,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
                 self.events.file(Event::Exchanged(exchanged), wakers);
             }
             Output::Failed(error) => self.events.file(Event::Failed(error), wakers),
-            // Answers go to whoever asked; writes are told by nodes that have a storage of their own.
+            // Answers are returned to the caller. Only `State` emits writes.
             Output::Placed(_)
             | Output::Deleted(_)
             | Output::Evicted(_)
@@ -383,7 +381,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         }
     }
 
-    /// The core, unless nobody may join any more.
+    /// Locks the core, or fails if tasks may no longer join.
     fn joinable(&self) -> Result<MutexGuard<'_, Core<S, D>>, Refused> {
         let core = lock(&self.core);
         let refused = core.ending && self.how.joining == Joining::BeforeWait;
@@ -419,7 +417,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         Poll::Pending
     }
 
-    /// A routine ends; its stream is given if it had one.
+    /// Unregisters an exiting task, and releases its stream if it had one.
     fn leave(&self, stream: Option<&S::Stream>) {
         let mut core = lock(&self.core);
         core.members -= 1;
@@ -437,21 +435,20 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
 }
 
 impl<S: Space, D> Core<S, D> {
-    /// Nothing if no routine of the stream is left.
+    /// Calls `file` with a stream's outbox, unless all tasks of the stream have exited.
     fn with(&self, stream: &S::Stream, file: impl FnOnce(&Outbox<Action<S>>)) {
         if let Some(line) = self.lines.get(stream) {
             file(&line.outbox);
         }
     }
 
-    /// A peer is gone, and its streams with it.
+    /// Abandons the outboxes of a disconnected peer's streams.
     fn abandon(&self, peer: &S::Peer, wakers: &mut Wakers) {
         let lines = self.lines.values().filter(|line| line.peer == *peer);
         lines.for_each(|line| line.outbox.abandon(wakers));
     }
 
-    /// Nothing more arrives on a stream, so the core wants nothing more of it unless its handler has all it
-    /// needs.
+    /// Ends the outbox of a stream whose input ended, unless its handler can still continue.
     fn end_stream(&self, stream: &S::Stream, wakers: &mut Wakers) {
         if self.node.server().handler(stream).is_none() {
             self.with(stream, |outbox| outbox.end(wakers));

@@ -1,4 +1,4 @@
-//! What the core wants done by one routine.
+//! The queue of the core's outputs for one task.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
@@ -8,11 +8,11 @@ use crate::sync::{Mutex, lock};
 use super::strategy::{Stopping, Strategies, Waiting};
 use super::{Stopped, faulty};
 
-/// Whom to wake once no lock is held: wakers run what is not ours.
+/// Wakers to call after all locks are released, because wakers run arbitrary user code.
 pub(super) type Wakers = Vec<Waker>;
 
-/// A queue between the core, which files, and one routine, which takes. Another routine, the feeder, gives
-/// the core what leads to more, and is held back while anything is filed.
+/// A queue from the core to one consuming task, the taker. A second task, the feeder, supplies the core's inputs, and
+/// is held back while the queue is not empty.
 pub(super) struct Outbox<T> {
     waiting: Waiting,
     stopping: Stopping,
@@ -26,15 +26,15 @@ struct State<T> {
     feeder: Option<Waker>,
 }
 
-/// Nothing is filed in any phase but the first.
+/// The lifecycle of an outbox. Items can be queued only while it is `Open`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Open,
-    /// The last was filed. The feeder goes on, though it leads to nothing.
+    /// The last item was queued. The feeder continues, but its input has no effect.
     Finished,
-    /// The core was told that nothing more comes, or the shell ends. What was filed is still taken.
+    /// The stream's input ended, or the shell is shutting down. Queued items are still taken.
     Ended,
-    /// What was filed before this is void.
+    /// The earlier items were discarded.
     Void,
 }
 
@@ -53,12 +53,12 @@ impl<T: PartialEq> Outbox<T> {
         }
     }
 
-    /// Files an item.
+    /// Queues an item.
     pub(super) fn file(&self, item: T, wakers: &mut Wakers) {
         self.change(Phase::Open, |queue| queue.push_back(item), wakers);
     }
 
-    /// Files an item unless the latest, not taken yet, is the same.
+    /// Queues an item, unless it equals the last one in the queue.
     pub(super) fn file_once(&self, item: T, wakers: &mut Wakers) {
         let file = |queue: &mut VecDeque<T>| {
             if queue.back() != Some(&item) {
@@ -68,12 +68,12 @@ impl<T: PartialEq> Outbox<T> {
         self.change(Phase::Open, file, wakers);
     }
 
-    /// Files the last item.
+    /// Queues the final item.
     pub(super) fn finish(&self, item: T, wakers: &mut Wakers) {
         self.change(Phase::Finished, |queue| queue.push_back(item), wakers);
     }
 
-    /// Files the last item in place of all that was not taken.
+    /// Replaces all queued items with a final one.
     pub(super) fn reset(&self, item: T, wakers: &mut Wakers) {
         let file = |queue: &mut VecDeque<T>| {
             queue.clear();
@@ -82,7 +82,7 @@ impl<T: PartialEq> Outbox<T> {
         self.change(Phase::Void, file, wakers);
     }
 
-    /// Files nothing more, and nothing that was not taken matters: the peer is gone.
+    /// Discards all items and closes the outbox, because the peer disconnected.
     pub(super) fn abandon(&self, wakers: &mut Wakers) {
         let mut state = lock(&self.state);
         state.queue.clear();
@@ -104,7 +104,7 @@ impl<T: PartialEq> Outbox<T> {
         }
     }
 
-    /// Files nothing more.
+    /// Closes the outbox, keeping the queued items.
     pub(super) fn end(&self, wakers: &mut Wakers) {
         let mut state = lock(&self.state);
         if matches!(state.phase, Phase::Open | Phase::Finished) {
@@ -114,12 +114,12 @@ impl<T: PartialEq> Outbox<T> {
         }
     }
 
-    /// Whether the feeder is stopped.
+    /// Returns whether the feeder is stopped.
     pub(super) fn has_ended(&self) -> bool {
         lock(&self.state).phase.stops_the_feeder()
     }
 
-    /// For the taker: the oldest item; nothing once there will be none.
+    /// Polls for the taker's next item. Yields `None` once the outbox is closed and empty.
     pub(super) fn poll_next(&self, context: &Context<'_>) -> Poll<Option<T>> {
         let next = |state: &mut State<T>| match state.queue.pop_front() {
             None => (state.phase != Phase::Open).then_some((None, None)),
@@ -133,13 +133,13 @@ impl<T: PartialEq> Outbox<T> {
         })
     }
 
-    /// For the taker, while it is busy with an item: that is void.
+    /// Polls until the item that the taker is processing becomes obsolete.
     pub(super) fn poll_void(&self, context: &Context<'_>) -> Poll<()> {
         let void = |state: &mut State<T>| (state.phase == Phase::Void).then_some(());
         self.wait_for(void, |state| &mut state.taker, context)
     }
 
-    /// For the feeder: all that was filed is taken.
+    /// Polls until the queue is empty, so that the feeder may continue. Fails if the feeder is stopped.
     pub(super) fn poll_room(&self, context: &Context<'_>) -> Poll<Result<(), Stopped>> {
         let room = |state: &mut State<T>| {
             let stopped = state.phase.stops_the_feeder().then_some(Err(Stopped));
@@ -148,13 +148,13 @@ impl<T: PartialEq> Outbox<T> {
         self.wait_for(room, |state| &mut state.feeder, context)
     }
 
-    /// For the feeder: what it gives leads to nothing any more.
+    /// Polls until the feeder is stopped.
     pub(super) fn poll_stopped(&self, context: &Context<'_>) -> Poll<()> {
         let stopped = |state: &mut State<T>| state.phase.stops_the_feeder().then_some(());
         self.wait_for(stopped, |state| &mut state.feeder, context)
     }
 
-    /// What `look` finds. If nothing, the task waits in `slot`.
+    /// Returns the result of `look` if it is `Some`, and otherwise stores the task's waker in `slot`.
     fn wait_for<O>(
         &self,
         look: impl FnOnce(&mut State<T>) -> Option<O>,

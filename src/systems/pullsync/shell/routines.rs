@@ -1,4 +1,4 @@
-//! What each routine holds. Dropping it says that the routine has ended.
+//! The handles that tasks hold. Dropping a handle tells the shell that its task has exited.
 
 use std::fmt;
 use std::future::{Future, poll_fn};
@@ -11,26 +11,23 @@ use crate::sync::{Arc, lock, on_drop};
 use super::outbox::{Outbox, Wakers};
 use super::{Action, Event, Shared, Stopped};
 
-/// What the reader of a stream holds. Dropped before the stream has ended, it ends it as given up by the own
-/// side.
+/// The handle of a stream's reader task. Dropping it before the stream ends cancels the stream.
 #[must_use = "a stream without its reader ends"]
 pub struct Reader<S: Space, D: Storage<S>>(Half<S, D>);
 
-/// What the writer of a stream holds. Dropped before its last action, it ends the stream as given up by
-/// the own side.
+/// The handle of a stream's writer task. Dropping it before the last action cancels the stream.
 #[must_use = "a stream without its writer ends"]
 pub struct Writer<S: Space, D: Storage<S>>(Half<S, D>);
 
-/// What the driver holds. Dropped, what would be its to do is lost.
+/// The handle of the driver task. Events are lost once it is dropped.
 #[must_use = "nothing is opened without it"]
 pub struct Driver<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 
-/// What a routine holds that has neither a stream nor the driver's work. Nothing is to be done with it but to
-/// drop it.
+/// The handle of any other task. Shutdown waits until it is dropped.
 #[must_use = "a routine has ended once it is dropped"]
 pub struct Member<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 
-/// The two routines of a stream.
+/// The reader and writer of a stream.
 pub type Routines<S, D> = (Reader<S, D>, Writer<S, D>);
 
 pub(super) type OfStream<S, D> = (
@@ -43,7 +40,7 @@ struct Half<S: Space, D: Storage<S>> {
     shared: Arc<Shared<S, D>>,
     stream: S::Stream,
     outbox: Arc<Outbox<Action<S>>>,
-    /// The routine did all it had to.
+    /// Whether the task completed normally.
     done: bool,
 }
 
@@ -52,22 +49,21 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
         Self(Half::new(of))
     }
 
-    /// The stream.
+    /// Returns the stream's identifier.
     pub fn stream(&self) -> S::Stream {
         self.0.stream
     }
 
-    /// The kind of message that comes next, by which it is decoded; none if nothing more is expected:
-    /// then the end of the stream is awaited.
+    /// Returns the kind of the next message, for decoding. `None` means that only the end of the stream is expected.
     pub fn expects(&self) -> Option<Kind> {
         lock(&self.0.shared.core).node.expects(&self.0.stream)
     }
 
-    /// Gives the core a message once the writer has nothing left to do. Dropped before that, nothing is
-    /// given. The step itself takes as long as the storage does.
+    /// Waits until the writer has no queued actions, then passes a message to the core. Dropping the future earlier
+    /// discards the message. The step blocks for as long as the storage does.
     ///
     /// # Errors
-    /// If the stream was stopped: the routine ends.
+    /// If the stream was stopped. The task should then exit.
     pub async fn message(&mut self, message: Message<S>) -> Result<(), Stopped> {
         poll_fn(|context| self.0.outbox.poll_room(context)).await?;
         let stream = self.0.stream;
@@ -75,13 +71,12 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
         Ok(())
     }
 
-    /// Is done once the stream was stopped, for use while waiting for the transport: the routine ends.
+    /// Completes once the stream is stopped and the task should exit. Race it against reads from the transport.
     pub fn stopped(&mut self) -> impl Future<Output = ()> + Unpin + '_ {
         poll_fn(|context| self.0.outbox.poll_stopped(context))
     }
 
-    /// Tells that nothing more arrives, and ends the routine. The writer goes on to what is its last action
-    /// then.
+    /// Reports that the stream's input ended, and ends this task. The writer continues to its last action.
     pub fn ended(mut self, reason: Reason) {
         self.0.end(reason);
     }
@@ -92,12 +87,12 @@ impl<S: Space, D: Storage<S>> Writer<S, D> {
         Self(Half::new(of))
     }
 
-    /// The stream.
+    /// Returns the stream's identifier.
     pub fn stream(&self) -> S::Stream {
         self.0.stream
     }
 
-    /// The next action; nothing once there will be none, and after the last: the routine ends.
+    /// Waits for the next action. `None` means that there are no more, and the task should exit.
     pub fn action(&mut self) -> impl Future<Output = Option<Action<S>>> + Unpin + '_ {
         poll_fn(|context| {
             let action = ready!(self.0.outbox.poll_next(context));
@@ -106,19 +101,19 @@ impl<S: Space, D: Storage<S>> Writer<S, D> {
         })
     }
 
-    /// Is done once the action at hand is void, for use while waiting for the transport. The next one is the
-    /// reset, or there is none since the peer is gone.
+    /// Completes once the current action is obsolete. Race it against writes to the transport. The next action is a
+    /// reset, or `None` if the peer disconnected.
     pub fn void(&mut self) -> impl Future<Output = ()> + Unpin + '_ {
         poll_fn(|context| self.0.outbox.poll_void(context))
     }
 
-    /// Tells that the idle timer fired (3.1).
+    /// Reports that the idle timer fired (spec 3.1).
     pub fn idle(&self) {
         let stream = self.0.stream;
         self.0.shared.tell(Input::Idle { stream });
     }
 
-    /// Tells that the stream broke, and ends the routine.
+    /// Reports that the stream broke, and ends this task.
     pub fn ended(mut self, reason: Reason) {
         self.0.end(reason);
     }
@@ -129,7 +124,8 @@ impl<S: Space, D: Storage<S>> Driver<S, D> {
         Self(shared)
     }
 
-    /// What is to be done next; nothing once the node has ended and all before is taken: the routine ends.
+    /// Waits for the next event. `None` means that shutdown has begun and the queue is drained, so the task should
+    /// exit.
     pub fn event(&mut self) -> impl Future<Output = Option<Event<S>>> + Unpin + '_ {
         poll_fn(|context| self.0.events.poll_next(context))
     }
@@ -151,7 +147,7 @@ impl<S: Space, D: Storage<S>> Half<S, D> {
         }
     }
 
-    /// Ends the stream. Nothing if it has ended.
+    /// Ends the stream, unless it has already ended.
     fn end(&mut self, reason: Reason) {
         self.done = true;
         if !self.outbox.has_ended() {

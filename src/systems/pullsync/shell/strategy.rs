@@ -1,79 +1,78 @@
-//! Where the correct shell and upstream's differ: one choice for each defect (section 11), and for each
-//! of our own.
+//! Switches between correct and defective shells: one per upstream defect (spec 11) or additional seeded bug.
 
-/// The choices of one shell.
+/// The correct or defective behaviors that a shell uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
-    /// D26.
+    /// When pending cancels are checked (D26).
     pub registering: Registering,
-    /// D33.
+    /// When tasks may join (D33).
     pub joining: Joining,
-    /// D35.
+    /// When a seal reads its interval set (D35).
     pub sealing: Sealing,
-    /// A defect of our own.
+    /// When a stream's outbox is registered.
     pub enrolling: Enrolling,
-    /// A defect of our own.
+    /// When a waiting task stores its waker.
     pub waiting: Waiting,
-    /// A defect of our own.
+    /// Which tasks a stream reset wakes.
     pub stopping: Stopping,
 }
 
-/// When a handler is looked up among the pending cancels.
+/// When a new handler is checked against the pending cancels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Registering {
-    /// In the locked step that registers it (8.1).
+    /// In the critical section that registers the handler (spec 8.1).
     OneStep,
-    /// In an earlier one: a cancel between the two is forgotten (D26).
+    /// In an earlier critical section, so a cancel between the two is lost (D26).
     CheckThenInsert,
 }
 
-/// Until when a routine may join.
+/// When a task may join the shell.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Joining {
-    /// Until the wait for the end begins (8.4).
+    /// Only before shutdown begins (spec 8.4).
     BeforeWait,
     /// At any time (D33).
     Always,
 }
 
-/// When the set is read to which a seal adds.
+/// When a seal reads the interval set that it extends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sealing {
-    /// In the locked step that writes it (9.4).
+    /// In the critical section that writes the set (spec 9.4).
     OneStep,
-    /// In an earlier one (D35).
+    /// In an earlier critical section, so a concurrent seal is lost (D35).
     ReadThenWrite,
 }
 
-/// When the outbox of a stream is where the core's outputs find it.
+/// When a stream's outbox is registered to receive the core's outputs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Enrolling {
-    /// Before the core hears of the stream, and nobody comes in between.
+    /// Before the core learns of the stream, in one critical section.
     BeforeStep,
-    /// After that: what the core wants of the stream in between is lost.
+    /// After the core learns of the stream, so outputs in between are lost.
     AfterStep,
 }
 
-/// How a routine begins to wait.
+/// When a waiting task stores its waker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Waiting {
-    /// It leaves its waker in the locked step that found nothing.
+    /// In the critical section that found no work.
     OneStep,
-    /// It leaves it in a later one: what was filed in between wakes nobody.
+    /// In a later critical section, so a wake-up in between is lost.
     CheckThenEnlist,
 }
 
-/// Whom the reset of a stream wakes.
+/// The tasks that a stream reset wakes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stopping {
-    /// Its reader and its writer (8.1).
+    /// The reader and the writer (spec 8.1).
     Both,
-    /// Its writer: the reader waits on.
+    /// Only the writer, so the reader stays blocked.
     WriterOnly,
 }
 
 impl Strategies {
-    /// As the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         registering: Registering::OneStep,
         joining: Joining::BeforeWait,

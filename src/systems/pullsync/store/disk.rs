@@ -1,4 +1,4 @@
-//! The storage as one value.
+//! An in-memory storage.
 
 use serde::Serialize;
 
@@ -14,34 +14,34 @@ use crate::pullsync::strategy::{
 
 use super::{Mode, Placed, Scan, Storage, Write, faulty};
 
-/// The storage of one node as a plain value; it never fails. O(log n) per chunk.
+/// A node's storage as an in-memory value, which never fails. O(log n) per chunk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Disk<S: Space> {
     overlay: S::Peer,
-    /// Data and stamp, cached included.
+    /// The data and stamp of all chunks, including cached ones.
     chunks: SortedMap<S::Address, (S::Data, S::Stamp)>,
-    /// The pull index. Each entry has its data in `chunks`, and a number that `counters` reached.
+    /// The pull index, by bin and bin ID. Each entry has its data in `chunks`, and an ID within `counters`.
     index: SortedMap<(u8, u64), S::Address>,
-    /// Where a chunk stands in the pull index: its inverse.
+    /// The inverse of the pull index.
     places: SortedMap<S::Address, (u8, u64)>,
-    /// The highest number ever assigned, per bin that has any; never decreases.
+    /// The highest ID ever assigned in each used bin. Never decreases.
     counters: SortedMap<u8, u64>,
     intervals: SortedMap<(S::Peer, u8), IntervalSet>,
-    /// Its latest ones, oldest first.
+    /// The store's latest epochs, oldest first.
     epochs: Vec<Epoch>,
-    /// The latest epoch of each peer that named any.
+    /// The latest epoch of each peer that reported one.
     met: SortedMap<S::Peer, u64>,
     how: Strategies,
 }
 
 impl<S: Space> Disk<S> {
-    /// An empty one, of the node with this overlay.
+    /// Creates an empty disk for the node with this overlay.
     pub const fn of(overlay: S::Peer) -> Self {
         Self::new(overlay, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Self::of`], but with a choice of seeded bugs.
     #[doc(hidden)]
     pub const fn new(overlay: S::Peer, how: Strategies) -> Self {
         Self {
@@ -57,12 +57,12 @@ impl<S: Space> Disk<S> {
         }
     }
 
-    /// The overlay of the node, by which chunks have their bins.
+    /// Returns the node's overlay, which determines each chunk's bin.
     pub const fn overlay(&self) -> &S::Peer {
         &self.overlay
     }
 
-    /// Carries out a write.
+    /// Applies a write.
     pub fn apply(&mut self, write: &Write<S>) {
         match write {
             Write::Put { mode, chunks } => {
@@ -82,7 +82,7 @@ impl<S: Space> Disk<S> {
         }
     }
 
-    /// Begins an epoch, as every opening of a store does. `id` is a random number other than 0.
+    /// Begins an epoch, as opening a store does. `id` must be random and nonzero.
     pub fn begin_epoch(&mut self, id: u64) {
         let cursors = (0..S::BINS).map(|bin| self.cursor(bin)).collect();
         self.epochs.push(Epoch { id, cursors });
@@ -90,27 +90,27 @@ impl<S: Space> Disk<S> {
         self.epochs.drain(..surplus);
     }
 
-    /// Number and address of the entries of a bin in the pull index, ascending.
+    /// Returns the IDs and addresses in a bin of the pull index, in ascending order.
     pub fn entries(&self, bin: u8) -> impl Iterator<Item = (u64, S::Address)> + '_ {
         self.entries_from(bin, 0)
     }
 
-    /// Addresses of all chunks held, cached included, ascending.
+    /// Returns the addresses of all chunks, including cached ones, in ascending order.
     pub fn held(&self) -> impl Iterator<Item = &S::Address> {
         self.chunks.keys()
     }
 
-    /// The interval sets by peer and bin.
+    /// Returns the interval sets, by peer and bin.
     pub fn sets(&self) -> impl Iterator<Item = (&(S::Peer, u8), &IntervalSet)> {
         self.intervals.iter()
     }
 
-    /// The interval set of a peer's bin.
+    /// Returns the interval set of a peer's bin.
     pub(super) fn set(&self, peer: &S::Peer, bin: u8) -> Option<&IntervalSet> {
         self.intervals.get(&(*peer, bin))
     }
 
-    /// What became of each chunk, and whether it changed anything.
+    /// Stores chunks. Returns each one's placement, and whether it changed the disk.
     pub(super) fn place_all(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Vec<(Placed, bool)> {
         chunks.iter().map(|chunk| self.place(mode, chunk)).collect()
     }
@@ -122,7 +122,7 @@ impl<S: Space> Disk<S> {
         };
     }
 
-    /// Whether there was anything.
+    /// Removes a chunk, and returns whether it existed.
     pub(super) fn remove(&mut self, address: &S::Address) -> bool {
         if let Some(place) = self.places.remove(address) {
             self.index.remove(&place);
@@ -130,13 +130,13 @@ impl<S: Space> Disk<S> {
         self.chunks.remove(address).is_some()
     }
 
-    /// Deletes the set of a bin, and says which sets went.
+    /// Deletes the interval set of a peer's bin, and returns the deleted keys.
     pub(super) fn remove_bin(&mut self, peer: &S::Peer, bin: u8) -> Vec<(S::Peer, u8)> {
         let how = self.how.keys_of_bins;
         self.remove_sets(|owner, of| owner == peer && belongs(of, bin, how))
     }
 
-    /// Deletes the sets of bins below `below`, and says which went.
+    /// Deletes the interval sets of bins below `below`, and returns the deleted keys.
     pub(super) fn remove_below(
         &mut self,
         peer: Option<&S::Peer>,
@@ -182,7 +182,7 @@ impl<S: Space> Disk<S> {
         }
     }
 
-    /// The highest number ever assigned in a bin, 0 if none.
+    /// Returns the highest ID ever assigned in a bin, or 0.
     fn highest(&self, bin: u8) -> u64 {
         self.counters.get(&bin).copied().unwrap_or(0)
     }
@@ -213,8 +213,8 @@ impl<S: Space> Disk<S> {
         (placed, !exists || restamps)
     }
 
-    /// Replaces a chunk in the pull index if its stamp is another, and says whether it did. Peers may have
-    /// sealed its number without it, for the stamp that it had: it stands under the next one from now on.
+    /// Replaces an indexed chunk if the stamp differs, and returns whether it did. The chunk gets a new ID, because
+    /// peers may have rejected the old stamp and sealed the old ID.
     fn restamp(&mut self, place: Option<(u8, u64)>, chunk: &Chunk<S>) -> bool {
         let Some(place) = place else {
             return false;
@@ -234,7 +234,7 @@ impl<S: Space> Disk<S> {
         true
     }
 
-    /// Enters a chunk into the pull index under the next number of its bin.
+    /// Adds a chunk to the pull index under the next ID of its bin.
     fn enter(&mut self, bin: u8, address: S::Address) {
         let last = match self.how.numbers {
             Numbers::AfterHighest => self.highest(bin),
@@ -329,7 +329,7 @@ impl<S: Space> Storage<S> for Disk<S> {
     }
 }
 
-/// Whether the set of bin `of` is one of those of `bin`.
+/// Returns whether the interval set of bin `of` is treated as belonging to `bin`.
 fn belongs(of: u8, bin: u8, how: KeysOfBins) -> bool {
     of == bin || faulty::begins_alike(of, bin, how)
 }

@@ -1,5 +1,4 @@
-//! What upstream reads from its store where the correct code reads or reports something else (D22, D23, D30,
-//! D31, D45).
+//! Seeded bugs: upstream's incorrect store reads (D22, D23, D30, D31, D45).
 
 use crate::pullsync::error::{PageError, StoreError};
 use crate::pullsync::limits::MAX;
@@ -8,22 +7,22 @@ use crate::pullsync::strategy::{BinCheck, FailedScan, KeysOfBins, Strategies};
 
 use super::{Disk, Page, Scan, Storage};
 
-/// The number of the last entry that survives in a bin, 0 if there is none (D30).
+/// Returns the highest ID of an undeleted entry in a bin, or 0 (D30).
 pub(super) fn highest_surviving<S: Space>(disk: &Disk<S>, bin: u8) -> u64 {
     disk.entries(bin).last().map_or(0, |(id, _)| id)
 }
 
-/// Whether the key of bin `of` begins with that of `bin` (D45).
+/// Returns whether the key of `bin` is a prefix of the key of bin `of` (D45).
 pub(super) fn begins_alike(of: u8, bin: u8, how: KeysOfBins) -> bool {
     how == KeysOfBins::Prefix && of.to_string().starts_with(&bin.to_string())
 }
 
-/// The lowest bits of what is no bin (D22).
+/// Truncates an invalid bin to its lowest eight bits (D22).
 pub(super) fn truncated(bin: i32, how: BinCheck) -> Option<u8> {
     (how == BinCheck::Truncated).then(|| bin.to_le_bytes()[0])
 }
 
-/// A page of what is no range: an inverted one is empty, an end of 0 is none (D23).
+/// Collects a page for an invalid range. An inverted range is empty, and an end of 0 means unbounded (D23).
 pub(super) fn collect<S: Space>(
     storage: &impl Storage<S>,
     (bin, from, to): (u8, u64, u64),
@@ -40,7 +39,7 @@ pub(super) fn collect<S: Space>(
     })
 }
 
-/// Takes a scan that failed for one that found that nothing survives up to `to` (D31).
+/// Treats a failed scan as an empty one that covers all IDs up to `to` (D31).
 pub(super) fn nothing_up_to<S: Space>(
     to: u64,
     error: StoreError,

@@ -1,4 +1,4 @@
-//! What a node keeps (3): chunks, the pull index, counters and interval sets.
+//! A node's storage: chunks, the pull index, bin counters and interval sets (spec 3).
 
 mod disk;
 mod faulty;
@@ -16,62 +16,62 @@ use super::error::StoreError;
 use super::interval::IntervalSet;
 use super::space::{Chunk, Space};
 
-/// For what a chunk is put (3).
+/// The origin of a chunk being stored, which determines whether it is indexed (spec 3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// It was uploaded here: it is indexed, so that neighbours pull it.
+    /// Uploaded to this node. The chunk is indexed, so neighbours can pull it.
     Upload,
-    /// It was pulled from a neighbour: it is indexed, so that other neighbours pull it.
+    /// Pulled from a neighbour. The chunk is indexed, so other neighbours can pull it.
     Sync,
-    /// Its data may be of use: they are kept, and not indexed.
+    /// Cached only. The data is stored but not indexed.
     Cache,
 }
 
-/// What one put made of one chunk (12.5).
+/// The result of a put for one chunk (spec 12.5).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Placed {
-    /// The bin to which it belongs on this node, below [`super::limits::BINS`].
+    /// The chunk's bin on this node, below [`super::limits::BINS`].
     pub bin: u8,
-    /// Its number in the pull index, at least 1; none if it is not indexed.
+    /// The chunk's ID in the pull index, at least 1, or `None` if it is not indexed.
     pub bin_id: Option<u64>,
-    /// In mode cache, whether its data were there in any form; else whether it was in the pull index, and
-    /// `bin_id` is the number that it had. Only an upload with another stamp changes such a chunk.
+    /// For [`Mode::Cache`], whether the data was already stored. Otherwise, whether the chunk was already indexed;
+    /// `bin_id` is then its previous ID. Only an upload with another stamp changes an existing chunk.
     pub exists: bool,
 }
 
-/// Surviving entries of a bin, and its counter, read at one instant.
+/// A consistent snapshot of some entries of a bin, and of its counter.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Scan<S: Space> {
-    /// Number and address, ascending.
+    /// The bin IDs and addresses, in ascending order of ID.
     pub entries: Vec<(u64, S::Address)>,
-    /// The highest number ever assigned in the bin, 0 if none.
+    /// The highest ID ever assigned in the bin, or 0.
     pub counter: u64,
 }
 
-/// The storage contract (3). Every call is one atomic step. A failed call changed nothing.
+/// A node's storage (spec 3). Every call is atomic, and a failed call has no effect.
 pub trait Storage<S: Space> {
-    /// Whether a chunk is in the pull index.
+    /// Returns whether a chunk is in the pull index.
     fn has(&self, address: &S::Address) -> Result<bool, StoreError>;
 
-    /// A chunk by its data, cached included.
+    /// Returns a chunk if its data is stored, even if it is only cached.
     fn chunk(&self, address: &S::Address) -> Result<Option<Chunk<S>>, StoreError>;
 
-    /// The first `limit` surviving entries of `bin` with `from <= id <= to`, and the counter of the bin.
+    /// Returns the first `limit` entries of `bin` with `from <= id <= to`, and the bin's counter.
     fn scan(&self, bin: u8, from: u64, to: u64, limit: usize) -> Result<Scan<S>, StoreError>;
 
-    /// The highest number ever assigned, for each of the [`Space::BINS`] bins.
+    /// Returns the highest ID ever assigned in each of the [`Space::BINS`] bins.
     fn cursors(&self) -> Result<Vec<u64>, StoreError>;
 
-    /// Puts chunks, and says of each, in order, what became of it. Each that is not indexed yet gets the
-    /// next number of its bin, unless the mode is cache; so does one that is uploaded with another stamp.
+    /// Stores chunks, and returns their placements in order. Except in cache mode, a chunk that is not yet indexed gets
+    /// the next ID of its bin, as does one uploaded with another stamp.
     fn put(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Result<Vec<Placed>, StoreError>;
 
-    /// Removes data and index entry; its number is not given again. Whether there was anything.
+    /// Removes a chunk's data and index entry, and returns whether it existed. Its ID is never reused.
     fn delete(&mut self, address: &S::Address) -> Result<bool, StoreError>;
 
-    /// The interval set of a peer's bin, none if there is none.
+    /// Returns the interval set of a peer's bin, if there is one.
     fn intervals(&self, peer: &S::Peer, bin: u8) -> Result<Option<IntervalSet>, StoreError>;
 
     /// Replaces the interval set of a peer's bin.
@@ -82,54 +82,55 @@ pub trait Storage<S: Space> {
         set: &IntervalSet,
     ) -> Result<(), StoreError>;
 
-    /// Deletes the sets of a peer, or of all, in bins below `below`, or in all, and says how many.
+    /// Deletes the interval sets of `peer` in bins below `below`, and returns their number. `None` selects all peers or
+    /// all bins.
     fn reset_intervals(
         &mut self,
         peer: Option<&S::Peer>,
         below: Option<u8>,
     ) -> Result<u64, StoreError>;
 
-    /// Deletes the set of one bin of a peer; whether there was one.
+    /// Deletes the interval set of a peer's bin, and returns whether it existed.
     fn remove_intervals(&mut self, peer: &S::Peer, bin: u8) -> Result<bool, StoreError>;
 
-    /// Whether it keeps epochs, its own and those of peers. If not, its peers and it notice a lost store by
-    /// cursors alone (9.2).
+    /// Returns whether the storage keeps its own and its peers' epochs. Without them, a lost store is detected by
+    /// cursors alone (spec 9.2).
     fn keeps_epochs(&self) -> bool {
         false
     }
 
-    /// Its latest epochs, oldest first; none if it keeps none.
+    /// Returns the store's latest epochs, oldest first. Empty if it keeps none.
     fn epochs(&self) -> Result<Vec<Epoch>, StoreError> {
         Ok(Vec::new())
     }
 
-    /// The latest epoch of a peer when its cursors last came, if it named any.
+    /// Returns the latest epoch that a peer reported with its last cursors, if any.
     fn epoch_met(&self, _peer: &S::Peer) -> Result<Option<u64>, StoreError> {
         Ok(None)
     }
 
-    /// Remembers the latest epoch of a peer, or that it names none. It may be lost with a crash as long as
-    /// all that is written later is lost with it.
+    /// Saves a peer's latest epoch, or that it reported none. A crash may lose this write, provided that all later
+    /// writes are lost too.
     fn meet_epoch(&mut self, _peer: &S::Peer, _id: Option<u64>) -> Result<(), StoreError> {
         Ok(())
     }
 }
 
-/// One atomic write.
+/// One atomic write to a storage.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Write<S: Space> {
     /// Chunks are put.
     Put {
         mode: Mode,
-        /// Those that change anything, in the order in which they get their numbers.
+        /// The chunks that change the storage, in the order in which they get IDs.
         chunks: Vec<Chunk<S>>,
     },
     /// A chunk is deleted.
     Delete { address: S::Address },
     /// An interval set is replaced.
     SetIntervals {
-        /// Whose numbers they are.
+        /// The peer whose bin IDs the set covers.
         peer: S::Peer,
         /// The bin of that peer.
         bin: u8,
@@ -138,18 +139,18 @@ pub enum Write<S: Space> {
     },
     /// An interval set is deleted.
     RemoveIntervals {
-        /// Whose numbers they are.
+        /// The peer whose bin IDs the set covers.
         peer: S::Peer,
         /// The bin of that peer.
         bin: u8,
     },
-    /// The store is opened: an epoch begins with the cursors as they are.
+    /// The store is opened, and an epoch begins at the current cursors.
     BeginEpoch { id: u64 },
-    /// The latest epoch of a peer is remembered, or that it names none.
+    /// A peer's latest epoch is saved, or `None` if it reported none.
     MeetEpoch { peer: S::Peer, id: Option<u64> },
 }
 
-/// The key under which an interval set is kept (4): 64 lower-case hex digits, `|`, the bin.
+/// Returns the storage key of an interval set: 64 lowercase hex digits, `|`, and the bin (spec 4).
 pub fn interval_key(peer: &super::Address, bin: i32) -> String {
     format!("{peer:?}|{bin}")
 }

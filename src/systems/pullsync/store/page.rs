@@ -9,25 +9,25 @@ use crate::pullsync::strategy::{Pages, RangeCheck, Strategies};
 
 use super::{Storage, faulty};
 
-/// What an offer is made of.
+/// The result of collecting a page of addresses for an offer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Page<S: Space> {
     /// The page is complete.
     Complete {
-        /// Up to where every surviving entry of the range is in the page.
+        /// The highest bin ID up to which the page has all entries of the range.
         topmost: u64,
-        /// In the order of their numbers; none if nothing survives.
+        /// The addresses, ordered by bin ID. Empty if all entries were deleted.
         addresses: Vec<S::Address>,
     },
-    /// More entries may come.
+    /// The page is incomplete, because more entries may arrive.
     Waiting {
-        /// So many are there. If any, the idle timer runs, anew whenever there are more.
+        /// The number of entries found so far. Each new one restarts the idle timer.
         found: usize,
     },
 }
 
-/// Checks the arguments of a page, bin before range, and gives the bin.
+/// Validates a page's bin and then its range, and returns the bin.
 pub fn check(bin: i32, from: u64, to: u64, how: &Strategies) -> Result<u8, ArgumentError> {
     let number = u8::try_from(bin).ok().filter(|bin| *bin < BINS);
     let number = number.or_else(|| faulty::truncated(bin, how.bin));
@@ -38,13 +38,13 @@ pub fn check(bin: i32, from: u64, to: u64, how: &Strategies) -> Result<u8, Argum
     Ok(number)
 }
 
-/// Whether the ends are inverted, or the last one is 0.
+/// Returns whether the range is inverted or ends at 0.
 const fn is_no_range(from: u64, to: u64) -> bool {
     to == 0 || from > to
 }
 
-/// Collects a page of at most `limit` (at least 1) entries of `bin` with `from <= id <= to` from what is
-/// there now. `idle`: the idle timer fires once that is collected. O(limit) after the search.
+/// Collects at most `limit` current entries of `bin` with `from <= id <= to`. `limit` must be at least 1. If `idle`,
+/// the idle timer fires after they are collected. O(limit) after the search.
 pub fn collect<S: Space>(
     storage: &impl Storage<S>,
     (bin, from, to): (i32, u64, u64),

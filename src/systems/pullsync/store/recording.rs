@@ -1,4 +1,4 @@
-//! A disk that tells what was written to it.
+//! A disk wrapper that records writes and injects failures.
 
 use std::cell::Cell;
 
@@ -12,7 +12,7 @@ use crate::pullsync::space::{Chunk, Space};
 
 use super::{Disk, Mode, Placed, Scan, Storage, Write};
 
-/// What of the storage fails next.
+/// The storage operation to fail next.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failing {
@@ -22,15 +22,15 @@ pub enum Failing {
     Scan,
 }
 
-/// A disk that notes its writes, and fails on demand. What changes nothing is not noted: a copy of the
-/// disk on which the writes are [applied](Disk::apply) in order is equal to the disk.
+/// A disk wrapper that records writes and fails on demand. Writes without effect are omitted. [Applying](Disk::apply)
+/// the recorded writes in order to a copy of the disk reproduces the disk.
 #[derive(Debug)]
 pub struct Recording<'a, S: Space> {
-    /// Where it is written.
+    /// The underlying disk.
     pub disk: &'a mut Disk<S>,
     /// The writes so far; new ones are appended.
     pub writes: &'a mut Vec<Write<S>>,
-    /// What fails next; taken when it did.
+    /// The operation to fail next. Cleared when it fails.
     pub failing: &'a Cell<Option<Failing>>,
 }
 

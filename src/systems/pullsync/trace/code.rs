@@ -1,4 +1,4 @@
-//! Errors as traces tell them: a code, or a step that cannot be performed.
+//! Converts errors to trace error codes, or to errors for steps that cannot be performed.
 
 use crate::pullsync::chunk::{SizeError, SocError};
 use crate::pullsync::error::{ArgumentError, ExchangeError, HandlerError, PageError, StoreError};
@@ -6,7 +6,7 @@ use crate::pullsync::interval::ParseError;
 use crate::pullsync::wire::FrameError;
 use crate::replay::{Answer, Flaw};
 
-/// A storage in memory does not fail.
+/// Converts a storage error to an invalid step. The in-memory storage never returns one.
 pub(super) fn store(error: StoreError) -> Flaw {
     Flaw::of_line(error.to_string())
 }

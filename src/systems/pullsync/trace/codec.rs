@@ -1,4 +1,4 @@
-//! Operations without a node: keys, messages, frames and chunks (12.1, 12.3, 12.4).
+//! Stateless trace operations on keys, messages, frames and chunks (spec 12.1, 12.3 and 12.4).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use crate::replay::{Answer, Args, Flaw};
 use super::code;
 use super::json::{self, MESSAGES, address, bytes, hex};
 
-/// One call of a codec, or of a function of chunks.
+/// A call of a codec or a chunk function.
 #[derive(Debug)]
 pub(super) enum Codec {
     IntervalKey { peer: Address, bin: i32 },
@@ -38,7 +38,7 @@ const STREAMS: &[(&str, Protocol)] = &[
 ];
 
 impl Codec {
-    /// Reads the call that `op` names, if it names one.
+    /// Parses the call, or returns `None` if `op` is not a stateless operation.
     pub(super) fn read(op: &str, args: &Args<'_>) -> Result<Option<Self>, Flaw> {
         let kind = || args.choice("message", MESSAGES);
         let data = || bytes(args, "data");
@@ -119,7 +119,7 @@ impl Codec {
     }
 }
 
-/// The first message in bytes of which no more follow, and a reader of the rest.
+/// Reads the first message of a complete input, and returns it with a reader of the rest.
 pub(super) fn read_frame(kind: Kind, data: &[u8]) -> Result<(Message, Reader), FrameError> {
     let mut reader = Reader::default();
     reader.push(data);

@@ -1,4 +1,4 @@
-//! Epochs, and stores that are lost or set back (12.5).
+//! Trace operations on epochs, and on lost or restored stores (spec 12.5).
 
 use serde_json::Value;
 use smol_str::SmolStr;
@@ -20,7 +20,7 @@ pub(super) enum Call {
     Replace { by: Option<SmolStr> },
 }
 
-/// How to read such an operation, if `op` is one.
+/// Returns the parser for `op`, if it is an operation on a whole store.
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "epoch_begin" => |args, _| {

@@ -1,4 +1,4 @@
-//! Forms of addresses, chunks, messages and ranges in traces (12).
+//! The JSON forms of addresses, chunks, messages and ranges in traces (spec 12).
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -24,7 +24,7 @@ pub(super) const MESSAGES: &[(&str, Kind)] = &[
     ("delivery", Kind::Delivery),
 ];
 
-/// A number of things in memory. What exceeds that exceeds all that could be there.
+/// Converts a count to `usize`. Saturating is safe, because no collection can be larger.
 pub(super) fn size(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
@@ -42,12 +42,12 @@ pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
     args.hex(field).map(Bytes::from)
 }
 
-/// A bin of an operation that fails for one that does not exist, or of a message.
+/// Parses `bin` without a range check, for messages and for operations that check it themselves.
 pub(super) fn any_bin(args: &Args<'_>) -> Result<i32, Flaw> {
     args.integer("bin", i32::MIN..=i32::MAX)
 }
 
-/// A bin that exists.
+/// Parses `bin`, which must be from 0 to 31.
 pub(super) fn bin(args: &Args<'_>) -> Result<u8, Flaw> {
     args.integer("bin", 0..=BINS - 1)
 }
@@ -56,12 +56,12 @@ pub(super) fn ruid(args: &Args<'_>) -> Result<u32, Flaw> {
     args.integer("ruid", 0..=u32::MAX)
 }
 
-/// The number of an epoch.
+/// Parses a nonzero epoch ID.
 pub(super) fn epoch_id(args: &Args<'_>) -> Result<u64, Flaw> {
     args.integer("epoch", 1..=u64::MAX)
 }
 
-/// The epochs of a list, which may be left out (12.5).
+/// Parses the optional list `epochs` (spec 12.5).
 pub(super) fn epochs(args: &Args<'_>) -> Result<Vec<Epoch>, Flaw> {
     let read = |args: &Args<'_>| {
         Ok(Epoch {
@@ -78,7 +78,7 @@ pub(super) fn epoch_list(epochs: &[Epoch]) -> Value {
     epochs.iter().map(epoch).collect()
 }
 
-/// The chunk objects of a list (12.5).
+/// Parses a list of chunk objects (spec 12.5).
 pub(super) fn chunks(args: &Args<'_>, field: &str) -> Result<Vec<Chunk<Real>>, Flaw> {
     let read = |args: &Args<'_>| {
         Ok(Chunk {
@@ -102,18 +102,18 @@ pub(super) fn chunk_list(chunks: &[Chunk<Real>]) -> Value {
     chunks.iter().map(chunk).collect()
 }
 
-/// The addresses of chunks.
+/// Returns the chunks' addresses as a JSON array.
 pub(super) fn address_list(chunks: &[Chunk<Real>]) -> Value {
     chunks.iter().map(|chunk| json!(chunk.address)).collect()
 }
 
-/// Addresses as an offer holds them.
+/// Returns the addresses concatenated in hex, as in an offer.
 pub(super) fn concatenated(addresses: &[Address]) -> Value {
     let bytes: Vec<[u8; 32]> = addresses.iter().map(|address| address.0).collect();
     hex(bytes.as_flattened())
 }
 
-/// The addresses of an offer that holds these bytes (7, 4a).
+/// Splits an offer's bytes into addresses (spec 7, rule 4a).
 pub(super) fn split(hashes: Bytes) -> Result<Vec<Address>, InconsistentHashLength> {
     let offer = wire::Message::Offer { topmost: 0, hashes };
     match offer.typed()? {
@@ -149,7 +149,7 @@ pub(super) fn starts(starts: &[Start<Real>]) -> Value {
     starts.iter().map(start).collect()
 }
 
-/// The message that the arguments `message` and `fields` tell (12.3).
+/// Parses a message from the arguments `message` and `fields` (spec 12.3).
 pub(super) fn read_message(args: &Args<'_>) -> Result<wire::Message, Flaw> {
     let kind = args.choice("message", MESSAGES)?;
     let fields = &args.object("fields")?;
@@ -185,7 +185,7 @@ pub(super) fn read_message(args: &Args<'_>) -> Result<wire::Message, Flaw> {
     })
 }
 
-/// The same fields that [`read_message`] reads.
+/// Converts a message to the JSON fields that [`read_message`] parses.
 pub(super) fn fields(message: &wire::Message) -> Value {
     match message {
         wire::Message::Syn => json!({}),

@@ -1,4 +1,4 @@
-//! Traces of pullsync (section 12 of its spec).
+//! Trace replay for `pullsync` (spec 12).
 
 mod code;
 mod codec;
@@ -29,16 +29,16 @@ use node::{Call, Read, Replica};
 use sync::Exchanging;
 use value::Values;
 
-/// Replays a trace on the correct code. Memory grows with what its nodes hold and with the number of
-/// names that it gives, not with its length.
+/// Replays a trace on the correct code. Memory grows with the nodes' contents and the number of names, not with the
+/// trace's length.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| Ok(Replay::new(words.settings)))
 }
 
-/// The header's configuration, and the names given so far.
+/// The trace parser's state: the header's configuration, and the names defined so far.
 #[derive(Debug)]
 struct Words {
     settings: Settings,
@@ -109,7 +109,7 @@ impl Vocabulary for Words {
     }
 }
 
-/// How to read an operation of one node, if `op` is one.
+/// Returns the parser for `op`, if it is an operation on one node.
 fn reader(op: &str) -> Option<Read> {
     let read = store::reader(op).or_else(|| epoch::reader(op));
     let read = read.or_else(|| serve::reader(op));
@@ -117,12 +117,12 @@ fn reader(op: &str) -> Option<Read> {
         .or_else(|| pull::reader(op))
 }
 
-/// The correct code under replay.
+/// The trace interpreter, which runs the correct implementation.
 #[derive(Debug)]
 struct Replay {
     settings: Settings,
     values: Values,
-    /// In order of creation, which is how steps name them.
+    /// The nodes in order of creation. Steps refer to them by index.
     nodes: Vec<Replica>,
 }
 

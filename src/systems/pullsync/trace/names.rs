@@ -1,4 +1,4 @@
-//! The names that steps give, and which must be given before they are used (12).
+//! The names that trace steps define. A name must be defined before it is used (spec 12).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,10 +6,10 @@ use smol_str::{SmolStr, format_smolstr};
 
 use crate::replay::{Args, Flaw};
 
-/// How names of handlers begin that `sync_interval` gives, and no other step.
+/// The prefix reserved for the handler names that `sync_interval` generates.
 const AUTO: &str = "auto-";
 
-/// The names that steps gave so far, whatever came of these steps.
+/// The names defined so far, including those of steps that failed.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     pub(super) sets: Given,
@@ -26,36 +26,36 @@ pub(super) struct OfNode {
     pub(super) sessions: Given,
 }
 
-/// Names of one kind.
+/// The defined names of one kind.
 #[derive(Debug, Default)]
 pub(super) struct Given(BTreeSet<SmolStr>);
 
-/// The handler that a `sync_interval` with this ruid gives a name to (12.8).
+/// Returns the handler name that `sync_interval` generates for a ruid (spec 12.8).
 pub(super) fn auto(ruid: u32) -> SmolStr {
     format_smolstr!("{AUTO}{ruid}")
 }
 
-/// A name that is of the right form, but which no step has created when it is used.
+/// Returns the error for a defined name whose object was never created.
 pub(super) fn not_created(field: &str, name: &str) -> Flaw {
     let message = format!("\"{name}\", but every step that should have created it has failed");
     Flaw::of(format!("args.{field}"), message)
 }
 
-/// A handler or session that is used where it cannot be.
+/// Returns the error for a handler or session that is used in the wrong state.
 pub(super) fn out_of_turn(field: &str, name: &str, state: &str) -> Flaw {
     let message = format!("\"{name}\" is {state}, which is out of turn for this operation");
     Flaw::of(format!("args.{field}"), message)
 }
 
 impl Names {
-    /// The place of a node in the order of creation.
+    /// Returns the index of the named node, in order of creation.
     pub(super) fn node(&self, args: &Args<'_>, field: &str) -> Result<usize, Flaw> {
         let name = args.string(field)?;
         let place = self.nodes.get(name).copied();
         place.ok_or_else(|| unknown(args, field, name))
     }
 
-    /// A node that this step creates.
+    /// Defines the name of a new node.
     pub(super) fn new_node(&mut self, args: &Args<'_>) -> Result<(), Flaw> {
         let name = args.string("node")?;
         let place = self.of_nodes.len();
@@ -73,12 +73,12 @@ impl Names {
 }
 
 impl OfNode {
-    /// A handler that an earlier step named.
+    /// Parses the name of a handler that an earlier step defined.
     pub(super) fn handler(&self, args: &Args<'_>) -> Result<SmolStr, Flaw> {
         self.handlers.known(args, "handler")
     }
 
-    /// A handler that this step names.
+    /// Defines the name of a new handler.
     pub(super) fn new_handler(&mut self, args: &Args<'_>) -> Result<SmolStr, Flaw> {
         let name = args.string("handler")?;
         if name.starts_with(AUTO) {
@@ -88,21 +88,21 @@ impl OfNode {
         self.handlers.fresh(args, "handler")
     }
 
-    /// The handler that a `sync_interval` with this ruid names.
+    /// Defines the handler name that `sync_interval` generates for a ruid.
     pub(super) fn auto_handler(&mut self, ruid: u32) {
         self.handlers.0.insert(auto(ruid));
     }
 }
 
 impl Given {
-    /// A name that an earlier step gave.
+    /// Parses a name that an earlier step defined.
     pub(super) fn known(&self, args: &Args<'_>, field: &str) -> Result<SmolStr, Flaw> {
         let name = args.string(field)?;
         let given = self.0.get(name).cloned();
         given.ok_or_else(|| unknown(args, field, name))
     }
 
-    /// A name that no earlier step gave.
+    /// Defines a name, which must be new.
     pub(super) fn fresh(&mut self, args: &Args<'_>, field: &str) -> Result<SmolStr, Flaw> {
         let name = SmolStr::new(args.string(field)?);
         match self.0.insert(name.clone()) {
@@ -111,7 +111,7 @@ impl Given {
         }
     }
 
-    /// A name that this step gives, perhaps not as the first.
+    /// Defines a name, which may already exist.
     pub(super) fn renewed(&mut self, args: &Args<'_>, field: &str) -> Result<SmolStr, Flaw> {
         let name = SmolStr::new(args.string(field)?);
         self.0.insert(name.clone());

@@ -1,4 +1,4 @@
-//! A node under replay: the parts of the correct code, and the names that traces give their pieces.
+//! A simulated node in a replay: its components, and their names in the trace.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,26 @@ use super::names::OfNode;
 use super::serve::Handlers;
 use super::{epoch, pull, serve, session, store};
 
-/// What replay compares with.
+/// The strategies that replay uses as the reference.
 pub(super) const HOW: &Strategies = &Strategies::CORRECT;
 
-/// A node, as parts that each operation takes by itself.
+/// A node as separate components, which trace operations call directly.
 #[derive(Debug)]
 pub(super) struct Replica {
     pub(super) overlay: Address,
     pub(super) batches: Batches,
     pub(super) max_page: usize,
     pub(super) disk: Disk<Real>,
-    /// Copies of the disk, by the names that steps gave them.
+    /// Copies of the disk, by their names in the trace.
     pub(super) copies: BTreeMap<SmolStr, Disk<Real>>,
     pub(super) server: Server<Real>,
     pub(super) puller: Puller<Real>,
     pub(super) handlers: Handlers,
-    /// None once it has ended.
+    /// The puller-side exchanges by name. An ended one is `None`.
     pub(super) sessions: BTreeMap<SmolStr, Option<Exchange<Real>>>,
 }
 
-/// What a step asks of one node.
+/// A trace operation on one node.
 #[derive(Debug)]
 pub(super) enum Call {
     Store(store::Call),
@@ -47,11 +47,11 @@ pub(super) enum Call {
     Pull(pull::Call),
 }
 
-/// Reads the arguments of one operation but for `node`.
+/// A parser for an operation's arguments, except `node`.
 pub(super) type Read = fn(&Args<'_>, &mut OfNode) -> Result<Call, Flaw>;
 
 impl Replica {
-    /// An empty one.
+    /// Creates a node with an empty store.
     pub(super) fn new(overlay: Address, batches: Batches, settings: Settings) -> Self {
         let Settings {
             max_page,

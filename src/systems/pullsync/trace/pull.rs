@@ -1,4 +1,4 @@
-//! What a node pulls from whom (12.9).
+//! Trace operations on the puller (spec 12.9).
 
 use serde_json::{Value, json};
 
@@ -58,7 +58,7 @@ const WORKERS: &[(&str, Worker)] = &[("hist", Worker::Hist), ("live", Worker::Li
 const OUTCOMES: &[(&str, Outcome)] =
     &[("finished", Outcome::Finished), ("failed", Outcome::Failed)];
 
-/// How to read an operation of the puller, if `op` is one.
+/// Returns the parser for `op`, if it is a puller operation.
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "hist_next" => |args, _| next(args, Worker::Hist),
@@ -125,7 +125,7 @@ fn next(args: &Args<'_>, worker: Worker) -> Result<node::Call, Flaw> {
     })
 }
 
-/// A bin, depth or order in the puller's type. All beyond the bins that exist are alike.
+/// Converts a bin, depth or order to `u8`. Saturating is safe, because all values beyond the last bin are equivalent.
 fn narrow(number: u64) -> u8 {
     u8::try_from(number).unwrap_or(u8::MAX)
 }

@@ -1,4 +1,4 @@
-//! The puller's side of an exchange, frame by frame (12.7).
+//! Trace operations on the puller's side of an exchange, frame by frame (spec 12.7).
 
 use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ pub(super) enum Call {
         session: SmolStr,
         data: Bytes,
     },
-    /// Whatever the reason.
+    /// The stream broke, for any reason.
     Broken {
         session: SmolStr,
     },
@@ -49,7 +49,7 @@ const REASONS: &[(&str, Reason)] = &[
     ("canceled", Reason::Canceled),
 ];
 
-/// How to read an operation of a session, if `op` is one.
+/// Returns the parser for `op`, if it is a session operation.
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "client_open" => |args, names| {
@@ -127,7 +127,7 @@ impl Replica {
         }
     }
 
-    /// Takes the exchange of a session out, which counts as ended unless it is put back.
+    /// Removes and returns a session's exchange. The session counts as ended unless it is put back.
     fn take(
         &mut self,
         session: &SmolStr,
@@ -209,7 +209,7 @@ impl Replica {
         Ok(Answer::Returns(told))
     }
 
-    /// Ends an exchange of which a frame could not be read.
+    /// Ends an exchange after a frame error.
     fn unread(
         &mut self,
         exchange: &mut Exchange<Real>,
@@ -221,7 +221,7 @@ impl Replica {
     }
 }
 
-/// The frames of messages, one after the other.
+/// Returns the concatenated frames of `messages` in hex.
 fn frames(messages: impl IntoIterator<Item = Message<Real>>) -> Result<Value, Flaw> {
     let mut frames = BytesMut::new();
     for message in messages {

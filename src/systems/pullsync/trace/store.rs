@@ -1,4 +1,4 @@
-//! Stores, pages and wants (12.5).
+//! Trace operations on stores, pages and wants (spec 12.5).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ impl Range {
     }
 }
 
-/// How to read an operation on a store, if `op` is one.
+/// Returns the parser for `op`, if it is a store operation.
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "chunk_put" => |args, _| {
@@ -133,7 +133,7 @@ impl Replica {
         })
     }
 
-    /// The page that is there now; null if it is not complete.
+    /// Returns the current page, or null if it is incomplete.
     fn page(
         &self,
         range: Range,

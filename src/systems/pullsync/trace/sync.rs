@@ -1,4 +1,4 @@
-//! An exchange from end to end, with what may go wrong on its way (12.8).
+//! The trace operation for a whole exchange, with optional fault injection (spec 12.8).
 
 use bytes::Bytes;
 use serde_json::json;
@@ -26,7 +26,7 @@ pub(super) struct Exchanging {
     fault: Option<Fault>,
 }
 
-/// What goes wrong.
+/// A fault injected into the server's messages.
 #[derive(Debug)]
 enum Fault {
     Cut { after: usize },
@@ -36,15 +36,15 @@ enum Fault {
     Offer { topmost: u64, hashes: Bytes },
 }
 
-/// What the puller hears of the server's offer.
+/// The server's offer as the puller receives it.
 enum Heard {
     Offer {
         topmost: u64,
         hashes: Vec<Address>,
     },
-    /// Its hashes are no addresses.
+    /// The offer's length is not a multiple of the hash size.
     Inconsistent,
-    /// The server waits.
+    /// The server is still waiting for entries.
     Nothing,
 }
 
@@ -92,7 +92,7 @@ impl Fault {
         })
     }
 
-    /// Spoils what the server sends after the want.
+    /// Applies the fault to the server's deliveries.
     fn spoil(self, deliveries: &mut Vec<Delivery<Real>>) {
         match self {
             Self::Cut { after } => deliveries.truncate(after),
@@ -155,7 +155,7 @@ impl Exchanging {
         }
     }
 
-    /// From the offer to the last delivery that arrives.
+    /// Runs the exchange from the offer to the last delivery.
     fn transfer(
         self,
         nodes: &mut [Replica],
@@ -213,7 +213,7 @@ impl Exchanging {
 }
 
 impl Replica {
-    /// Registers an exchange; none if the server refuses it.
+    /// Registers a handler and returns its stream, or `None` if the server refuses it.
     fn accept(&mut self, peer: Address, ruid: u32) -> Result<Option<u64>, Flaw> {
         let stream = self.handlers.new_stream();
         match self.server.open(stream, peer, ruid) {
@@ -257,14 +257,14 @@ impl Replica {
         })
     }
 
-    /// The stream of an exchange is over, and nobody will name its handler.
+    /// Ends and forgets the handler of an exchange that is over.
     fn hang_up(&mut self, stream: u64) {
         self.server.broken(stream);
         self.server.forget(stream);
     }
 }
 
-/// An error of which the checks before it leave none but those of the storage.
+/// Converts a handler error to an invalid step. After the earlier checks, only storage errors are possible.
 fn unexpected(error: HandlerError) -> Flaw {
     Flaw::of_line(error.to_string())
 }

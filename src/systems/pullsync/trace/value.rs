@@ -1,4 +1,4 @@
-//! Interval sets and bit vectors by name (12.1, 12.2).
+//! Trace operations on named interval sets and bit vectors (spec 12.1 and 12.2).
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use super::code;
 use super::json::{self, bytes, hex};
 use super::names::{Names, not_created};
 
-/// Most bits of a vector, which bounds what a step can allocate.
+/// The maximum length of a bit vector, which bounds a step's allocation.
 const MAX_LENGTH: u64 = 1_048_576;
 
-/// The sets and vectors that exist.
+/// The interval sets and bit vectors created so far, by name.
 #[derive(Debug, Default)]
 pub(super) struct Values {
     sets: BTreeMap<SmolStr, IntervalSet>,
@@ -71,7 +71,7 @@ pub(super) enum BitCall {
 }
 
 impl Call {
-    /// Reads the operation that `op` names, if it names one.
+    /// Parses the call, or returns `None` if `op` is not an operation on a set or vector.
     pub(super) fn read(op: &str, args: &Args<'_>, names: &mut Names) -> Result<Option<Self>, Flaw> {
         let Names { sets, vectors, .. } = names;
         let number = |field| args.u64(field);
@@ -180,7 +180,7 @@ impl BitCall {
     }
 }
 
-/// A value whose name an earlier step gave.
+/// Looks up a value by name, and fails if it was never created.
 fn created<'a, T>(
     values: &'a mut BTreeMap<SmolStr, T>,
     field: &str,
@@ -190,7 +190,7 @@ fn created<'a, T>(
     value.ok_or_else(|| not_created(field, name))
 }
 
-/// Keeps the vector that was made; a failure leaves an older one of that name alone.
+/// Stores a new vector. On an error, an existing vector of that name is kept.
 fn keep(
     vectors: &mut BTreeMap<SmolStr, BitVector>,
     name: SmolStr,

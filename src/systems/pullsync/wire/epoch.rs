@@ -1,7 +1,7 @@
-//! An epoch as a field of an ack (6).
+//! The encoding of an epoch as a field of an ack (spec 6).
 //!
-//! Peers of an earlier release skip the field. Whatever else stands in it is skipped here, too, as an
-//! unknown field is: an ack without epochs is one all the same.
+//! Peers of an earlier release skip the field. Invalid contents are skipped here too, like an unknown field, because an
+//! ack is valid without epochs.
 
 use bytes::Bytes;
 
@@ -10,10 +10,10 @@ use super::message::{number_len, numbers_len, put_number, put_packed};
 use crate::proto;
 use crate::pullsync::epoch::Epoch;
 
-/// Its number, away from those that upstream gave since.
+/// The field number, chosen to avoid those that upstream has since assigned.
 pub(super) const FIELD: u64 = 15;
 
-/// The epoch in a field; none if something else is there.
+/// Decodes an epoch, or returns `None` if the field holds anything else.
 pub(super) fn read(field: &Field<'_>) -> Option<Epoch> {
     let epoch = decode(&field.bytes().ok()?)?;
     (epoch.id != 0 && !epoch.cursors.is_empty()).then_some(epoch)
@@ -26,7 +26,7 @@ pub(super) fn put(epoch: &Epoch, out: &mut Vec<u8>) {
     proto::put_bytes(FIELD as u32, &body, out);
 }
 
-/// Bytes of the whole field.
+/// Returns the encoded length of the whole field.
 pub(super) fn encoded_len(epoch: &Epoch) -> usize {
     proto::bytes_len(FIELD as u32, body_len(epoch))
 }

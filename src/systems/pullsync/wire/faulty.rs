@@ -1,4 +1,4 @@
-//! Frames as upstream writes and reads them (D9, D10, D12), and a defect of our own.
+//! Seeded bugs: upstream's frame reading and writing (D9, D10, D12), and short reads.
 
 use bytes::{Bytes, BytesMut};
 
@@ -6,10 +6,10 @@ use super::frame::{self, FrameError, Reader, header};
 use super::message::{Kind, Message};
 use super::strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
-/// The frame of a message, or of one that is too large if such are written (D10).
+/// Frames a message. With D10, the size limit is not enforced.
 ///
 /// # Errors
-/// `message_too_large`, unless such are written.
+/// `message_too_large`, if the limit is enforced.
 pub fn frame(message: &Message, how: &Strategies) -> Result<Bytes, FrameError> {
     match how.oversized {
         Oversized::Refused => frame::frame(message),
@@ -17,7 +17,7 @@ pub fn frame(message: &Message, how: &Strategies) -> Result<Bytes, FrameError> {
     }
 }
 
-/// The next message. After a range the reader is replaced: what it held is lost (D12).
+/// Reads the next message. With D12, buffered bytes are lost after a range request.
 ///
 /// # Errors
 /// Those of [`Reader::next`].
@@ -37,7 +37,7 @@ pub fn next(
     next
 }
 
-/// What it means that the input ends now. A cut behind a length counts as the end of the stream (D9).
+/// Returns the error for input that ends now. With D9, a cut right after a length prefix counts as a clean end.
 pub fn end(reader: &Reader, how: &Strategies) -> FrameError {
     let held = reader.buffer.len();
     let is_clean = matches!(header(&reader.buffer), Ok(Some((start, _))) if start == held);
@@ -48,7 +48,7 @@ pub fn end(reader: &Reader, how: &Strategies) -> FrameError {
     }
 }
 
-/// Takes what is there of a body for the whole of it.
+/// Pads a partly received body with zeros, as if it were complete.
 fn fill(buffer: &mut BytesMut) {
     if let Ok(Some((start, length))) = header(buffer) {
         let end = start + length;

@@ -9,7 +9,7 @@ pub(super) type Fields<'a> = proto::Reader<'a, false>;
 pub(super) type Field<'a> = proto::Field<'a, false>;
 
 impl Field<'_> {
-    /// Appends one number, or a block of packed ones, none of which may cross its end (D11).
+    /// Appends the field's single or packed varints. No varint may cross the end of a packed block (D11).
     pub(super) fn numbers_into(&self, numbers: &mut Vec<u64>) -> Result<(), Malformed> {
         if let Ok(number) = self.uint64() {
             numbers.push(number);

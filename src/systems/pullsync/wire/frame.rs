@@ -7,37 +7,37 @@ use serde::Serialize;
 use super::message::{Kind, Malformed, Message};
 use crate::pullsync::limits::MAX_MESSAGE;
 
-/// Most bytes of a length.
+/// The maximum length of a length prefix in bytes.
 const MAX_LENGTH: usize = 10;
 
-/// Why a frame was not read, or not written. Nothing more can be read from a stream after any of them.
+/// Why a frame could not be read or written. The stream is unusable after any of these errors.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum FrameError {
     /// The input ends between frames (rule 1).
     #[error("no byte at all, expected a frame")]
     Eof,
-    /// It ends within one (rules 2 and 4).
+    /// The input ends within a frame (rules 2 and 4).
     #[error("the input ends {held} bytes into a frame")]
     UnexpectedEof {
-        /// Bytes of the frame that are there, at least 1.
+        /// The number of bytes received of the frame, at least 1.
         held: usize,
     },
-    /// A length without end, or beyond 64 bits (rule 2).
+    /// The length prefix is unterminated or exceeds 64 bits (rule 2).
     #[error("a length of more than 64 bits")]
     Overflow,
-    /// A body that is too long (rule 3, D10).
+    /// The body exceeds the maximum message size (rule 3, D10).
     #[error("a body of {length} bytes, expected at most 131072")]
     MessageTooLarge {
-        /// Its length in bytes, as it was announced.
+        /// The declared length in bytes.
         length: u64,
     },
-    /// A body that does not decode (rule 5).
+    /// The body cannot be decoded (rule 5).
     #[error(transparent)]
     Malformed(#[from] Malformed),
 }
 
 impl FrameError {
-    /// The error code of 12.3.
+    /// Returns the error code used in traces (spec 12.3).
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Eof => "eof",
@@ -49,7 +49,7 @@ impl FrameError {
     }
 }
 
-/// The frame of a message.
+/// Encodes a message as a frame.
 ///
 /// # Errors
 /// `message_too_large`.
@@ -62,7 +62,7 @@ pub fn frame(message: &Message) -> Result<Bytes, FrameError> {
     Ok(of_any_length(message, length))
 }
 
-/// The frame of a message whose body has `length` bytes, even if no reader takes so many.
+/// Frames a message whose body has `length` bytes, without checking the size limit.
 pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
     let mut out = Vec::with_capacity(encoding::encoded_len_varint(length as u64) + length);
     encoding::encode_varint(length as u64, &mut out);
@@ -70,27 +70,25 @@ pub(super) fn of_any_length(message: &Message, length: usize) -> Bytes {
     out.into()
 }
 
-/// Frames out of bytes that arrive in pieces, however those are cut. What arrives together with a
-/// message is kept (D12).
+/// An incremental frame decoder. Input may be split anywhere, and bytes after a message are kept (D12).
 ///
-/// It holds what was pushed and not yet read. Whoever takes all messages out before pushing more thus
-/// holds at most one frame and one piece.
+/// It buffers all unread input. If all messages are read before each push, that is at most one frame plus one push.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Reader {
     pub(super) buffer: BytesMut,
 }
 
 impl Reader {
-    /// Takes in what arrived. Amortised O(length).
+    /// Appends received bytes. Amortized O(length).
     pub fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next message; none if more bytes are needed. Its bytes are slices of what was pushed.
+    /// Decodes the next message, or returns `None` if more bytes are needed. Its byte fields are slices of the buffer.
     ///
     /// # Errors
-    /// `overflow`, `message_too_large` and `malformed`; the first two as soon as the length is there. They
-    /// come again if it is asked again, `malformed` does not.
+    /// `overflow` and `message_too_large` as soon as the length prefix arrives, and again on each later call.
+    /// `malformed` only once, because the frame is consumed.
     pub fn next(&mut self, kind: Kind) -> Result<Option<Message>, FrameError> {
         let Some((start, length)) = header(&self.buffer)? else {
             return Ok(None);
@@ -103,8 +101,8 @@ impl Reader {
         Ok(Some(Message::decode(kind, body)?))
     }
 
-    /// What it means that the input ends now: `eof` between frames, else `unexpected_eof`, or what
-    /// [`Reader::next`] says of the length. To be asked when there is no further message.
+    /// Returns the error for input that ends now: `eof` between frames, the error of [`Reader::next`] for an invalid
+    /// length, or else `unexpected_eof`. Call it after all messages are read.
     pub fn end(&self) -> FrameError {
         let held = self.buffer.len();
         match header(&self.buffer) {
@@ -114,14 +112,14 @@ impl Reader {
         }
     }
 
-    /// The bytes not yet read.
+    /// Returns the unread bytes.
     pub fn rest(&self) -> &[u8] {
         &self.buffer
     }
 }
 
-/// Where the body of the frame at the start of `raw` begins, and its length; none if the length is not
-/// whole. Neither is more than a frame has.
+/// Returns the offset and length of the first frame's body, or `None` if the length prefix is incomplete. Both are
+/// within the limits of a frame.
 pub(super) fn header(raw: &[u8]) -> Result<Option<(usize, usize)>, FrameError> {
     let length = &raw[..raw.len().min(MAX_LENGTH)];
     let Some(last) = length.iter().position(|byte| *byte < 0x80) else {
@@ -130,7 +128,7 @@ pub(super) fn header(raw: &[u8]) -> Result<Option<(usize, usize)>, FrameError> {
             _ => Ok(None),
         };
     };
-    // Prost refuses a tenth byte above 1, as the spec does here, but not within a body.
+    // Prost rejects a tenth byte above 1, which the spec requires here but not within a body.
     let mut rest = &length[..=last];
     let length = encoding::decode_varint(&mut rest).map_err(|_| FrameError::Overflow)?;
     match usize::try_from(length) {

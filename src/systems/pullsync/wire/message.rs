@@ -12,118 +12,118 @@ use crate::pullsync::limits::HASH_SIZE;
 use crate::pullsync::message;
 use crate::pullsync::space::{Address, Delivery, Real};
 
-/// Which message bytes are. They do not tell: it follows from stream and turn.
+/// The type of a message. It is not encoded, but follows from the stream and the position in it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
-    /// [`Message::Syn`].
+    /// A request for cursors: [`Message::Syn`].
     Syn,
-    /// [`Message::Ack`] or [`Message::AckWithEpochs`].
+    /// A reply with cursors: [`Message::Ack`] or [`Message::AckWithEpochs`].
     Ack,
-    /// [`Message::Ruid`].
+    /// An exchange's request ID: [`Message::Ruid`].
     Ruid,
-    /// [`Message::GetRange`].
+    /// A range request: [`Message::GetRange`].
     GetRange,
-    /// [`Message::Offer`].
+    /// An offer of hashes: [`Message::Offer`].
     Offer,
-    /// [`Message::Want`].
+    /// A selection of offered chunks: [`Message::Want`].
     Want,
-    /// [`Message::Delivery`].
+    /// A delivered chunk: [`Message::Delivery`].
     Delivery,
-    /// [`Message::Cancel`].
+    /// A cancellation of an exchange: [`Message::Cancel`].
     Cancel,
 }
 
-/// A message with its fields as they are on the wire. What is absent there is 0 or empty.
+/// A message with its raw wire fields. Absent fields are 0 or empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
     /// Asks for cursors.
     Syn,
     Ack {
-        /// Field 1: the highest number assigned, per bin.
+        /// Field 1: the highest ID assigned in each bin.
         cursors: Vec<u64>,
     },
-    /// The same of a store that keeps epochs.
+    /// Replies with the cursors of a store that keeps epochs.
     AckWithEpochs {
-        /// Field 1, as in [`Message::Ack`].
+        /// Field 1: the highest ID assigned in each bin.
         cursors: Vec<u64>,
-        /// Field 15: at least one, oldest first.
+        /// Field 15: the latest epochs, oldest first. Never empty.
         epochs: Vec<Epoch>,
     },
     /// Begins an exchange.
     Ruid {
-        /// Field 1: its random number.
+        /// Field 1: the exchange's random request ID.
         ruid: u32,
     },
     /// Asks for a range.
     GetRange {
-        /// Field 1: bin of the server; any number.
+        /// Field 1: the server's bin, not validated.
         bin: i32,
-        /// Field 2: the first insertion number.
+        /// Field 2: the first bin ID.
         from: u64,
-        /// Field 3: the last one.
+        /// Field 3: the last bin ID.
         to: u64,
     },
     /// Offers a page.
     Offer {
-        /// Field 1: up to where the page covers the range.
+        /// Field 1: the highest bin ID that the page covers.
         topmost: u64,
-        /// Field 2: addresses one after the other; any length.
+        /// Field 2: the concatenated addresses. The length is not validated.
         hashes: Bytes,
     },
-    /// Says what of it is wanted.
+    /// Selects the offered chunks to deliver.
     Want {
         /// Field 1: a bit per address (5).
         bit_vector: Bytes,
     },
     /// Delivers a chunk.
     Delivery {
-        /// Field 1: its address; any length.
+        /// Field 1: the chunk's address. The length is not validated.
         address: Bytes,
-        /// Field 2: its data.
+        /// Field 2: the chunk's data.
         data: Bytes,
-        /// Field 3: its stamp.
+        /// Field 3: the chunk's stamp.
         stamp: Bytes,
     },
     /// Cancels an exchange.
     Cancel {
-        /// Field 1: the number of the exchange.
+        /// Field 1: the exchange's request ID.
         ruid: u32,
     },
 }
 
-/// Bytes that are no message of the expected kind (6).
+/// The error for a body that is not a message of the expected kind (spec 6).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 #[error("byte {at} of the body: {what}")]
 pub struct Malformed {
-    /// Offset of what is wrong, at most the length of the body.
+    /// The offset of the error, at most the length of the body.
     pub at: usize,
-    /// What it is, and what was expected.
+    /// A description of the error and of the expected input.
     pub what: &'static str,
 }
 
-/// Hashes that are not a whole number of hashes (7, 4a).
+/// The error for an offer whose length is not a multiple of the hash size (spec 7, rule 4a).
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0} bytes of hashes, expected a multiple of 32")]
 pub struct InconsistentHashLength(pub usize);
 
 impl Malformed {
-    /// `malformed`.
+    /// Returns the error code `malformed`.
     pub const fn code(&self) -> &'static str {
         "malformed"
     }
 }
 
 impl InconsistentHashLength {
-    /// `inconsistent_hash_length`.
+    /// Returns the error code `inconsistent_hash_length`.
     pub const fn code(&self) -> &'static str {
         "inconsistent_hash_length"
     }
 }
 
 impl Kind {
-    /// Every kind.
+    /// All message kinds.
     pub const ALL: [Self; 8] = [
         Self::Syn,
         Self::Ack,
@@ -137,7 +137,7 @@ impl Kind {
 }
 
 impl Message {
-    /// Which message it is.
+    /// Returns the message's kind.
     pub const fn kind(&self) -> Kind {
         match self {
             Self::Syn => Kind::Syn,
@@ -151,15 +151,15 @@ impl Message {
         }
     }
 
-    /// The body: fields in ascending number, those that are 0 or empty left out, cursors packed. It may
-    /// be longer than a frame allows.
+    /// Encodes the body: fields in ascending order, without zero or empty ones, and with packed cursors. The result may
+    /// exceed the frame size limit.
     pub fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(self.encoded_len());
         self.encode_into(&mut out);
         out.into()
     }
 
-    /// Length of the body in bytes. O(1) but for cursors.
+    /// Returns the encoded length of the body. O(1), except for cursors.
     pub fn encoded_len(&self) -> usize {
         match self {
             Self::Syn => 0,
@@ -181,7 +181,7 @@ impl Message {
         }
     }
 
-    /// Decodes any body that 6 allows. Bytes are slices of it. O(length).
+    /// Decodes any body that spec 6 allows. Byte fields are slices of `body`. O(length).
     ///
     /// # Errors
     /// `malformed`.
@@ -213,7 +213,7 @@ impl Message {
         })
     }
 
-    /// Tells addresses apart.
+    /// Converts to a message with typed addresses.
     ///
     /// # Errors
     /// `inconsistent_hash_length` for an offer.
@@ -245,7 +245,7 @@ impl Message {
         })
     }
 
-    /// Puts addresses together; one that is none is empty.
+    /// Converts from a message with typed addresses. A missing address becomes empty bytes.
     pub fn untyped(message: message::Message<Real>) -> Self {
         match message {
             message::Message::Syn => Self::Syn,
@@ -303,7 +303,7 @@ impl Message {
         }
     }
 
-    /// The message whose body is empty.
+    /// Returns the message of this kind whose body is empty.
     const fn empty(kind: Kind) -> Self {
         match kind {
             Kind::Syn => Self::Syn,
@@ -333,7 +333,7 @@ impl Message {
     }
 }
 
-/// An int32 as its varint: the sign fills 64 bits.
+/// Sign-extends an int32 to 64 bits for its varint encoding.
 const fn int32(value: i32) -> u64 {
     value as i64 as u64
 }
@@ -374,7 +374,7 @@ const fn bytes_len(number: u32, bytes: &Bytes) -> usize {
     }
 }
 
-/// Bytes of a field of packed numbers.
+/// Returns the encoded length of a field of packed varints.
 pub(super) fn numbers_len(number: u32, values: &[u64]) -> usize {
     match packed_len(values) {
         0 => 0,
@@ -382,7 +382,7 @@ pub(super) fn numbers_len(number: u32, values: &[u64]) -> usize {
     }
 }
 
-/// Bytes of the numbers in a packed block.
+/// Returns the total encoded length of the varints.
 fn packed_len(values: &[u64]) -> usize {
     let values = values.iter();
     values

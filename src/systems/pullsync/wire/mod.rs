@@ -1,4 +1,4 @@
-//! Messages as bytes, and frames (6).
+//! The wire format: protobuf messages and their frames (spec 6).
 
 mod epoch;
 #[doc(hidden)]
@@ -17,7 +17,7 @@ pub use crate::compat::frame_by;
 
 use super::message::Protocol;
 
-/// The id of a stream (6).
+/// Returns the protocol ID that names a kind of stream (spec 6).
 pub const fn protocol_id(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Pullsync => "/penguin/pullsync/1.0.0/pullsync",

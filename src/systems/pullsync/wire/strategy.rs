@@ -1,55 +1,55 @@
-//! Where correct frames and those of upstream differ (11).
+//! Switches between correct framing and upstream's (spec 11).
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// The choices of one side's frames.
+/// The correct or defective framing behaviors that one side uses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// D9.
+    /// How a stream cut after a length prefix is reported (D9).
     pub frame_end: FrameEnd,
-    /// D10.
+    /// Whether oversized messages are written (D10).
     pub oversized: Oversized,
-    /// D12.
+    /// Whether bytes buffered after a range request are kept (D12).
     pub leftover: Leftover,
-    /// A defect of our own.
+    /// How a short read of a body is handled.
     pub body: Body,
 }
 
 choices! {
-    /// A stream that ends right behind the length of a frame.
+    /// The interpretation of a stream that ends right after a length prefix.
     FrameEnd {
-        /// It was cut (6, rule 4).
+        /// The stream was truncated (spec 6, rule 4).
         Cut,
-        /// It came to its end (D9).
+        /// The stream ended cleanly (D9).
         Clean,
     }
-    /// A body that no reader accepts.
+    /// The handling of an outgoing message above the size limit.
     Oversized {
-        /// It is not written (6).
+        /// The message is not written (spec 6).
         Refused,
-        /// It is written (D10).
+        /// The message is written, and the reader rejects it (D10).
         Written,
     }
-    /// What arrives together with the range of a request.
+    /// The handling of bytes that arrive together with a range request.
     Leftover {
-        /// It is read next (6).
+        /// The bytes are read next (spec 6).
         Kept,
-        /// It is lost, as the reader is replaced (D12).
+        /// The bytes are lost, because the reader is replaced (D12).
         Lost,
     }
-    /// A body that arrives in several pieces.
+    /// The handling of a body that arrives in several reads.
     Body {
-        /// It is waited for (6, rule 4).
+        /// The reader waits for the whole body (spec 6, rule 4).
         Whole,
-        /// What is there of it is taken, and zeros for the rest, as by a read whose count nobody looks at.
+        /// The reader ignores the short read, and pads the body with zeros.
         OneRead,
     }
 }
 
 impl Strategies {
-    /// What the spec demands.
+    /// The behavior that the specification requires.
     pub const CORRECT: Self = Self {
         frame_end: FrameEnd::Cut,
         oversized: Oversized::Refused,
@@ -57,7 +57,7 @@ impl Strategies {
         body: Body::Whole,
     };
 
-    /// The version that was studied, with no remedy.
+    /// The behavior of the upstream version that the specification describes, with all its defects.
     pub const UPSTREAM: Self = Self {
         frame_end: FrameEnd::Clean,
         oversized: Oversized::Written,
