@@ -1,4 +1,4 @@
-//! Certificates for a group whose nodes have none yet: one root, and one certificate per node.
+//! Generates TLS certificates for a group: one root, and one certificate per node.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -10,19 +10,19 @@ use rcgen::{
 };
 use thiserror::Error;
 
-/// Why certificates could not be made.
+/// Why certificates could not be generated.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CertificateError {
-    /// A file could not be written. Others may have been.
+    /// A file could not be written. Earlier files remain.
     #[error("{file}: could not be written: {source}; files that were made before it are there")]
     Write { file: PathBuf, source: io::Error },
-    /// A name that cannot be one of a file.
+    /// A node name is not a valid file name.
     #[error(
         "{name:?} cannot be the name of a file, expected one without '/', '\\\\' and leading '.'; nothing was written"
     )]
     Name { name: String },
-    /// A certificate could not be made.
+    /// A certificate could not be generated.
     #[error("{name}: no certificate could be made: {source}; nothing was written for it")]
     Make { name: String, source: rcgen::Error },
 }
@@ -31,18 +31,18 @@ pub enum CertificateError {
 #[derive(Clone, Debug)]
 pub struct Certified {
     pub certificate: String,
-    /// The key, which nobody else may read.
+    /// The private key, which must be kept secret.
     pub key: String,
 }
 
-/// A root that signs certificates. Its own key is gone with it.
+/// A root certificate authority. Its private key exists only in this value.
 pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
-    /// A new root, on curve P-256.
+    /// Generates a root with a P-256 key.
     ///
     /// # Errors
-    /// If the system has no random numbers.
+    /// If the system's random number generator fails.
     pub fn new() -> Result<Self, CertificateError> {
         let name = "root";
         let made = || {
@@ -57,16 +57,16 @@ impl Authority {
         made().map(Self).map_err(failed(name))
     }
 
-    /// The root's certificate, in PEM.
+    /// Returns the root certificate in PEM.
     pub fn certificate(&self) -> String {
         self.0.pem()
     }
 
-    /// A certificate for the node `name`, as a server and as a client. It is for `name`, if that can
-    /// be a name of a host, and for this machine.
+    /// Issues a server and client certificate for the node `name`. It is valid for `localhost`, `127.0.0.1`, and `name`
+    /// if that is a valid host name.
     ///
     /// # Errors
-    /// If the system has no random numbers.
+    /// If the system's random number generator fails.
     pub fn certify(&self, name: &str) -> Result<Certified, CertificateError> {
         let made = || {
             let here = ["localhost".to_owned(), "127.0.0.1".to_owned()];
@@ -98,8 +98,8 @@ impl std::fmt::Debug for Authority {
     }
 }
 
-/// Makes a root and one certificate per name in `folder`: `root.pem`, and `NAME.pem` with `NAME.key`.
-/// Files of these names must not exist. The root's key is not kept.
+/// Writes a new root as `root.pem`, and `NAME.pem` and `NAME.key` for each name, to `folder`. None of these files may
+/// exist. The root's key is discarded.
 ///
 /// # Errors
 /// If a file exists or cannot be written.
@@ -134,7 +134,7 @@ fn unwritten(file: &Path) -> impl FnOnce(io::Error) -> CertificateError {
     move |source| CertificateError::Write { file, source }
 }
 
-/// Names of nodes are any text; certificates name hosts.
+/// Returns a node's name if it is a valid host name, as certificates require.
 fn as_host(name: &str) -> Option<String> {
     let is_label = |label: &str| {
         (1..64).contains(&label.len())

@@ -1,9 +1,9 @@
-//! The checkpoint: the state record (6.1) as one file, and which logs and journal belong to it.
+//! The checkpoint file: the state record (spec 6.1), and the generation of the logs and journal that follow it.
 //!
-//! Layout: magic, body, CRC-32 of both (4 bytes). Body: generation; number of members (2 bytes), their
-//! names, place of the own one (2 bytes), the clock that the group started with; clock; cursors; number
-//! of users, and for each its name and its pairs with their dots. In version 2, an encoded [`Store`] follows the
-//! clock that the group started with.
+//! Layout: magic, body, and the CRC-32 of both (4 bytes). The body has the generation, the node's index (2 bytes), the
+//! number of members (2 bytes), their names and the group's initial clock. Version 1 continues with the clock, the
+//! cursors, the number of users, and each user's name and pairs with their dots. Version 2 continues with an encoded
+//! [`Store`].
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use super::encoding::{Flaw, Reader, listed, put, put_clock};
 const MAGIC: &[u8] = b"concord causal checkpoint 1\n";
 const STORE_MAGIC: &[u8] = b"concord causal checkpoint 2\n";
 
-/// What a checkpoint says.
+/// A decoded checkpoint of version 1.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Checkpoint {
-    /// Which logs and journal go on from here.
+    /// The generation of the logs and journal that follow the checkpoint.
     pub(super) generation: u64,
     pub(super) record: Record,
 }
@@ -28,7 +28,7 @@ pub(super) struct Checkpoint {
 #[derive(Debug)]
 pub(super) enum Unusable {
     Damaged(Flaw),
-    /// It is of another node: of which, and which was expected.
+    /// The checkpoint belongs to another node. Holds descriptions of the actual and the expected node.
     Other(String, String),
 }
 
@@ -89,7 +89,7 @@ pub(super) fn decode_store(file: &Bytes, settings: &Settings) -> Result<(u64, St
     Ok((generation, store))
 }
 
-/// The file. O(size of the state).
+/// Encodes a checkpoint of version 1. O(size of the state).
 pub(super) fn encode(generation: u64, record: &Record, settings: &Settings) -> Vec<u8> {
     let mut out = header(MAGIC, generation, settings);
     put_clock(&record.clock, &mut out);
@@ -122,7 +122,7 @@ fn put_set(set: &Set, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads the file. Never allocates more than a small multiple of its length.
+/// Decodes a checkpoint of version 1. Allocates at most a small multiple of the file's length.
 pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unusable> {
     let (generation, mut reader) = open(file, MAGIC, settings)?;
     let members = settings.group.size();
@@ -149,7 +149,7 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unu
     Ok(Checkpoint { generation, record })
 }
 
-/// The file without its checksum, which fits.
+/// Verifies the magic and the checksum, and returns the file without its checksum.
 fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], Flaw> {
     let flaw = |offset, found: String, expected| Flaw {
         offset,
@@ -178,7 +178,7 @@ fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], Flaw> {
     Ok(body)
 }
 
-/// That the checkpoint is of this node of this group.
+/// Checks that the checkpoint belongs to this node and group.
 fn check_node(reader: &mut Reader<'_>, settings: &Settings) -> Result<(), Unusable> {
     let me = reader.u16("the place of the node")?;
     let members = reader.u16("a number of members")?;
@@ -233,7 +233,7 @@ fn dot(reader: &mut Reader<'_>, members: usize) -> Result<Dot, Flaw> {
 fn contents(reader: &mut Reader<'_>) -> Result<Contents, Flaw> {
     match reader.u8("whether there are contents")? {
         0 => Ok(None),
-        // Copied, so that one content does not keep the whole file in memory.
+        // A slice would keep the whole file in memory.
         1 => reader
             .part("contents")
             .map(|part| Some(Bytes::copy_from_slice(part))),

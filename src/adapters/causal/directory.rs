@@ -1,7 +1,6 @@
-//! A directory of files as a node uses it: appends, cuts, replacements and syncs.
+//! The file system operations that a node uses: appends, truncations, replacements and syncs.
 //!
-//! The one place that touches a file system. Tests put a directory in its stead that loses what was
-//! not synced and stops in the middle of a write.
+//! Tests substitute a directory that loses unsynced data and stops in the middle of a write.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -12,85 +11,85 @@ use std::path::{Path, PathBuf};
 use super::error::StoreError;
 use crate::database::file::sync_folder;
 
-/// Name of the file whose lock says that the directory is in use.
+/// The name of the lock file that marks the directory as in use.
 const LOCK: &str = "lock";
 
-/// The files of one directory, by name. A crash may leave any prefix of the bytes of an append, and
-/// takes back what was neither synced nor is synced by another means; nothing else is torn.
+/// The files of one directory, by name. A crash may discard unsynced changes and leave any prefix of an append. No
+/// other operation can be torn.
 pub trait Directory {
-    /// How errors name it.
+    /// Returns the directory's name for error messages.
     fn name(&self) -> String;
 
-    /// The names of its files, in any order.
+    /// Returns the names of the files, in any order.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn files(&mut self) -> io::Result<Vec<String>>;
 
-    /// The content of a file; none if there is no such file.
+    /// Returns the content of a file, or `None` if it does not exist.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn read(&mut self, file: &str) -> io::Result<Option<Vec<u8>>>;
 
-    /// Makes a file with this content, in place of one of the same name.
+    /// Creates a file with this content, replacing any existing one.
     ///
     /// # Errors
-    /// Those of the file system; any prefix of the content may then be there.
+    /// If the file system fails. The file may then hold any prefix of the content.
     fn create(&mut self, file: &str, content: &[u8]) -> io::Result<()>;
 
-    /// Appends to a file that exists.
+    /// Appends to an existing file.
     ///
     /// # Errors
-    /// Those of the file system; any prefix of the bytes may then be there.
+    /// If the file system fails. Any prefix of the bytes may then have been appended.
     fn append(&mut self, file: &str, bytes: &[u8]) -> io::Result<()>;
 
-    /// Cuts a file that exists to its first `len` bytes.
+    /// Truncates an existing file to `len` bytes.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn cut(&mut self, file: &str, len: u64) -> io::Result<()>;
 
     /// Makes the content of a file durable, but not its name.
     ///
     /// # Errors
-    /// Those of the file system; what was not durable before may or may not be.
+    /// If the file system fails. Unsynced content may then be durable or not.
     fn sync(&mut self, file: &str) -> io::Result<()>;
 
-    /// Gives a file another name, atomically in place of what had it.
+    /// Renames a file, atomically replacing any file named `to`.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn remove(&mut self, file: &str) -> io::Result<()>;
 
     /// Makes the names of all files durable.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// If the file system fails.
     fn sync_names(&mut self) -> io::Result<()>;
 }
 
-/// A directory of the file system, of which this is the only user.
+/// A directory on the file system, locked for exclusive use.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// Open for appends.
+    /// The files that are open for appending.
     open: BTreeMap<String, File>,
-    /// Its lock ends with this value, or with the process.
+    /// The lock is released on drop, or when the process exits.
     _lock: File,
 }
 
 impl Folder {
-    /// Takes the directory at `path`, and makes it if there is none.
+    /// Opens and locks the directory at `path`, creating it if necessary.
     ///
     /// # Errors
-    /// If it cannot be made or somebody else uses it.
+    /// If it cannot be created, or is already locked.
     pub fn open(path: impl Into<PathBuf>) -> Result<Self, StoreError> {
         let path = path.into();
         let failed = |task| {
@@ -113,7 +112,7 @@ impl Folder {
             Err(TryLockError::Error(source)) => return Err(failed("locked")(source)),
         }
         if let Some(parent) = path.parent() {
-            // That of a path of one part is the current directory.
+            // The parent of a single-component path is the current directory.
             let is_here = parent == Path::new("");
             let parent = if is_here { Path::new(".") } else { parent };
             sync_folder(parent).map_err(failed("synced"))?;
@@ -125,7 +124,7 @@ impl Folder {
         })
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -1,4 +1,4 @@
-//! A core with its files and its trace.
+//! A core with its files and its trace, in the earlier directory format.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,14 +14,12 @@ use super::error::StoreError;
 use super::files::{Files, Opened};
 use super::recorder::{Found, Recorder};
 
-/// A node of the framed profile whose every step is durable, and recorded if that is asked for, before
-/// anybody learns of it.
+/// A node of the framed profile whose steps are durable, and recorded on request, before their results are returned.
 ///
 /// This is the earlier format, whose handshake misses some restored directories (spec 6.8). Nodes run
 /// [`DurableReplica`](super::DurableReplica).
 ///
-/// A failed write is a crash of the node (6.1): whoever meets one must drop this and may open the
-/// directory again.
+/// A failed write counts as a crash (spec 6.1): drop this value, and open the directory again to continue.
 #[derive(Debug)]
 pub struct Durable<D> {
     member: Member,
@@ -31,11 +29,11 @@ pub struct Durable<D> {
 }
 
 impl<D: Directory> Durable<D> {
-    /// Recovers the node from its directory (6.6), or begins it in an empty one. If `trace` is given, the
-    /// trace there goes on, or begins.
+    /// Recovers the node from its directory (spec 6.6), or initializes an empty one. If `trace` is given, that trace is
+    /// continued or created.
     ///
     /// # Errors
-    /// If the files cannot be used. Those of the node are unchanged if they are not what it left.
+    /// If the files cannot be used. Files that this node cannot have written are left unchanged.
     ///
     /// # Panics
     /// If the profile is not the framed one.
@@ -80,7 +78,7 @@ impl<D: Directory> Durable<D> {
             recorder.end(&live::recovered(group, &recovered))?;
         }
         if !is_durable && !is_new {
-            // Everything anew, since nobody may hear of what a power loss can still take.
+            // Rewrite everything, so that no answer depends on data that a power loss could still discard.
             files.checkpoint(state.disk())?;
         }
         let member = Member::new(state, incarnations, fresh_incarnation()?);
@@ -97,25 +95,25 @@ impl<D: Directory> Durable<D> {
         (self.member, self.files, self.recorder)
     }
 
-    /// The core.
+    /// Returns the core's state.
     pub fn state(&self) -> &State {
         self.member.state()
     }
 
-    /// The core with what it knows of its lives and of those of its peers.
+    /// Returns the core with its record of incarnations.
     pub fn member(&self) -> &Member {
         &self.member
     }
 
-    /// The files.
+    /// Returns the node's files.
     pub fn files(&self) -> &Files<D> {
         &self.files
     }
 
-    /// Takes one step, and gives its answer once everything before it is durable.
+    /// Performs one step, and returns its answer once its writes are durable.
     ///
     /// # Errors
-    /// If something could not be written: then there is no answer.
+    /// If a write fails.
     pub fn step(&mut self, input: Input) -> Result<Output, StoreError> {
         if let Some(answer) = self.member.held_back(&input) {
             return Ok(answer);
@@ -135,10 +133,10 @@ impl<D: Directory> Durable<D> {
         Ok(answer.expect("every path of `State::step` pushes an answer"))
     }
 
-    /// Looks at the state.
+    /// Answers a query.
     ///
     /// # Errors
-    /// If that cannot be recorded.
+    /// If the trace cannot be written.
     pub fn look(&mut self, look: &Look) -> Result<Answer, StoreError> {
         let answer = look.answer(self.member.state());
         if let Some(recorder) = &mut self.recorder {
@@ -148,58 +146,58 @@ impl<D: Directory> Durable<D> {
         Ok(answer)
     }
 
-    /// Makes the files shorter if that is due. To be called between two steps, when nobody waits.
+    /// Compacts the files if that is due. Call it between steps, when no caller is waiting.
     ///
     /// # Errors
-    /// If something could not be written.
+    /// If a write fails.
     pub fn tidy(&mut self) -> Result<(), StoreError> {
         self.files.tidy(self.member.state().disk())
     }
 
-    /// Makes the files as short as they can be, at a cost that grows with the state.
+    /// Writes a checkpoint, which compacts the files. O(size of the state).
     ///
     /// # Errors
-    /// If something could not be written.
+    /// If a write fails.
     pub fn checkpoint(&mut self) -> Result<(), StoreError> {
         self.files.checkpoint(self.member.state().disk())
     }
 
-    /// Stops in order (6.7): records it and leaves a checkpoint.
+    /// Shuts down gracefully, records the shutdown and writes a checkpoint (spec 6.7).
     ///
     /// # Errors
-    /// If something could not be written; nothing is lost by that.
+    /// If a write fails. No data is lost.
     pub fn close(mut self) -> Result<(), StoreError> {
         self.step(Input::Shutdown)?;
         self.checkpoint()?;
         self.files.save_lives(self.member.incarnations(), true)
     }
 
-    /// Answers a greeting of a peer, once everything that the answer builds upon is durable.
+    /// Answers a peer's greeting, after saving the state that the answer depends on.
     ///
     /// # Errors
-    /// If something could not be written, or the greeting cannot be answered.
+    /// If a write fails, or the greeting cannot be answered.
     pub fn greeted(&mut self, greeting: &Greeting) -> Result<Welcome, StoreError> {
         let (welcome, saves) = self.in_doubt(|member| member.greeted(greeting))?;
         self.save(&saves)?;
         Ok(welcome)
     }
 
-    /// Takes in the answer to a greeting: none if the peer knows no greetings. Says whether the node went on
-    /// from what its peers hold.
+    /// Handles the reply to a greeting, which is `None` if the peer does not support greetings. Returns whether the
+    /// node adopted its peers' state.
     ///
     /// # Errors
-    /// If something could not be written, or the node cannot go on from what its peers hold.
+    /// If a write fails, or the peers' state cannot be adopted.
     pub fn welcomed(&mut self, peer: Node, welcome: Option<&Welcome>) -> Result<bool, StoreError> {
         let saves = self.in_doubt(|member| member.welcomed(peer, welcome))?;
         self.save(&saves)?;
         Ok(saves.iter().any(|save| matches!(save, Save::Disk(_))))
     }
 
-    /// Sees to it that own messages which some peer has not confirmed take at most about `limit` bytes. A peer that is
-    /// away for longer is handed the state of this node later on, in place of them.
+    /// Limits this node's unconfirmed messages to about `limit` bytes. A peer that lags further is later sent the
+    /// node's state instead.
     ///
     /// # Errors
-    /// If something could not be written.
+    /// If a write fails.
     pub fn relieve(&mut self, limit: u64) -> Result<Relief, StoreError> {
         let bytes = self.files.unconfirmed();
         if bytes <= limit {
@@ -230,7 +228,7 @@ impl<D: Directory> Durable<D> {
         Ok(Relief::Given(late.collect()))
     }
 
-    /// The connection to a peer ended.
+    /// Records that the connection to a peer closed.
     pub fn disconnected(&mut self, peer: Node) {
         self.member.disconnected(peer);
     }
@@ -266,22 +264,22 @@ impl<D: Directory> Durable<D> {
     }
 }
 
-/// What became of messages that wait for peers.
+/// The result of limiting the backlog of unconfirmed messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Relief {
-    /// They take no more than they may.
+    /// The backlog is within the limit.
     NotDue,
-    /// They are gone: these peers get the state instead.
+    /// The backlog was dropped. These peers will get the node's state instead.
     Given(Vec<Name>),
-    /// They stay, since this peer was never reached.
+    /// The backlog was kept, because this peer was never reached.
     Impossible {
         peer: Name,
-        /// What they take.
+        /// The backlog's size in bytes.
         bytes: u64,
     },
 }
 
-/// A number that no life of any node had; never 0.
+/// Returns a random, nonzero incarnation number.
 pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
     let random = getrandom::u64().map_err(|error| StoreError::Unchanged {
         file: String::from("the random numbers of the system"),

@@ -1,5 +1,4 @@
-//! Bytes of what journal and checkpoint hold: big-endian numbers, strings after their length, and
-//! messages as frames.
+//! The encoding used by journal and checkpoint: big-endian numbers, length-prefixed strings, and messages as frames.
 
 use std::sync::Arc;
 
@@ -7,16 +6,16 @@ use bytes::Bytes;
 use concord_systems::causal::framed::{self, Msg};
 use concord_systems::causal::{Clock, Group, Message, Name, Operation};
 
-/// Why bytes are not what was written.
+/// A decoding error.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Flaw {
-    /// Where, counted from the start of what was read.
+    /// The error's offset from the start of the input.
     pub(super) offset: usize,
     pub(super) found: String,
     pub(super) expected: &'static str,
 }
 
-/// Takes bytes from the front of a slice.
+/// A cursor that decodes values from a byte slice.
 #[derive(Debug)]
 pub(super) struct Reader<'a> {
     bytes: &'a [u8],
@@ -73,32 +72,32 @@ impl<'a> Reader<'a> {
         self.array(expected).map(u64::from_be_bytes)
     }
 
-    /// What [`put`] wrote.
+    /// Reads length-prefixed bytes, as written by [`put`].
     pub(super) fn part(&mut self, expected: &'static str) -> Result<&'a [u8], Flaw> {
         let len = self.u64(expected)?;
         self.take(len, expected)
     }
 
-    /// What [`put`] wrote of a string.
+    /// Reads a length-prefixed UTF-8 string, as written by [`put`].
     pub(super) fn string(&mut self, expected: &'static str) -> Result<&'a str, Flaw> {
         let part = self.part(expected)?;
         str::from_utf8(part).map_err(|_| self.flaw("no UTF-8 before here", expected))
     }
 
-    /// What [`put_clock`] wrote, for a group of `members`.
+    /// Reads a clock with `members` entries, as written by [`put_clock`].
     pub(super) fn clock(&mut self, members: usize, expected: &'static str) -> Result<Clock, Flaw> {
         let entries: Result<Vec<u64>, Flaw> = (0..members).map(|_| self.u64(expected)).collect();
         entries.map(Clock::from_entries)
     }
 }
 
-/// Length, 8 bytes, and content.
+/// Appends an 8-byte length and then `part`.
 pub(super) fn put(part: &[u8], out: &mut Vec<u8>) {
     out.extend((part.len() as u64).to_be_bytes());
     out.extend(part);
 }
 
-/// The entries, 8 bytes each.
+/// Appends a clock's entries, 8 bytes each.
 pub(super) fn put_clock(clock: &Clock, out: &mut Vec<u8>) {
     clock
         .entries()
@@ -106,8 +105,8 @@ pub(super) fn put_clock(clock: &Clock, out: &mut Vec<u8>) {
         .for_each(|entry| out.extend(entry.to_be_bytes()));
 }
 
-/// A message as its frame. Of a payload that is no operation nothing but the stamp is kept, since it
-/// has no other effect (6.4). Returns `None` if a clock entry exceeds 32 bits.
+/// Encodes a message as a frame. An opaque payload is dropped, because only its stamp has an effect (spec 6.4). Returns
+/// `None` if a clock entry exceeds 32 bits.
 pub(super) fn frame_of(message: &Message, group: &Group) -> Option<Bytes> {
     let mut msg = Msg {
         replica: group.name(message.sender).clone(),
@@ -133,7 +132,7 @@ fn put_operation(operation: framed::Operation, msg: &mut Msg) {
     }
 }
 
-/// The message in the body of a frame; none if it is no message of this group.
+/// Decodes a frame's body, or returns `None` if it is not a message of this group.
 pub(super) fn message_in(body: &Bytes, group: &Group) -> Option<Arc<Message>> {
     let msg = Msg::decode(body).ok()?;
     let sender = group.node(&msg.replica)?;
@@ -150,7 +149,7 @@ pub(super) fn message_in(body: &Bytes, group: &Group) -> Option<Arc<Message>> {
     (message.seq() > 0).then(|| Arc::new(message))
 }
 
-/// Names of a group for messages.
+/// Joins names with commas, for error messages.
 pub(super) fn listed(names: &[Name]) -> String {
     names.join(", ")
 }

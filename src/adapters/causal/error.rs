@@ -6,63 +6,63 @@ use concord_systems::causal::RecoverError;
 use concord_systems::causal::incarnation::TakeOverError;
 use thiserror::Error;
 
-/// Why a node's directory could not be opened, read or written. Each says whether files changed.
+/// Why a node's directory could not be opened, read or written. Each message says whether files changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// Another process, or another handle of this one, uses the directory.
+    /// Another process, or another handle in this one, has locked the directory.
     #[error("{directory}: is in use elsewhere, expected to be its only user; nothing was changed")]
     InUse { directory: String },
-    /// A file could not be reached or read.
+    /// A file could not be accessed or read.
     #[error("{file}: could not be {task}: {source}; nothing was changed")]
     Unchanged {
         file: String,
-        /// What was tried.
+        /// The failed operation as a past participle, such as `read`.
         task: &'static str,
         source: io::Error,
     },
-    /// A file holds what no write of this program leaves, whenever it stops.
+    /// A file has contents that neither a complete nor an interrupted write can produce.
     #[error("{file}: damaged at byte {offset}: {found}, expected {expected}; nothing was changed")]
     Damaged {
         file: String,
-        /// Where in it.
+        /// The byte offset of the damage.
         offset: u64,
-        /// What is there.
+        /// A description of the actual contents.
         found: String,
-        /// What should be.
+        /// A description of the expected contents.
         expected: String,
     },
-    /// The directory is of another node, group or profile.
+    /// The directory belongs to another node, group or profile.
     #[error("{file}: is of {found}, expected {expected}; nothing was changed")]
     OtherNode {
         file: String,
-        /// Whose it is.
+        /// A description of the directory's node.
         found: String,
-        /// Whose it should be.
+        /// A description of the expected node.
         expected: String,
     },
-    /// The state is older than one that was reached before: an old copy was put in its place (D10).
+    /// The state is older than the clock file, so it was replaced with an old copy (D10).
     #[error(
         "{file}: the clock of {node:?} had reached {reached}, but the files beside it only tell up \
          to {found}; expected a state that is not older; nothing was changed"
     )]
     RolledBack {
-        /// The clock file.
+        /// The path of the clock file.
         file: String,
-        /// Whose clock entry.
+        /// The member whose clock entry went backwards.
         node: String,
-        /// What it was.
+        /// The entry in the clock file.
         reached: u64,
-        /// What it is.
+        /// The entry in the recovered state.
         found: u64,
     },
-    /// The core finds more to object to.
+    /// The core's recovery rejected the files' contents.
     #[error("{directory}: {source}; nothing was changed")]
     Unrecoverable {
         directory: String,
         source: RecoverError,
     },
-    /// Peers know a later life of the node than its directory, and it cannot go on from what they hold.
+    /// The directory was lost or restored from a backup, and the node cannot adopt its peers' state.
     #[error(
         "{directory}: was lost or set back to an older copy, and the node cannot take over what its \
          peers hold: {source}; to go on, stop the group, keep the directory of one member and start the \
@@ -72,27 +72,27 @@ pub enum StoreError {
         directory: String,
         source: TakeOverError,
     },
-    /// A write or sync failed. For the node this is a crash (6.1).
+    /// A write or sync failed, which counts as a crash of the node (spec 6.1).
     #[error(
         "{file}: could not be {task} at byte {offset}: {source}; what was written since the last \
          sync may or may not be there; open the directory again"
     )]
     Write {
         file: String,
-        /// What was tried.
+        /// The failed operation as a past participle, such as `synced`.
         task: &'static str,
-        /// Its length before.
+        /// The file's length before the operation.
         offset: u64,
         source: io::Error,
     },
     /// An earlier write or sync failed.
     #[error("{directory}: stopped by an earlier failure; nothing was changed; open it again")]
     Stopped { directory: String },
-    /// A write that only faulty variants of the core ask for.
+    /// The core requested a write that only its faulty variants make.
     #[error("{directory}: {found} cannot be carried out here; nothing was changed")]
     Unsupported {
         directory: String,
-        /// What was asked for.
+        /// A description of the requested write.
         found: &'static str,
     },
 }

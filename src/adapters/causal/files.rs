@@ -1,21 +1,21 @@
-//! The files of a node of the framed profile (sections 5 and 6.1).
+//! The files of a node of the framed profile (spec 5 and 6.1).
 //!
-//! Claim: whenever writing stops, opening the directory again gives an image that the core's writes
-//! pass through at one of the points of 6.5, with everything in it that was synced. Assumed: what is
-//! synced survives, an append may be torn or be zeros, and a rename is atomic.
+//! Guarantee: after a crash at any time, reopening the directory yields the disk image of one of the crash points of
+//! spec 6.5, including all synced writes. Assumptions: synced data survives, an append may be torn or zero-filled, and
+//! renames are atomic.
 //!
 //! | file | content |
 //! |---|---|
-//! | `checkpoint` | the state record, and the generation `g` that goes on from it; replaced atomically |
-//! | `send.g.log`, `receive.g.log` | the logs, in the format of section 5 |
-//! | `journal.g` | what changed since: state record, and removals from the logs as ranges of bytes |
-//! | `incarnations` | the lives of the node and of the peers that it met (6.8); where the files ended when it was closed |
-//! | `clock` | the clock file of section 5, as of the checkpoint: a state that is older is refused |
+//! | `checkpoint` | the state record, and the generation `g` that follows it; replaced atomically |
+//! | `send.g.log`, `receive.g.log` | the logs, in the format of spec 5 |
+//! | `journal.g` | changes since the checkpoint: of the state record, and byte ranges removed from the logs |
+//! | `incarnations` | own and peers' incarnations (spec 6.8), and the file lengths at the last clean shutdown |
+//! | `clock` | the clock file of spec 5, as of the checkpoint; an older state is rejected |
 //! | `lock` | locked while the directory is in use |
 //!
-//! A checkpoint writes logs, journal and state record of the next generation beside those in use; that
-//! it takes its name is the one moment at which they are valid. It is due when what can be dropped
-//! exceeds what must be copied, so the cost of a write does not grow with the state.
+//! A checkpoint writes the next generation's logs, journal and state record beside the current ones, and commits them
+//! by renaming the checkpoint file. It is due when the garbage exceeds the live data, so the amortized cost of a write
+//! does not grow with the state.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -34,14 +34,13 @@ use super::scan::{LiveLog, Scanned, path, scan};
 use super::writer::Writer;
 use super::{checkpoint, layout};
 
-/// Journal and removed records may grow to this many bytes, whatever the size of the state.
+/// The bytes of journal and removed records that are always tolerated before a checkpoint.
 pub(super) const SPARE_BYTES: u64 = 1 << 20;
 
-/// How far the files of a directory have got. What is written later comes behind it, until the next
-/// checkpoint.
+/// A position in a directory's files. Within one generation, later writes come after it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Mark {
-    /// Number of the checkpoint.
+    /// The number of the current checkpoint.
     pub generation: u64,
     /// Length of the send log.
     pub send: u64,
@@ -51,47 +50,46 @@ pub struct Mark {
     pub journal: u64,
 }
 
-/// What an operation left that began at a [`Mark`] and may not have ended.
+/// The writes found after a [`Mark`], left by an operation that may have been interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Since {
     /// Bytes appended to the send log.
     pub sent: u64,
-    /// Whether they are whole frames, at least one.
+    /// Whether the bytes in `sent` are one or more complete frames.
     pub sent_whole: bool,
     /// Bytes appended to the receive log.
     pub received: u64,
-    /// Messages delivered, or submitted, in the state record.
+    /// The number of delivered or submitted messages applied to the state record.
     pub delivered: u64,
-    /// Ack cursors that moved.
+    /// The number of ack cursor updates.
     pub cursors: u64,
-    /// Whether entries were removed after the last of these changes.
+    /// Whether log entries were removed after the last change of the state record.
     pub removed: bool,
 }
 
-/// The file `incarnations`.
+/// The contents of the file `incarnations`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Lives {
     #[serde(flatten)]
     incarnations: Incarnations,
-    /// Where the files ended when they were closed in order; none while they are in use.
+    /// The end of the files at the last graceful shutdown, or `None` while they are in use.
     closed: Option<Mark>,
 }
 
-/// What was found on opening.
+/// The result of opening a node's files.
 #[derive(Debug)]
 pub struct Opened {
-    /// The durable image.
+    /// The disk image read from the files.
     pub disk: Disk,
-    /// Whether the directory was made just now.
+    /// Whether the directory was just initialized.
     pub is_new: bool,
-    /// What came after the mark that was asked for; none if a checkpoint came after it.
+    /// The writes after the requested mark, or `None` if a checkpoint followed it.
     pub since: Option<Since>,
 }
 
 /// The open files of a node.
 ///
-/// After a failed write or sync everything is refused: that was a crash of the node (6.1), and opening
-/// the directory again shows what is left.
+/// A failed write or sync counts as a crash (spec 6.1): all later operations fail until the directory is opened again.
 #[derive(Debug)]
 pub struct Files<D> {
     writer: Writer<D>,
@@ -101,36 +99,36 @@ pub struct Files<D> {
     receive: ReceiveLog,
     /// Length of the journal.
     journal: u64,
-    /// Ranges of the receive log that the next entry of the journal removes.
+    /// The byte ranges of the receive log that the next journal entry removes.
     purged: Vec<(i64, i64)>,
-    /// Where the send log begins from the next entry of the journal on.
+    /// The new start of the send log, to be recorded in the next journal entry.
     truncated: Option<u64>,
     unsynced: Unsynced,
     /// Length of the checkpoint.
     checkpoint: u64,
 }
 
-/// Where the records of the send log are.
+/// The positions of the send log's records.
 #[derive(Debug, Default)]
 struct SendLog {
-    /// Lengths of the records that are left, oldest first.
+    /// The lengths of the remaining records, oldest first.
     records: VecDeque<u64>,
-    /// Where the oldest begins.
+    /// The offset of the oldest remaining record.
     start: u64,
-    /// Behind the last whole record.
+    /// The offset after the last complete record.
     end: u64,
 }
 
-/// Where the records of the receive log are.
+/// The positions of the receive log's records.
 #[derive(Debug, Default)]
 struct ReceiveLog {
-    /// Those that are left, by number.
+    /// The byte ranges of the remaining records, by record number.
     records: BTreeMap<u64, Range<u64>>,
-    /// Number of the next.
+    /// The number of the next record.
     next: u64,
-    /// Bytes of those that are left.
+    /// The total size of the remaining records.
     live: u64,
-    /// Behind the last whole record.
+    /// The offset after the last complete record.
     end: u64,
 }
 
@@ -143,13 +141,13 @@ struct Unsynced {
 }
 
 impl<D: Directory> Files<D> {
-    /// Opens the files of the node, or makes them if the directory has none. `mark` is where the
-    /// operation began that ran last.
+    /// Opens and reads the node's files, or creates them if there are none. `mark` is the position at which the last
+    /// operation began.
     ///
-    /// Nothing is cut off the logs; that is recovery's to ask for (6.6). Reads all files.
+    /// Torn log tails are left for recovery to remove (spec 6.6).
     ///
     /// # Errors
-    /// If the files are not what this node left, whenever it stopped; nothing was changed then.
+    /// If this node cannot have written the files, even with a crash. Nothing is changed.
     ///
     /// # Panics
     /// If the profile is not the framed one.
@@ -166,7 +164,7 @@ impl<D: Directory> Files<D> {
         }
     }
 
-    /// Where the files end.
+    /// Returns the current end of the files.
     pub fn mark(&self) -> Mark {
         Mark {
             generation: self.generation,
@@ -176,7 +174,7 @@ impl<D: Directory> Files<D> {
         }
     }
 
-    /// Bytes of the own messages that some peer has not confirmed.
+    /// Returns the total size of this node's messages that some peer has not confirmed.
     pub(super) fn unconfirmed(&self) -> u64 {
         self.send.end - self.send.start
     }
@@ -185,16 +183,16 @@ impl<D: Directory> Files<D> {
         self.writer.directory
     }
 
-    /// The directory.
+    /// Returns the underlying directory.
     pub fn directory(&self) -> &D {
         &self.writer.directory
     }
 
-    /// Carries out one write. O(its own size), but for [`Write::Truncate`] and [`Write::Purge`], which
-    /// take effect with the next change or sync.
+    /// Performs one write, in time linear in its size. [`Write::Truncate`] and [`Write::Purge`] are deferred until the
+    /// next change or sync.
     ///
     /// # Errors
-    /// If the file system fails, or did so before, or for a write of a faulty variant.
+    /// If the file system fails or has failed before, or if only a faulty variant makes this write.
     pub fn write(&mut self, write: &Write) -> Result<(), StoreError> {
         self.writer.check_running()?;
         match write {
@@ -233,8 +231,8 @@ impl<D: Directory> Files<D> {
         Ok(())
     }
 
-    /// The lives that the directory knows of, and whether everything in it is known to be durable: a process that
-    /// was killed leaves what it had only written, and one whose sync failed what no later sync makes durable.
+    /// Reads the saved incarnations. Also returns whether all files are known to be durable, which they are not after a
+    /// kill or a failed sync.
     ///
     /// # Errors
     /// If the file cannot be read.
@@ -244,7 +242,7 @@ impl<D: Directory> Files<D> {
         let read = self.writer.directory.read(LIVES);
         let content = read.map_err(|source| StoreError::unchanged(file.clone(), "read", source))?;
         let Some(content) = content else {
-            // Of an earlier release, which kept none.
+            // Earlier releases did not write this file.
             return Ok((Incarnations::new(members), false));
         };
         let lives: Option<Lives> = serde_json::from_slice(&content).ok();
@@ -259,7 +257,7 @@ impl<D: Directory> Files<D> {
         Ok((lives.incarnations, is_durable))
     }
 
-    /// Saves the lives of the node, atomically and durably. `closed` says that nothing follows.
+    /// Saves the incarnations atomically and durably. `closed` marks a graceful shutdown.
     ///
     /// # Errors
     /// As [`Files::write`].
@@ -290,7 +288,7 @@ impl<D: Directory> Files<D> {
         Ok(())
     }
 
-    /// Writes a checkpoint if it saves more than it costs. `disk` is the image with all writes so far.
+    /// Writes a checkpoint if it frees more bytes than it writes. `disk` must include all writes so far.
     ///
     /// # Errors
     /// As [`Files::write`].
@@ -303,8 +301,8 @@ impl<D: Directory> Files<D> {
         }
     }
 
-    /// Writes a checkpoint: logs without what was removed, an empty journal, the state record and the
-    /// clock file. `disk` is the image with all writes so far. O(size of the image).
+    /// Writes a checkpoint: compacted logs, an empty journal, the state record and the clock file. `disk` must include
+    /// all writes so far. O(size of the image).
     ///
     /// # Errors
     /// As [`Files::write`].
@@ -383,7 +381,7 @@ impl<D: Directory> Files<D> {
 
     fn make(directory: D, settings: Arc<Settings>) -> Result<(Self, Opened), StoreError> {
         let disk = Disk::new(&settings);
-        // Recovery would refuse it too, but only after the files were made.
+        // Recovery would reject these clocks too, but only after the files were created.
         settings
             .check_clocks(&disk)
             .map_err(|source| StoreError::Unrecoverable {
@@ -400,7 +398,7 @@ impl<D: Directory> Files<D> {
         Ok((files, opened))
     }
 
-    /// Generation 0 has no files.
+    /// Returns the handle for generation 0, which has no files.
     fn empty(directory: D, settings: Arc<Settings>) -> Self {
         Self {
             writer: Writer::new(directory),
@@ -455,11 +453,11 @@ impl<D: Directory> Files<D> {
         Ok(())
     }
 
-    /// One entry with the removals that wait and perhaps a change behind them.
+    /// Writes one journal entry with the deferred removals, followed by `change` if there is one.
     fn journal(&mut self, change: Option<Item>) -> Result<(), StoreError> {
         let mut items = Vec::new();
         if !self.purged.is_empty() {
-            // The sweep goes by arrival, but its passes start over.
+            // A sweep purges in arrival order, but each pass starts again at the front.
             self.purged.sort_unstable();
             items.push(Item::Purged(std::mem::take(&mut self.purged)));
         }
@@ -557,7 +555,7 @@ impl ReceiveLog {
         Some(range)
     }
 
-    /// Numbers stay.
+    /// Updates the records' ranges for a compacted log. Record numbers are unchanged.
     fn compact(&mut self) {
         let mut end = 0;
         for range in self.records.values_mut() {

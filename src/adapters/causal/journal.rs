@@ -1,10 +1,9 @@
-//! The journal: what changed since the last checkpoint.
+//! The journal of changes since the last checkpoint.
 //!
-//! An entry is its length (8 bytes), the CRC-32 of its body (4 bytes) and the body: one or more items,
-//! all of them or none. A change of the state record is the last item of an entry, and the removals
-//! before it are in the same entry, so a crash leaves a state of 6.5: an entry of the receive log
-//! that was delivered is still there, or it and the duplicates behind it are gone and the next
-//! message is delivered, too.
+//! An entry consists of its length (8 bytes), the CRC-32 of its body (4 bytes) and the body, whose one or more items
+//! apply atomically. A change of the state record ends an entry, and the removals before it belong to that entry. A
+//! crash therefore leaves a state of spec 6.5: either a delivered message is still in the receive log, or it and the
+//! following duplicates are removed and the next message is delivered too.
 
 use bytes::Bytes;
 use concord_systems::causal::framed;
@@ -12,15 +11,15 @@ use concord_systems::causal::{Change, Group, areas};
 
 use super::encoding::{Flaw, Reader, frame_of, message_in, put};
 
-/// Bytes before the body of an entry.
+/// The length of an entry's header.
 const HEAD: usize = 12;
 
-/// A part of an entry.
+/// One change within a journal entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Item {
-    /// These ranges of the receive log are removed.
+    /// These byte ranges of the receive log are removed.
     Purged(Vec<(i64, i64)>),
-    /// The send log begins at this byte.
+    /// The send log now begins at this offset.
     Truncated(u64),
     /// The state record changes.
     Change(Change),
@@ -31,7 +30,7 @@ const TRUNCATED: u8 = 2;
 const DELIVERED: u8 = 3;
 const CURSOR: u8 = 4;
 
-/// Appends an item to the body of an entry; says what it is if there is no form for it.
+/// Appends an item to an entry's body. Returns a description of the item if it has no encoding.
 pub(super) fn encode(item: &Item, group: &Group, body: &mut Vec<u8>) -> Result<(), &'static str> {
     match item {
         Item::Purged(ranges) => {
@@ -59,7 +58,7 @@ pub(super) fn encode(item: &Item, group: &Group, body: &mut Vec<u8>) -> Result<(
     Ok(())
 }
 
-/// The entry with this body, which is not empty.
+/// Prepends the header to a nonempty body.
 pub(super) fn seal(body: &[u8]) -> Vec<u8> {
     let mut entry = Vec::with_capacity(HEAD + body.len());
     entry.extend((body.len() as u64).to_be_bytes());
@@ -68,8 +67,8 @@ pub(super) fn seal(body: &[u8]) -> Vec<u8> {
     entry
 }
 
-/// The first whole entry: its body, and its length with everything. None if `bytes` begin with no
-/// whole one: that is a torn tail. An entry is never empty, as zeros would look like one.
+/// Returns the first entry's body and total length, or `None` if `bytes` start with a torn tail. Entries are never
+/// empty, because zero-filled space would look like one.
 pub(super) fn first(bytes: &[u8]) -> Option<(&[u8], usize)> {
     let mut reader = Reader::new(bytes);
     let len = reader.u64("a length").ok().filter(|len| *len > 0)?;
@@ -87,7 +86,7 @@ pub(super) fn has_later_entry(bytes: &[u8]) -> bool {
     rest.and_then(first).is_some()
 }
 
-/// The items of an entry. Offsets of flaws are counted in the body.
+/// Decodes the items of an entry. Error offsets are relative to the body.
 pub(super) fn decode(body: &[u8], group: &Group) -> Result<Vec<Item>, Flaw> {
     let mut reader = Reader::new(body);
     let mut items = Vec::new();
@@ -114,7 +113,7 @@ fn item(reader: &mut Reader<'_>, group: &Group) -> Result<Item, Flaw> {
 
 fn delivered(reader: &mut Reader<'_>, group: &Group) -> Result<Change, Flaw> {
     const EXPECTED: &str = "the frame of a message of this group";
-    // Copied, since contents are kept as parts of what they were decoded from.
+    // Copy the frame, because decoded contents are slices of it.
     let frame = Bytes::copy_from_slice(reader.part(EXPECTED)?);
     let message = match framed::first_frame(&frame) {
         Ok((body, len)) if len == frame.len() => message_in(&frame.slice(body), group),

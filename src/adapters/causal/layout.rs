@@ -20,7 +20,7 @@ pub(super) fn journal(generation: u64) -> String {
     format!("journal.{generation}")
 }
 
-/// The three files of a generation.
+/// Returns the names of a generation's send log, receive log and journal.
 pub(super) fn generation(generation: u64) -> [String; 3] {
     [
         log(LogName::Send, generation),
@@ -29,7 +29,7 @@ pub(super) fn generation(generation: u64) -> [String; 3] {
     ]
 }
 
-/// The generation of which a file of this name is a part, if of any.
+/// Returns the generation to which a file name belongs, if any.
 pub(super) fn generation_of(name: &str) -> Option<u64> {
     let number = name
         .strip_prefix("send.")

@@ -1,11 +1,11 @@
 //! Nodes of the framed profile of `causal` on real files and sockets.
 //!
-//! [`DurableReplica`] is a replica with its files and its trace. [`Node`] serves it to peers and callers, over
-//! connections that [`Identity`] makes. Every result is durable before it is returned.
+//! [`DurableReplica`] is a replica with its files and its trace. [`Node`] serves it to peers and callers, over TLS
+//! connections authenticated by an [`Identity`]. Every result is durable before it is returned.
 //!
 //! [`Files`] and [`Durable`] implement the earlier directory format, which [`DurableReplica`] migrates.
 //!
-//! Source: sections 5, 6.5, 6.9, 10 and 11 of `docs/spec/causal.md`.
+//! Specification: `docs/spec/causal.md`, sections 5, 6.5, 6.9, 10 and 11.
 
 mod certificates;
 mod checkpoint;

@@ -1,14 +1,12 @@
-//! The trace of one node (section 11), across crashes.
+//! Records the trace of one node across crashes (spec 11).
 //!
-//! Claim: whenever the process dies, the trace is, after the next start, one that the reference
-//! conforms to: every operation that had an effect is in it, with the bytes that survived. The other
-//! members of the group stand idle in it, since transfers are recorded as bytes. Assumed: what was
-//! written when the process dies is not lost; a crash of the machine may leave a trace that does not
-//! fit the directory, which is then refused.
+//! Guarantee: after the process dies and restarts, the trace conforms to the reference. It contains every operation
+//! that had an effect, with the bytes that survived. The other members are idle in it, because transfers are recorded
+//! as bytes. Assumption: written data survives the death of the process. A machine crash may leave a trace that does
+//! not match the directory, and such a trace is rejected.
 //!
-//! Two files: the trace, and beside it `<trace>.intent`, which tells of the operation that began last
-//! and where the files of the node ended then. The step itself follows when the operation is done,
-//! before anybody learns of it.
+//! Beside the trace, `<trace>.intent` records the operation that began last, and the lengths of the node's files at
+//! that time. The step is appended when the operation is done, before its result is revealed.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -34,36 +32,36 @@ pub struct Recorder {
     intent: File,
     /// Length of the trace.
     len: u64,
-    /// The operation that runs.
+    /// The operation in progress.
     running: Option<Intent>,
 }
 
-/// What the trace and its intent tell of the life before.
+/// The end of the previous run, according to the trace and its intent file.
 #[derive(Debug)]
 pub struct Past {
-    /// Operation of the last step; none if there is no step.
+    /// The operation of the last step, or `None` if the trace has no steps.
     last: Option<String>,
-    /// What began last, if that is known.
+    /// The operation that began last, if it is known.
     intent: Option<Intent>,
-    /// Whether its step is missing.
+    /// Whether the step of `intent` is missing from the trace.
     is_open: bool,
 }
 
-/// An operation that begins.
+/// The write-ahead record of an operation that is about to run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Intent {
-    /// Length of the trace before its step.
+    /// The length of the trace before the operation's step.
     at: u64,
     op: String,
     args: Value,
-    /// Where the files ended.
+    /// The end of the node's files before the operation.
     mark: Mark,
-    /// Of a recovery: bytes that it cuts from both logs, also if it is interrupted.
+    /// For a recovery, the torn bytes that it removes from both logs, even if it is interrupted.
     #[serde(default)]
     discarded: u64,
 }
 
-/// How a step stands in the trace.
+/// The JSON form of a trace step.
 #[derive(Serialize)]
 struct Step<'a> {
     op: &'a str,
@@ -75,10 +73,10 @@ struct Step<'a> {
 }
 
 impl Recorder {
-    /// Opens the trace of a node, or begins it. A torn last line is cut.
+    /// Opens or creates a node's trace. A torn last line is removed.
     ///
     /// # Errors
-    /// If the file cannot be used, or is no trace of this group.
+    /// If the file cannot be used, or is not a trace of this group.
     pub fn open(path: &Path, settings: &Settings) -> Result<(Self, Past), StoreError> {
         let failed = |source| StoreError::unchanged(path.display().to_string(), "opened", source);
         let mut recorder = Self {
@@ -106,28 +104,27 @@ impl Recorder {
         Ok((recorder, past))
     }
 
-    /// Tells that an operation begins, with the files of the node at `mark`. `node` is added to its
-    /// arguments.
+    /// Records that an operation begins, with the node's files at `mark`. Adds `node` to its arguments.
     ///
     /// # Errors
-    /// If that cannot be written: the operation must not begin.
+    /// If the write fails. The operation must then not run.
     pub fn begin(&mut self, op: &str, args: Value, mark: Mark) -> Result<(), StoreError> {
         self.announce(op, args, mark, 0)
     }
 
-    /// Records the result of the operation that runs. Nobody may learn of it before.
+    /// Records the result of the running operation. Call it before revealing the result.
     ///
     /// # Errors
-    /// If that cannot be written: nobody may learn of it then.
+    /// If the write fails. The result must then not be revealed.
     ///
     /// # Panics
-    /// If no operation runs.
+    /// If no operation is running.
     pub fn end(&mut self, answer: &Answer) -> Result<(), StoreError> {
         let intent = self.running.take().expect("an operation runs");
         self.append(&intent.op, &intent.args, answer)
     }
 
-    /// Records the result of the operation that ran last in the life before.
+    /// Records the result of the previous run's last operation.
     pub(super) fn finish(&mut self, past: &mut Past, answer: &Answer) -> Result<(), StoreError> {
         if let Some(intent) = &past.intent {
             self.append(&intent.op, &intent.args, answer)?;
@@ -137,21 +134,20 @@ impl Recorder {
         Ok(())
     }
 
-    /// Records a look, which changes nothing. `node` is added to its arguments.
+    /// Records a read-only query. Adds `node` to its arguments.
     ///
     /// # Errors
-    /// If that cannot be written.
+    /// If the write fails.
     pub fn note(&mut self, op: &str, mut args: Value, answer: &Answer) -> Result<(), StoreError> {
         args["node"] = Value::from(self.node.as_str());
         self.append(op, &args, answer)
     }
 
-    /// Records how the life before ended, and tells that the node is recovered now; `since` is what
-    /// its last operation left, `tails` how many torn bytes stand in its logs. Gives the bytes that the
-    /// recovery discards, or none if the node was never up before.
+    /// Records how the previous run ended, and that recovery begins. `found` describes the node's directory. Returns
+    /// the number of bytes that recovery discards, or `None` if the node never ran before.
     ///
     /// # Errors
-    /// If trace and files are not of the same life, or nothing can be written.
+    /// If the trace does not match the files, or a write fails.
     pub fn begin_recovery(
         &mut self,
         past: &Past,
@@ -195,15 +191,15 @@ impl Recorder {
     }
 }
 
-/// What stands in the directory of the node.
+/// The state in which a node's directory was found.
 #[derive(Clone, Copy, Debug)]
 pub enum Found {
-    /// Nothing stood there.
+    /// The directory had no files.
     New,
-    /// The state that the group starts with.
+    /// The directory holds the group's initial state.
     Unused,
     Used {
-        /// What the last operation left; none if a checkpoint came after it.
+        /// The writes of the last operation, or `None` if a checkpoint followed it.
         since: Option<Since>,
         /// Torn bytes at the end of both logs.
         tails: u64,
@@ -227,7 +223,7 @@ impl Past {
         (intent.mark.generation, end) <= (mark.generation, mark.journal)
     }
 
-    /// Whether the operation that ran last replaced all files, and ended but for its step.
+    /// Returns whether the last operation replaced all files and completed, but its step was not recorded.
     pub(super) fn replaced_all(&self, found: Found) -> bool {
         let replaces =
             |intent: &Intent| ["take_over", "join", "start"].contains(&intent.op.as_str());
@@ -236,7 +232,7 @@ impl Past {
             && matches!(found, Found::Used { since: None, .. })
     }
 
-    /// Where the operation began that ran last, for opening the files.
+    /// Returns the position at which an unfinished last operation began, for opening the files.
     pub fn mark(&self) -> Option<Mark> {
         let intent = self.intent.as_ref().filter(|_| self.is_open);
         intent.map(|intent| intent.mark)
@@ -244,8 +240,7 @@ impl Past {
 }
 
 impl Recorder {
-    /// Cuts a torn last line, begins the trace if it is empty, and gives the operation of its last
-    /// step.
+    /// Removes a torn last line, writes the header if the trace is empty, and returns the last step's operation.
     fn resume(&mut self, header: &str) -> Result<Option<String>, StoreError> {
         let failed =
             |source| StoreError::unchanged(self.path.display().to_string(), "read", source);
@@ -316,7 +311,7 @@ impl Recorder {
         self.recover(tails, mark)
     }
 
-    /// The directory was lost, and the trace was not.
+    /// Records the recovery of a node that lost its directory but kept its trace.
     fn recover_from_nothing(&mut self, past: &Past, mark: Mark) -> Result<u64, StoreError> {
         self.replace_disk(past, "lose_data", json!({"node": self.node}))?;
         self.recover(0, mark)
@@ -369,7 +364,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// What the intent says; none if it is torn: then nothing began after the last step.
+    /// Reads the intent file. Returns `None` if it is torn, which means that no operation began after the last step.
     fn read_intent(&mut self) -> io::Result<Option<Intent>> {
         let mut file = Vec::new();
         self.intent.rewind()?;
@@ -424,7 +419,7 @@ impl Recorder {
     }
 }
 
-/// The first line, which says of this node alone with which clock it starts.
+/// Returns the trace's header line. It gives the initial clock of this node only.
 fn header(settings: &Settings) -> String {
     let Settings { group, initial, .. } = settings;
     let entries = group.names().iter().zip(initial.entries());
@@ -456,8 +451,8 @@ fn read_intent(file: &[u8]) -> Option<Intent> {
     serde_json::from_slice(body).ok().filter(|_| fits)
 }
 
-/// Where an operation was interrupted that left this much (6.5). One that left nothing did not happen;
-/// one that left all ended before its last point.
+/// Infers an interrupted operation's crash point from the writes that it left (spec 6.5). With none, the operation did
+/// not happen; with all, it crashed at its last point.
 fn crash_point(intent: &Intent, since: Since) -> CrashPoint {
     let nth = |nth| NonZeroU64::new(nth).unwrap_or(NonZeroU64::MIN);
     match intent.op.as_str() {
@@ -487,7 +482,7 @@ fn crash_point(intent: &Intent, since: Since) -> CrashPoint {
     }
 }
 
-/// Length of the bulk of a receive.
+/// Returns the length of the bulk in a receive's arguments.
 fn wire_len(args: &Value) -> u64 {
     args["wire"].as_str().map_or(0, |hex| hex.len() as u64 / 2)
 }

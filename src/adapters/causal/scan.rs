@@ -1,4 +1,4 @@
-//! What the files of a directory say, read without changing any.
+//! Reads and validates a directory's files without changing them.
 
 use std::ops::Range;
 
@@ -13,11 +13,11 @@ use super::files::{Mark, Since};
 use super::journal::{self, Item};
 use super::layout::{self, CHECKPOINT, CLOCK};
 
-/// A directory with a checkpoint.
+/// The contents of a directory that has a checkpoint.
 #[derive(Debug)]
 pub(super) struct Scanned {
     pub(super) generation: u64,
-    /// The state record with what the journal tells.
+    /// The state record with the journal applied.
     pub(super) record: Record,
     pub(super) send: LiveLog,
     pub(super) receive: LiveLog,
@@ -27,27 +27,27 @@ pub(super) struct Scanned {
     /// Length of the checkpoint.
     pub(super) checkpoint: u64,
     pub(super) since: Option<Since>,
-    /// Files of other generations, which a crash kept from being removed.
+    /// Files of other generations that a crash left behind.
     pub(super) leftovers: Vec<String>,
 }
 
 /// A log without the records that were removed.
 #[derive(Debug)]
 pub(super) struct LiveLog {
-    /// What is left, and the torn tail.
+    /// The remaining records, followed by the torn tail.
     pub(super) bytes: Bytes,
-    /// Where in the file its records are, oldest first.
+    /// The byte ranges of the remaining records in the file, oldest first.
     pub(super) records: Vec<Range<u64>>,
-    /// Behind the last whole record of the file.
+    /// The offset after the file's last complete record.
     pub(super) end: u64,
-    /// Length of the file but for zeros at its end.
+    /// The length of the file without trailing zeros.
     pub(super) len: u64,
-    /// Zeros at the end of the file, which grew before its content was there when the power failed.
+    /// The number of trailing zeros. A power failure leaves them if the file grew before its data was written.
     pub(super) zeros: u64,
 }
 
 impl LiveLog {
-    /// Of a file from which nothing was removed.
+    /// Indexes a log file without removed records.
     pub(super) fn whole(bytes: Bytes) -> Self {
         let mut records = Vec::new();
         let mut end = 0;
@@ -66,7 +66,7 @@ impl LiveLog {
     }
 }
 
-/// Reads a directory; none if it has never been one of a node.
+/// Reads a directory, or returns `None` if no node has used it.
 pub(super) fn scan(
     directory: &mut impl Directory,
     settings: &Settings,
@@ -104,13 +104,13 @@ pub(super) fn scan(
     }))
 }
 
-/// What stands before the zeros at the end.
+/// Strips trailing zeros.
 fn without_zeros(bytes: &[u8]) -> &[u8] {
     let last = bytes.iter().rposition(|byte| *byte != 0);
     &bytes[..last.map_or(0, |last| last + 1)]
 }
 
-/// How errors name a file.
+/// Returns a file's path for error messages.
 pub(super) fn path(directory: &impl Directory, file: &str) -> String {
     format!("{}/{file}", directory.name())
 }
@@ -120,12 +120,12 @@ pub(super) struct Scan<'a, D> {
     settings: &'a Settings,
 }
 
-/// A journal, taken into the state record.
+/// The result of replaying a journal on the state record.
 struct Journal {
     record: Record,
     /// Ranges removed from the receive log, in order.
     purged: Vec<(u64, u64)>,
-    /// Where the send log begins.
+    /// The offset at which the send log begins.
     truncated: u64,
     since: Since,
     end: u64,
@@ -172,7 +172,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         names.map_err(|source| StoreError::unchanged(self.directory.name(), "listed", source))
     }
 
-    /// Without a checkpoint there may be what a crash left that made the first one, and no more.
+    /// Checks that a directory without a checkpoint holds at most the leftovers of an interrupted first checkpoint.
     pub(super) fn check_unused(&mut self) -> Result<(), StoreError> {
         for name in self.files()? {
             let is_first = match layout::generation_of(&name) {
@@ -245,7 +245,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         Ok(journal)
     }
 
-    /// What is left of a log, and the own numbers of the messages in it.
+    /// Reads a log without the `removed` ranges. Also returns the sequence numbers of the remaining messages.
     fn log(
         &mut self,
         name: String,
@@ -280,7 +280,7 @@ impl<'a, D: Directory> Scan<'a, D> {
             return Err(self.damaged(&name, end as u64, "no whole record", expected));
         }
         let tail = &file[end..];
-        // Zeros are no part of what was written, unless the process was killed in the midst of a write.
+        // Trailing zeros were never written, unless the process was killed in the middle of a write.
         let is_whole = framed::first_frame(tail).is_ok();
         let tail = match is_whole || without_zeros(tail).is_empty() {
             true => without_zeros(tail),
@@ -298,15 +298,14 @@ impl<'a, D: Directory> Scan<'a, D> {
         Ok((log, seqs))
     }
 
-    /// The record at byte `start`: where it ends, and the own number of its message. None if none is
-    /// complete.
+    /// Returns the end and the sequence number of the record at byte `start`, or `None` if it is incomplete.
     fn record(
         &self,
         name: &str,
         file: &Bytes,
         start: usize,
     ) -> Result<Option<(usize, u64)>, StoreError> {
-        // The first byte spares a look at the whole tail for each record.
+        // Checking the first byte avoids scanning the whole tail for each record.
         let may_be_zeros = file.get(start).is_none_or(|byte| *byte == 0);
         if may_be_zeros && without_zeros(&file[start..]).is_empty() {
             return Ok(None);
@@ -321,7 +320,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         let body = file.slice(start + body.start..start + body.end);
         match message_in(&body, &self.settings.group) {
             Some(message) => Ok(Some((start + len, message.seq()))),
-            // The file grew, and only a part of the record was there when the power failed.
+            // A power failure left the file extended, but the record only partly written.
             None if start + len == file.len() && body.ends_with(&[0]) => Ok(None),
             None => {
                 let found = "another frame";
@@ -331,7 +330,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         }
     }
 
-    /// That the send log holds everything that some peer has not confirmed (6.1).
+    /// Checks that the send log holds every message that some peer has not confirmed (spec 6.1).
     fn check_send_log(
         &self,
         generation: u64,
@@ -361,7 +360,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         Err(self.damaged(&name, 0, found, expected))
     }
 
-    /// That the state is not older than the clock file says.
+    /// Checks that the state is not older than the clock file.
     fn check_clock(&mut self, record: &Record, last: Option<u64>) -> Result<(), StoreError> {
         let Some(file) = self.read(CLOCK)? else {
             return Ok(());
@@ -401,7 +400,7 @@ impl<'a, D: Directory> Scan<'a, D> {
 impl Journal {
     fn take(&mut self, item: &Item, settings: &Settings) {
         match item {
-            // Areas are not negative, or they would not have been read.
+            // The parser rejects negative ranges.
             Item::Purged(ranges) => self.purged.extend(
                 ranges
                     .iter()
@@ -409,7 +408,7 @@ impl Journal {
             ),
             Item::Truncated(start) => self.truncated = *start,
             Item::Change(change) => {
-                // False would need a faulty strategy.
+                // Only a faulty strategy makes this return false.
                 self.record.change(change, &settings.strategies);
             }
         }

@@ -1,4 +1,4 @@
-//! Transfers of bulks between nodes of the framed profile (section 10).
+//! Transfers between nodes of the framed profile over TLS (spec 10).
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -14,19 +14,18 @@ use crate::net::tls::{failed, names_of_peer, part};
 
 pub use crate::net::tls::{ConnectionError, Identity, IdentityError, Timeouts};
 
-/// Largest body of a frame on a connection, in bytes: that of the original.
+/// The maximum size of a frame's body on a connection, in bytes. It matches upstream's limit.
 pub const MAX_BODY: usize = 268_437_504;
 
-/// Bytes of a frame's head and of `BinMsgs` around its data, at most.
+/// The maximum overhead of a frame's header and the `BinMsgs` envelope, in bytes.
 pub(super) const MAX_HEAD: usize = 32;
 
 impl Identity {
-    /// Connects to the peer at `address`, whose certificate must be for `name`. `admit` is shown the
-    /// socket before anything is said, so that somebody else can shut it down; what it gives is given
-    /// back.
+    /// Connects to the peer at `address`, whose certificate must be for `name`. `admit` is called with the socket
+    /// before the handshake, so that another thread can shut it down. Its result is returned with the connection.
     ///
     /// # Errors
-    /// If nobody is there, or it is somebody else.
+    /// If the connection fails, or the peer's certificate is not valid for `name`.
     pub fn dial<P>(
         &self,
         address: &str,
@@ -38,10 +37,10 @@ impl Identity {
         Ok((Outgoing(stream), permit))
     }
 
-    /// Welcomes a peer on a connection that was accepted.
+    /// Performs the TLS handshake on an accepted connection.
     ///
     /// # Errors
-    /// If it has no certificate under the root, or does not finish the handshake in time.
+    /// If the peer has no certificate signed by the root, or the handshake times out.
     pub fn welcome(
         &self,
         socket: TcpStream,
@@ -52,7 +51,7 @@ impl Identity {
     }
 }
 
-/// A connection to a peer that was dialled.
+/// An outgoing connection to a peer.
 #[derive(Debug)]
 pub struct Outgoing(StreamOwned<ClientConnection, TcpStream>);
 
@@ -60,22 +59,21 @@ impl Outgoing {
     /// Transfers one bulk and waits until the peer has stored it durably.
     ///
     /// # Errors
-    /// If it did not say so: then the bulk is to be repeated, on another connection unless the peer
-    /// refused it.
+    /// If the peer did not confirm the bulk. Send it again, on a new connection unless the peer refused it.
     pub fn transfer(&mut self, bulk: &[u8]) -> Result<(), ConnectionError> {
         self.ask(&framed::encode_bulk(bulk), "sending a bulk")
             .map(drop)
     }
 
-    /// What the certificate of the peer names.
+    /// Returns the names in the peer's certificate.
     pub(super) fn names(&self) -> Vec<String> {
         names_of_peer(&self.0.conn)
     }
 
-    /// Greets the peer (6.8), and gives its answer: none if it knows no greetings.
+    /// Sends a greeting (spec 6.8). Returns the reply, or `None` if the peer does not support greetings.
     ///
     /// # Errors
-    /// If it did not answer, or refused.
+    /// If the peer does not answer, or refuses.
     pub fn greet(&mut self, greeting: &Greeting) -> Result<Option<Welcome>, ConnectionError> {
         let answer = self.ask(&framed::encode_greeting(&greeting.to_bytes()), "greeting")?;
         let welcome = framed::decode_welcome(&answer).map_err(|error| malformed(&error))?;
@@ -94,12 +92,12 @@ impl Outgoing {
         read_update(&mut self.0, &answer)
     }
 
-    /// Says that nothing follows, and closes.
+    /// Closes the connection gracefully.
     pub fn close(self) {
         part(self.0);
     }
 
-    /// Sends one frame and gives the answer, which is no refusal.
+    /// Sends one frame and returns the reply. A refusal is an error.
     fn ask(&mut self, body: &[u8], task: &'static str) -> Result<Bytes, ConnectionError> {
         write_frame(&mut self.0, body, task)?;
         self.read_answer()
@@ -171,10 +169,10 @@ fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Update>, 
     update.map(Some).map_err(|error| invalid(&error))
 }
 
-/// Whether a certificate with these names is for the member `expected`; not if it names no member at all.
+/// Returns true if a certificate with these names is for the member `expected`, and false if it names no member.
 ///
 /// # Errors
-/// If it names members, and not `expected`.
+/// If it names only other members.
 pub(super) fn bound(names: &[String], group: &Group, expected: &str) -> Result<bool, OtherMember> {
     let is_member = |name: &&String| group.node(name).is_some();
     let members = names.iter().filter(is_member).map(String::as_str);
@@ -191,7 +189,7 @@ pub(super) fn bound(names: &[String], group: &Group, expected: &str) -> Result<b
     })
 }
 
-/// A certificate of other members than the one that it was shown for.
+/// The error for a certificate that names other members than the expected one.
 #[derive(Debug)]
 pub(super) struct OtherMember {
     pub(super) found: String,
@@ -207,18 +205,18 @@ impl From<OtherMember> for ConnectionError {
     }
 }
 
-/// What a peer says.
+/// A request from a peer.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Said {
-    /// A request of a replica.
+    /// An update from a replica.
     Update(Update),
-    /// Who it is, before anything else.
+    /// The greeting that starts a connection of an earlier release.
     Greeting(Greeting),
     /// The data of a bulk.
     Bulk(Bytes),
 }
 
-/// A connection that a peer opened.
+/// An incoming connection from a peer.
 #[derive(Debug)]
 pub struct Incoming {
     stream: StreamOwned<ServerConnection, TcpStream>,
@@ -226,20 +224,20 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// The data of the next bulk; none once the peer is done, or has been silent for too long.
+    /// Returns the data of the next bulk, or `None` once the peer closes the connection or the idle timeout expires.
     ///
     /// # Errors
-    /// If the connection fails, or what comes is no bulk.
+    /// If the connection fails, or the frame is malformed.
     pub fn receive(&mut self) -> Result<Option<Bytes>, ConnectionError> {
         match self.hear()? {
             None => Ok(None),
             Some(Said::Bulk(bulk)) => Ok(Some(bulk)),
-            // Without data, as an earlier release reads it.
+            // Treat these as an empty bulk, as an earlier release does.
             Some(Said::Greeting(_) | Said::Update(_)) => Ok(Some(Bytes::new())),
         }
     }
 
-    /// What the peer says next; none once it is done, or has been silent for too long.
+    /// Returns the next request, or `None` once the peer closes the connection or the idle timeout expires.
     pub(super) fn hear(&mut self) -> Result<Option<Said>, ConnectionError> {
         let socket = &self.stream.sock;
         let limited = socket.set_read_timeout(Some(self.timeouts.idle));
@@ -274,7 +272,7 @@ impl Incoming {
         Ok(Some(Said::Bulk(bulk)))
     }
 
-    /// What the certificate of the peer names.
+    /// Returns the names in the peer's certificate.
     pub(super) fn names(&self) -> Vec<String> {
         names_of_peer(&self.stream.conn)
     }
@@ -294,7 +292,7 @@ impl Incoming {
         write_frame(&mut self.stream, &body, "answering a greeting")
     }
 
-    /// Answers the bulk that was read last: status 0 says that it is stored durably.
+    /// Answers the last bulk. Status 0 confirms that it is stored durably.
     ///
     /// # Errors
     /// If the connection fails.
@@ -303,20 +301,20 @@ impl Incoming {
         write_frame(&mut self.stream, &body, "confirming a bulk")
     }
 
-    /// Says that nothing follows, and closes.
+    /// Closes the connection gracefully.
     pub fn close(self) {
         part(self.stream);
     }
 }
 
-/// Between two bulks a peer may go without a word, or keep silent.
+/// Returns whether an error between requests is a normal end: an abrupt close or an idle timeout.
 fn is_end(kind: io::ErrorKind) -> bool {
     use io::ErrorKind::{TimedOut, UnexpectedEof, WouldBlock};
     matches!(kind, UnexpectedEof | TimedOut | WouldBlock)
 }
 
-/// The body of one frame (4.1); none if nothing comes any more. Memory grows with what has arrived,
-/// not with the length that was told.
+/// Reads the body of one frame, or returns `None` at the end of the input (spec 4.1). Memory grows with the bytes
+/// received, not with the declared length.
 fn read_frame(stream: &mut impl Read) -> Result<Option<Bytes>, ConnectionError> {
     let Some(len) = read_length(stream)? else {
         return Ok(None);
@@ -338,7 +336,7 @@ fn read_length(stream: &mut impl Read) -> Result<Option<usize>, ConnectionError>
         found,
         expected: "the length of a frame, of at most 268437504 bytes",
     };
-    // More digits than the limit has are leading zeros, of which no sender needs any.
+    // More digits than the limit has could only be leading zeros, which no sender needs.
     let mut head = Vec::with_capacity(10);
     while head.len() < 10 {
         let mut byte = [0];

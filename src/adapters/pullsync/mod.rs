@@ -1,9 +1,8 @@
-//! Pullsync on real connections and a database.
+//! Nodes of `pullsync` on real connections and a database.
 //!
-//! [`ChunkStore`] keeps what a node holds, [`transport`] carries its streams, and [`Node`] runs the core
-//! between them.
+//! [`ChunkStore`] is a node's storage, [`transport`] carries its streams, and [`Node`] runs the core on both.
 //!
-//! Source: `docs/spec/pullsync.md`, sections 3 and 6 to 9.
+//! Specification: `docs/spec/pullsync.md`, sections 3 and 6 to 9.
 
 mod node;
 mod store;

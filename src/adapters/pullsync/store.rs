@@ -1,8 +1,8 @@
-//! The storage contract on an embedded database.
+//! The `pullsync` storage on an embedded database.
 //!
-//! Claim: each call is one transaction; a put, a deletion or a removal of interval sets that returned
-//! survives a crash, and a seal is never there without the puts before it. Assumed: as for
-//! [`crate::Database`]. Memory is that of the cache, however much is stored.
+//! Guarantee: each call is one transaction. A put, a deletion or a removal of interval sets survives a crash once it
+//! has returned, and a seal never survives without the puts before it. The assumptions are those of
+//! [`crate::Database`]. Memory use is bounded by the cache size.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -30,85 +30,83 @@ use crate::error::Error;
 
 type Hash = [u8; HASH_SIZE];
 
-/// A number for each bin.
+/// One number per bin.
 type Bins = [u64; BINS as usize];
 
-/// Data and stamp, cached chunks included.
+/// The data and stamp of all chunks, including cached ones.
 const CHUNKS: TableDefinition<'_, &Hash, (&[u8], &[u8])> = TableDefinition::new("chunks");
 
-/// The pull index: by bin and number.
+/// The pull index, by bin and bin ID.
 const INDEX: TableDefinition<'_, (u8, u64), &Hash> = TableDefinition::new("index");
 
-/// Where a chunk stands in the pull index.
+/// The bin and bin ID of each indexed chunk.
 const PLACES: TableDefinition<'_, &Hash, (u8, u64)> = TableDefinition::new("places");
 
-/// The highest number ever assigned, for each bin that has any.
+/// The highest ID ever assigned in each used bin.
 const COUNTERS: TableDefinition<'_, u8, u64> = TableDefinition::new("counters");
 
-/// Interval sets in binary form, by their keys (4).
+/// The encoded interval sets, by their keys (spec 4).
 const INTERVALS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("intervals");
 
-/// What became of chunks that were synced, by name.
+/// The counters of synced chunks, by name.
 const SYNCED: TableDefinition<'_, &str, u64> = TableDefinition::new("synced");
 
-/// In [`SYNCED`]: those that were new.
+/// The counter in [`SYNCED`] for chunks that were new.
 const NEW: &str = "new";
 
-/// In [`SYNCED`]: those that were in the pull index already.
+/// The counter in [`SYNCED`] for chunks that were already indexed.
 const AGAIN: &str = "again";
 
-/// The latest epochs: from a number that grows to the id, and the cursors with which it began.
+/// The ID and initial cursors of the latest epochs, by an increasing sequence number.
 const EPOCHS: TableDefinition<'_, u64, (u64, Bins)> = TableDefinition::new("epochs");
 
-/// The latest epoch of each peer that names any.
+/// The latest epoch of each peer that reported one.
 const MET: TableDefinition<'_, &Hash, u64> = TableDefinition::new("epochs of peers");
 
-/// The batches whose stamps the node accepts. Not there in stores of earlier releases.
+/// The batches whose stamps the node accepts. Stores of earlier releases lack this table.
 const BATCHES: TableDefinition<'_, &Hash, ()> = TableDefinition::new("batches");
 
-/// An open chunk store. One process, one handle: a second one is refused.
+/// An open chunk store. The file is locked, so a second handle is refused.
 ///
-/// Puts, deletions and removals of interval sets are durable when they return; a set that is written
-/// becomes so with the next of these, or when the store is closed. After a failed write everything is
-/// refused until the file is opened again.
+/// Puts, deletions and removals of interval sets are durable when they return. A written interval set becomes durable
+/// with the next of these, or when the store is closed. After a failed write, all operations fail until the file is
+/// opened again.
 pub struct ChunkStore {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
     overlay: Address,
-    /// Chunks in the pull index.
+    /// The number of indexed chunks in each bin.
     entries: Bins,
-    /// Why nothing is done any more.
+    /// The write failure that stopped the store, if any.
     failure: Option<StoreError>,
 }
 
-/// What became of all chunks ever synced. Kept with the chunks, so it is exact after crashes, too.
+/// Counters of all chunks ever synced. They are stored with the chunks, so they are exact even after a crash.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Synced {
     /// Chunks that were stored.
     pub new: u64,
-    /// Chunks that were in the pull index already. Exchanges that do not overlap bring none (10,
-    /// `fetched_once`).
+    /// Chunks that were already indexed. Only concurrent exchanges fetch such chunks (`fetched_once` in spec 10).
     pub again: u64,
 }
 
 impl ChunkStore {
-    /// Opens the store of the node `overlay` in this file, or makes one if there is no file, with about
-    /// `cache` bytes of pages kept in memory. Reads all of the file to check it, and begins an epoch.
+    /// Opens or creates the store of node `overlay`, with a page cache of about `cache` bytes. Checks the whole file,
+    /// and begins an epoch.
     ///
-    /// The file appears whole, as that of [`crate::Database::open`] does.
+    /// A new file is created atomically, as by [`crate::Database::open`].
     ///
     /// # Errors
-    /// If the file is anything else than an intact store of this node that nobody else uses, or has no room
-    /// for the epoch; what it holds is then as it was.
+    /// If the file is not an intact store of this node, is in use, or has no room for the epoch. Its contents are then
+    /// unchanged.
     pub fn open(path: impl AsRef<Path>, overlay: Address, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
         let (redb, ()) = file::open(path, &StoreOf { overlay, cache })?;
         Self::new(path.display().to_string(), redb, overlay)
     }
 
-    /// Opens the store in this storage, or makes one if nothing was ever stored there; `name` is for
-    /// errors.
+    /// Opens the store in a custom backend, or creates it if the backend is empty. `name` is used in error messages.
     ///
     /// # Errors
     /// As [`ChunkStore::open`].
@@ -143,42 +141,42 @@ impl ChunkStore {
         }
     }
 
-    /// The node whose store this is.
+    /// Returns the overlay of the node that owns the store.
     pub const fn overlay(&self) -> &Address {
         &self.overlay
     }
 
-    /// Why nothing is done any more, if so.
+    /// Returns the write failure that stopped the store, if any.
     pub const fn failure(&self) -> Option<&StoreError> {
         self.failure.as_ref()
     }
 
-    /// Number of chunks held, cached ones included.
+    /// Returns the number of stored chunks, including cached ones.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     pub fn held(&self) -> Result<u64, StoreError> {
         self.read(|from| Ok(from.open_table(CHUNKS)?.len()?))
     }
 
-    /// Number of chunks in the pull index.
+    /// Returns the number of chunks in the pull index.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     pub fn indexed(&self) -> Result<u64, StoreError> {
         self.read(|from| Ok(from.open_table(PLACES)?.len()?))
     }
 
-    /// The same for each bin. O(1).
+    /// Returns the number of indexed chunks in each bin. O(1).
     pub const fn entries(&self) -> &[u64; BINS as usize] {
         &self.entries
     }
 
-    /// Notes whose stamps the node accepts. If there are some among them that it refused before, all interval
-    /// sets are deleted: they count chunks as dealt with that were left out for their stamps.
+    /// Records the batches whose stamps the node accepts. If any is new, all interval sets are deleted, because they
+    /// may cover chunks that were rejected for their stamps.
     ///
     /// # Errors
-    /// Those of the database; the sets are then as they were.
+    /// If the database fails. The sets are then unchanged.
     pub fn accept(&mut self, batches: &Batches) -> Result<(), StoreError> {
         let known = self.read(|from| match from.open_table(BATCHES) {
             Err(TableError::TableDoesNotExist(_)) => Ok(None),
@@ -204,10 +202,10 @@ impl ChunkStore {
         })
     }
 
-    /// What became of the chunks that were ever synced.
+    /// Returns the counters of all chunks ever synced.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     pub fn synced(&self) -> Result<Synced, StoreError> {
         self.read(|from| {
             let table = from.open_table(SYNCED)?;
@@ -219,10 +217,10 @@ impl ChunkStore {
         })
     }
 
-    /// All interval sets, by peer and then bin as text.
+    /// Returns all interval sets, ordered by peer and then by the bin's decimal text.
     ///
     /// # Errors
-    /// Those of the database, or a set that nobody has written.
+    /// If the database fails, or a stored set is invalid.
     pub fn sets(&self) -> Result<Vec<(Address, u8, IntervalSet)>, StoreError> {
         self.read(|from| {
             let table = from.open_table(INTERVALS)?;
@@ -236,10 +234,10 @@ impl ChunkStore {
         })
     }
 
-    /// Closes the file in good order, so that opening it again need not repair it.
+    /// Closes the file cleanly, so that reopening it needs no repair.
     ///
     /// # Errors
-    /// If that fails; all puts are safe all the same.
+    /// If syncing or closing fails. All puts are still durable.
     pub fn close(self) -> Result<(), Error> {
         let synced = match self.failure {
             Some(_) => Ok(()),
@@ -252,10 +250,10 @@ impl ChunkStore {
         })
     }
 
-    /// Makes the sets durable that were written since the last put.
+    /// Makes the interval sets written since the last put durable.
     ///
     /// # Errors
-    /// If that fails; all puts are safe all the same.
+    /// If the sync fails. All puts are still durable.
     pub fn sync(&self) -> Result<(), StoreError> {
         self.refuse_if_failed()?;
         let synced = begin(&self.redb, Durability::Immediate).and_then(|to| Ok(to.commit()?));
@@ -272,7 +270,7 @@ impl ChunkStore {
         read.map_err(|flaw| self.told(flaw))
     }
 
-    /// Runs one transaction to its commit, unless `apply` says that nothing changed.
+    /// Runs `apply` in a transaction, and commits it unless `apply` reports no change.
     fn write<T>(
         &mut self,
         durability: Durability,
@@ -400,7 +398,7 @@ impl Storage<Real> for ChunkStore {
     ) -> Result<(), StoreError> {
         let key = interval_key(peer, bin.into());
         let value = set.encode();
-        // What is lost with a crash is asked for once more, and found to be present.
+        // If a crash loses the seal, the range is requested again and its chunks are found to be present.
         self.write(Durability::None, |to, _| {
             let mut table = to.open_table(INTERVALS)?;
             table.insert(key.as_str(), value.as_bytes())?;
@@ -465,7 +463,7 @@ impl Storage<Real> for ChunkStore {
     }
 
     fn meet_epoch(&mut self, peer: &Address, id: Option<u64>) -> Result<(), StoreError> {
-        // What is sealed later is not on disk without it.
+        // Later seals cannot become durable without this write.
         self.write(Durability::None, |to, _| {
             let mut table = to.open_table(MET)?;
             match id {
@@ -477,7 +475,7 @@ impl Storage<Real> for ChunkStore {
     }
 }
 
-/// Begins an epoch with the cursors as they are, and counts the chunks in the pull index.
+/// Begins an epoch at the current cursors, and returns the number of indexed chunks in each bin.
 fn begin_epoch(redb: &redb::Database, id: u64) -> Result<Bins, redb::Error> {
     let to = begin(redb, Durability::Immediate)?;
     let mut entries = Bins::default();
@@ -513,7 +511,7 @@ impl fmt::Debug for ChunkStore {
     }
 }
 
-/// What a transaction tells, and whether there is anything to commit.
+/// A transaction's result, tagged with whether there is anything to commit.
 enum Changed<T> {
     Yes(T),
     No(T),
@@ -528,7 +526,7 @@ impl<T> Changed<T> {
     }
 }
 
-/// One put.
+/// The open tables and counters of a put in progress.
 struct Putting<'t> {
     overlay: Address,
     mode: Mode,
@@ -562,7 +560,7 @@ impl<'t> Putting<'t> {
         if let (Mode::Upload | Mode::Sync, Some((bin, number))) = (self.mode, place) {
             self.tally.again += u64::from(self.mode == Mode::Sync);
             if self.mode == Mode::Upload && self.is_restamped(chunk)? {
-                // Peers may have sealed its number without it, for the stamp that it had.
+                // Peers may have rejected the old stamp and sealed the old ID.
                 self.index.remove((bin, number))?;
                 self.store(chunk)?;
                 self.enter(bin, address)?;
@@ -596,13 +594,13 @@ impl<'t> Putting<'t> {
         })
     }
 
-    /// Whether a chunk that is held has another stamp.
+    /// Returns whether the chunk is stored with a different stamp.
     fn is_restamped(&self, chunk: &Chunk<Real>) -> Result<bool, Flaw> {
         let held = self.chunks.get(&chunk.address.0)?;
         Ok(held.is_some_and(|held| held.value().1 != chunk.stamp))
     }
 
-    /// Enters a chunk into the pull index, and gives its number.
+    /// Adds a chunk to the pull index, and returns its bin ID.
     fn enter(&mut self, bin: u8, address: &Hash) -> Result<u64, Flaw> {
         let number = 1 + self.counters.get(bin)?.map_or(0, |counter| counter.value());
         self.counters.insert(bin, number)?;
@@ -618,7 +616,7 @@ impl<'t> Putting<'t> {
         Ok(())
     }
 
-    /// Adds up what was synced; whether there is anything to commit.
+    /// Updates the counters of synced chunks, and returns whether there is anything to commit.
     fn tally(mut self) -> Result<bool, Flaw> {
         for (name, more) in [(NEW, self.tally.new), (AGAIN, self.tally.again)] {
             if more > 0 {
@@ -631,8 +629,7 @@ impl<'t> Putting<'t> {
     }
 }
 
-/// The kind of file that holds the store of a node. Bins depend on the overlay, so it is a part of the
-/// format.
+/// The file format of a node's chunk store. It includes the overlay, because bins depend on it.
 struct StoreOf {
     overlay: Address,
     cache: usize,
@@ -659,14 +656,14 @@ impl Kind for StoreOf {
         Ok(())
     }
 
-    /// Records are looked at when they are asked for: there may be more than fit in memory, and redb has
-    /// checked that all are as they were written.
+    /// Skips validation. Records are decoded on demand, because they may not fit in memory, and redb has verified their
+    /// checksums.
     fn read(&self, _: &ReadTransaction) -> Result<(), Flaw> {
         Ok(())
     }
 }
 
-/// The peer and bin of a key of [`INTERVALS`].
+/// Parses a key of [`INTERVALS`] into its peer and bin.
 fn owner(key: &str) -> Option<(Address, u8)> {
     let (peer, bin) = key.split_once('|')?;
     let peer = HEXLOWER.decode(peer.as_bytes()).ok()?.try_into().ok()?;
@@ -677,7 +674,7 @@ fn decode(key: &str, value: &[u8]) -> Result<IntervalSet, Flaw> {
     IntervalSet::decode(value).map_err(|error| Flaw::Record(format!("interval set {key}: {error}")))
 }
 
-/// A key that nobody writes.
+/// Returns the error for an invalid key of [`INTERVALS`].
 fn flaw(key: &str) -> Flaw {
     Flaw::Record(format!(
         "interval set under {key:?}, expected a peer and a bin"

@@ -1,18 +1,16 @@
-//! Streams between two nodes, many on one TCP connection.
+//! Multiplexes the streams between two nodes on one TCP connection.
 //!
-//! A connection begins with a greeting from both sides: `/concord/pullsync/1`, a line feed, and the 32
-//! bytes of the overlay. Then it is one of yamux, the dialler being its client. Each stream begins with
-//! the id of its protocol (6) and a line feed, from whoever opened it; frames follow.
+//! Both sides first send a greeting: `/concord/pullsync/1`, a line feed, and the 32 bytes of their overlay. The
+//! connection then runs yamux, with the dialler as client. The opener of a stream sends its protocol ID (spec 6) and a
+//! line feed, and frames follow.
 //!
-//! This supplies what section 6 asks of a transport: the kind of a stream by its first line, the
-//! overlay of the peer by its greeting, the close of one direction by FIN, and a reset by RST, which the
-//! other side is told as [`ErrorKind::ConnectionReset`] instead of the end of the stream. So is
-//! whoever reads or writes when the connection has ended, by whichever side. Yamux sends FIN for RST if the
-//! peer has closed its own direction before: nothing is expected then but what is counted.
+//! This provides the transport features that spec 6 requires: the stream's kind from its first line, the peer's overlay
+//! from its greeting, half-close by FIN, and reset by RST. A reset surfaces as [`ErrorKind::ConnectionReset`] rather
+//! than as the end of the stream, as does any read or write after either side ends the connection. Yamux sends FIN
+//! instead of RST if the peer has already closed its half; the peer then expects only a known number of messages.
 //!
-//! The connection may be one of TLS with certificates on both sides. These prove that a peer belongs to the group; the
-//! overlay that it names is believed. What peers send is bounded: streams per connection, and 256 KiB on each that were
-//! not read.
+//! The connection may use mutual TLS. The certificate proves that a peer belongs to the group, but its overlay is taken
+//! on trust. Input is bounded by the number of streams per connection, and by 256 KiB of unread data per stream.
 
 use std::future::Future;
 use std::io::{self, ErrorKind};
@@ -41,26 +39,27 @@ use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOw
 use crate::net::sockets::enable_keepalive;
 use crate::net::tls::{Identity, Peer};
 
-/// What a greeting begins with.
+/// The prefix of a greeting.
 const GREETING: &[u8] = b"/concord/pullsync/1\n";
 
-/// Bytes taken from a stream at once.
+/// The number of bytes read from a stream at once.
 const BLOCK: usize = 1 << 14;
 
-/// Which side of a connection this is.
+/// This node's role in a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Side {
-    /// It opened the connection.
+    /// This node opened the connection.
     Dialler,
     Listener,
 }
 
-/// What a connection bears.
+/// The timeout and stream limit of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bounds {
-    /// How long a greeting, the first line of a stream, and the orderly end of the connection may take.
+    /// The timeout for the greeting, for a stream's first line, and for closing the connection gracefully.
     pub patience: Duration,
-    /// Streams at once that either side has opened. Those of the peer beyond it are reset; own ones wait.
+    /// The maximum number of concurrent streams opened by each side. Beyond it, the peer's streams are reset and local
+    /// ones wait.
     pub streams: usize,
 }
 
@@ -73,32 +72,32 @@ impl Default for Bounds {
     }
 }
 
-/// Why there is no connection, or no stream.
+/// Why a connection or stream failed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum TransportError {
     /// The socket failed.
     #[error("the connection failed: {0}")]
     Io(#[from] io::Error),
-    /// The multiplexer gave up.
+    /// The yamux multiplexer failed.
     #[error("the connection failed: {0}")]
     Multiplexer(#[from] yamux::ConnectionError),
-    /// The other side is no such node.
+    /// The peer did not send a pullsync greeting.
     #[error("a greeting that begins with {found:?}, expected {GREETING:?}")]
     Greeting {
-        /// Its first bytes.
+        /// The first bytes received.
         found: Vec<u8>,
     },
-    /// The other side is this node.
+    /// The peer has this node's overlay.
     #[error("the peer has the overlay of this node")]
     Itself,
-    /// The first line of a stream is none of the three ids.
+    /// A stream's first line is not one of the three protocol IDs.
     #[error("a stream for {found:?}, expected one of the ids of section 6")]
     Protocol {
-        /// What came, cut after the longest id.
+        /// The line received, truncated after the length of the longest ID.
         found: String,
     },
-    /// It took too long.
+    /// The operation timed out after this duration.
     #[error("nothing came within {0:?}")]
     Late(Duration),
     /// The connection has ended.
@@ -106,13 +105,13 @@ pub enum TransportError {
     Ended,
 }
 
-/// A connection to a peer. It ends in order when this and all its [`Opener`]s are dropped.
+/// A connection to a peer. It closes gracefully once this value and all its [`Opener`]s are dropped.
 #[derive(Debug)]
 pub struct Connection {
     peer: Address,
     opener: Opener,
     incoming: mpsc::Receiver<Stream>,
-    /// None once it was found to have ended.
+    /// The multiplexer's task, or `None` once its result was taken.
     driver: Option<JoinHandle<Result<(), yamux::ConnectionError>>>,
 }
 
@@ -121,18 +120,18 @@ pub struct Connection {
 pub struct Opener {
     asks: mpsc::Sender<Ask>,
     room: Arc<Semaphore>,
-    /// The connection has ended.
+    /// Cancelled when the connection ends.
     ended: CancellationToken,
 }
 
-/// Where the stream is wanted that is to be opened.
+/// A request to open a stream: the channel on which to return it.
 type Ask = oneshot::Sender<yamux::Stream>;
 
 impl Connection {
-    /// Greets the other side and is greeted, as the node `me`.
+    /// Exchanges greetings on a socket, as the node with overlay `me`.
     ///
     /// # Errors
-    /// If the other side does not greet in time as another node.
+    /// If the peer's greeting is invalid or late, or names this node's overlay.
     pub async fn establish(
         socket: TcpStream,
         side: Side,
@@ -143,10 +142,11 @@ impl Connection {
         Self::over(Box::new(socket), side, me, bounds).await
     }
 
-    /// The same with TLS. Who is dialled must have a certificate for the name that [`Peer::parse`] finds in `peer`.
+    /// Like [`Connection::establish`], over mutual TLS. A dialled peer needs a certificate for the name that
+    /// [`Peer::parse`] found in `peer`.
     ///
     /// # Errors
-    /// As [`Connection::establish`], and if the other side has no certificate under the same root.
+    /// Those of [`Connection::establish`], or if the peer has no certificate from the same root.
     pub(crate) async fn authenticate(
         socket: TcpStream,
         peer: Option<&Peer>,
@@ -185,9 +185,9 @@ impl Connection {
         let greeted = timeout(bounds.patience, greet(&mut *socket, me)).await;
         let peer = greeted.map_err(|_| TransportError::Late(bounds.patience))??;
         let mut config = yamux::Config::default();
-        // Streams that were dropped count until the multiplexer has seen it.
+        // Dropped streams count until the multiplexer notices the drop.
         let most = 4 * bounds.streams;
-        // Without that order the multiplexer finds one bound too small for the other.
+        // The order matters: each setter checks its limit against the other.
         config
             .set_max_connection_receive_window(None)
             .set_max_num_streams(most)
@@ -221,20 +221,20 @@ impl Connection {
         })
     }
 
-    /// The overlay of the other side, as it says.
+    /// Returns the overlay that the peer sent in its greeting.
     pub const fn peer(&self) -> Address {
         self.peer
     }
 
-    /// What opens streams here.
+    /// Returns the handle that opens streams on this connection.
     pub const fn opener(&self) -> &Opener {
         &self.opener
     }
 
-    /// The next stream that the other side opened. What it is for comes with [`Stream::protocol`].
+    /// Waits for the next stream that the peer opens. Call [`Stream::protocol`] to learn its kind.
     ///
     /// # Errors
-    /// When the connection has ended: why.
+    /// The reason why the connection ended.
     pub async fn accept(&mut self) -> Result<Stream, TransportError> {
         if let Some(stream) = self.incoming.recv().await {
             return Ok(stream);
@@ -248,7 +248,7 @@ impl Connection {
         }
     }
 
-    /// Ends the connection in order, once all its other openers are dropped, and waits for that.
+    /// Closes the connection gracefully. Waits until all other openers are dropped and the close completes.
     pub async fn close(self) {
         let Self {
             opener,
@@ -258,14 +258,14 @@ impl Connection {
         } = self;
         drop((opener, incoming));
         if let Some(driver) = driver {
-            // How it ends makes no difference any more.
+            // The result no longer matters.
             let _ = driver.await;
         }
     }
 }
 
 impl Opener {
-    /// Opens a stream, as soon as there is room for one.
+    /// Opens a stream, waiting if the stream limit is reached.
     ///
     /// # Errors
     /// If the connection has ended.
@@ -283,7 +283,7 @@ impl Opener {
     }
 }
 
-/// What carries a connection.
+/// A byte stream that carries a connection, with or without TLS.
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
@@ -293,11 +293,10 @@ fn prepare(socket: &TcpStream) -> io::Result<()> {
     enable_keepalive(&SockRef::from(socket))
 }
 
-/// Connects to the first of these addresses that answers. They are tried in turn, each for its share of the
-/// time that is left.
+/// Connects to the first of `addresses` that answers. Each attempt gets an equal share of the remaining time.
 ///
 /// # Errors
-/// If none answers: why not the last.
+/// The last attempt's error, if all fail.
 pub async fn connect(
     addresses: &[SocketAddr],
     patience: Duration,
@@ -338,11 +337,11 @@ struct Multiplexing {
     multiplexer: yamux::Connection<Compat<Box<dyn Socket>>>,
     asked: mpsc::Receiver<Ask>,
     accepted: mpsc::Sender<Stream>,
-    /// Who waits for a stream.
+    /// The request that is waiting for a new stream.
     wanted: Option<Ask>,
-    /// For streams of the peer.
+    /// Limits the streams that the peer opens.
     room: Arc<Semaphore>,
-    /// Cancelled as soon as nothing passes any more: yamux wakes nobody when its own side closes.
+    /// Cancelled as soon as the connection stops carrying data, because yamux wakes no task on a local close.
     ended: CancellationToken,
 }
 
@@ -352,11 +351,11 @@ impl Multiplexing {
         std::future::poll_fn(|context| self.poll(context)).await?;
         drop(ended);
         let closing = std::future::poll_fn(|context| self.multiplexer.poll_close(context));
-        // A peer that does not take the last bytes in is left.
+        // Give up on a peer that does not read the last bytes.
         timeout(patience, closing).await.unwrap_or(Ok(()))
     }
 
-    /// Ready once the connection has ended, or nobody needs it.
+    /// Drives the multiplexer. Ready once the connection has ended or all its openers are dropped.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<(), yamux::ConnectionError>> {
         loop {
             if self.wanted.is_none() {
@@ -369,7 +368,7 @@ impl Multiplexing {
             if let Some(ask) = self.wanted.take() {
                 match self.multiplexer.poll_new_outbound(context) {
                     Poll::Ready(opened) => {
-                        // Whoever asked may have gone: the stream is dropped with the answer.
+                        // If the requester is gone, the stream is dropped.
                         let _ = ask.send(opened?);
                         continue;
                     }
@@ -383,7 +382,7 @@ impl Multiplexing {
         }
     }
 
-    /// A stream for which there is no room, or nobody, is dropped, and thereby reset.
+    /// Queues an incoming stream. If the limit is reached or there is no receiver, dropping the stream resets it.
     fn take(&self, stream: yamux::Stream) {
         if let Ok(room) = Arc::clone(&self.room).try_acquire_owned() {
             let stream = Stream::new(stream, room, self.ended.clone());
@@ -392,35 +391,34 @@ impl Multiplexing {
     }
 }
 
-/// A stream. Dropped before it was shut down, it is reset; after that, what still comes is passed over, so that
-/// the other side can finish.
+/// A multiplexed stream. Dropping it before a shutdown resets it. After a shutdown, further input is discarded so that
+/// the peer can finish.
 ///
-/// Reading gives nothing once the other side has closed its direction, and fails with
-/// [`ErrorKind::ConnectionReset`] if it has reset the stream or the connection has ended; what came before
-/// is read first, unless it is the own side that ended the connection. After a shutdown a reset is not told
-/// apart. Writing fails with the same.
+/// Reads return end of file once the peer has closed its half. Reads and writes fail with
+/// [`ErrorKind::ConnectionReset`] if the peer reset the stream or the connection ended. Buffered data is read first,
+/// unless this side ended the connection. After a shutdown, a reset is indistinguishable from a close.
 #[derive(Debug)]
 pub struct Stream {
-    /// There until it is dropped.
+    /// `Some` until the stream is dropped.
     carried: Option<Carried>,
-    /// The own direction is closed.
+    /// Whether this side has closed its half.
     closed: bool,
-    /// So is the other.
+    /// Whether the peer has closed its half.
     finished: bool,
-    /// The connection has ended.
+    /// Cancelled when the connection ends.
     ended: CancellationToken,
-    /// Who reads and who writes wait for that.
+    /// The reader's and the writer's futures for the end of the connection.
     waiting: [Option<Pin<Box<WaitForCancellationFutureOwned>>>; 2],
 }
 
 #[derive(Debug)]
 struct Carried {
     stream: Compat<yamux::Stream>,
-    /// Given back after the stream.
+    /// Released after the stream is dropped.
     _room: OwnedSemaphorePermit,
 }
 
-/// Whose [`Stream::waiting`] it is.
+/// The reader's index in [`Stream::waiting`].
 const READER: usize = 0;
 const WRITER: usize = 1;
 
@@ -448,7 +446,7 @@ impl Stream {
         !self.closed && self.carried().get_ref().is_closed()
     }
 
-    /// What became of reading or writing, which also ends with the connection.
+    /// Returns the result of a read or write, or an error if it is pending and the connection has ended.
     fn unless_ended<T>(
         &mut self,
         who: usize,
@@ -468,10 +466,10 @@ impl Stream {
         Poll::Ready(Err(ErrorKind::ConnectionReset.into()))
     }
 
-    /// Reads the first line of a stream that the other side opened.
+    /// Reads the protocol ID from the first line of a stream that the peer opened.
     ///
     /// # Errors
-    /// If it does not come in time, or is not one of the ids.
+    /// If the read times out, or the ID is unknown.
     pub async fn protocol(&mut self, patience: Duration) -> Result<Protocol, TransportError> {
         let line = timeout(patience, self.line()).await;
         let line = line.map_err(|_| TransportError::Late(patience))??;
@@ -484,7 +482,7 @@ impl Stream {
         })
     }
 
-    /// The first line without its end, or as much of it as the longest id has.
+    /// Reads the first line without its terminator, stopping after the length of the longest ID.
     async fn line(&mut self) -> io::Result<Vec<u8>> {
         let longest = protocol_id(Protocol::Pullsync).len();
         let mut line = Vec::with_capacity(longest);
@@ -508,7 +506,7 @@ impl AsyncRead for Stream {
         let read = self.carried().poll_read(context, block);
         ready!(self.unless_ended(READER, read, context))?;
         let is_end = block.filled().len() == before && block.remaining() > 0;
-        // The other side's close leaves the own direction open, its reset does not.
+        // The peer's close leaves this side writable, but its reset does not.
         if is_end && self.is_reset() {
             return Poll::Ready(Err(ErrorKind::ConnectionReset.into()));
         }
@@ -544,8 +542,8 @@ impl AsyncWrite for Stream {
 }
 
 impl Drop for Stream {
-    /// Yamux forgets a stream whose own direction is closed, and tells nobody: the other side would wait for
-    /// room to write what nobody reads.
+    /// Drains a half-closed stream in the background. Yamux forgets such a stream silently, so the peer would block
+    /// forever on writing.
     fn drop(&mut self) {
         let Some(mut carried) = self
             .carried
@@ -565,11 +563,10 @@ impl Drop for Stream {
     }
 }
 
-/// Reads the next message, which is of this kind. What comes with it stays in `frames`. May be given up
-/// and begun again.
+/// Reads the next message, which must be of `kind`. Surplus bytes stay in `frames`. Cancel-safe.
 ///
 /// # Errors
-/// If the stream ends first, or what comes is no such message.
+/// If the stream ends first, or the message is malformed.
 pub async fn receive(
     stream: &mut (impl AsyncRead + Unpin),
     frames: &mut wire::Reader,

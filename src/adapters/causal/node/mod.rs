@@ -1,11 +1,10 @@
-//! A running node: one owner of the core, one routine for each connection that comes in, one sender
-//! for each peer.
+//! A running node: one thread owns the core, one serves each incoming connection, and one sends to each peer.
 //!
-//! Claim: a peer that is dead or slow delays nobody but itself; every transport error ends one connection and is
-//! followed by another attempt; a peer's heads are recorded only after it has synced their messages. Assumed: the
-//! live members are eventually connected, directly or through others.
+//! Guarantee: a dead or slow peer delays no other peer. A transport error ends only one connection, which is retried. A
+//! peer's heads are recorded only after it has synced their messages. Assumption: the live members are eventually
+//! connected, directly or through others.
 //!
-//! Source: sections 6.9 and 10 of the spec.
+//! See spec 6.9 and 10.
 
 mod owner;
 mod receiver;
@@ -42,42 +41,42 @@ use owner::Job;
 pub use crate::net::tls::Peer;
 pub use owner::{PeerStatus, Status};
 
-/// Requests that may wait for the owner.
+/// The maximum number of requests queued for the owner.
 const MAX_REQUESTS: NonZeroUsize = NonZeroUsize::new(64).expect("64 is not 0");
 
 /// The minimum interval between two exchanges with an idle peer.
 const MIN_HEARTBEAT: Duration = Duration::from_millis(20);
 
-/// How a node is set up.
+/// A node's configuration.
 #[derive(Debug)]
 pub struct Config {
-    /// Its place in its group. The profile is the framed one.
+    /// The group, and this node's identity in it. The profile must be the framed one.
     pub settings: Arc<Settings>,
-    /// Where its files are.
+    /// The directory for the node's files.
     pub directory: PathBuf,
-    /// Where it is reached.
+    /// The socket on which peers connect.
     pub listener: TcpListener,
-    /// Every other member of the group.
+    /// The address of every other member of the group.
     pub peers: BTreeMap<Name, Peer>,
-    /// Who it is, and whom it trusts.
+    /// The node's TLS certificate and trusted root.
     pub identity: Identity,
-    /// Where its trace is written, if at all.
+    /// The file to record the node's trace in, if any.
     pub trace: Option<PathBuf>,
-    /// What it bears.
+    /// Timeouts and resource limits.
     pub limits: Limits,
 }
 
-/// What a node bears.
+/// A node's timeouts and resource limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// How long connections may take.
+    /// The timeouts of connections.
     pub timeouts: Timeouts,
-    /// Connections from peers at once; those beyond are closed.
+    /// The maximum number of concurrent incoming connections. Further ones are closed.
     pub connections: usize,
-    /// Pause after the first failed attempt to reach a peer; each further one takes twice as long. Idle peers
-    /// exchange their heads at five times this interval.
+    /// The initial retry delay for an unreachable peer, which doubles after each failure. Idle peers exchange their
+    /// heads at five times this interval.
     pub pause: Duration,
-    /// Longest pause.
+    /// The maximum retry delay.
     pub longest_pause: Duration,
     /// Maximum bytes of a transfer. A larger one is split.
     pub bulk: usize,
@@ -95,34 +94,34 @@ impl Default for Limits {
     }
 }
 
-/// What a node tells beside its answers. Nothing needs to be done about any of it but `Failed`.
+/// A notification from a running node. Only `Failed` requires action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// A connection that somebody opened failed.
+    /// An incoming connection failed.
     Incoming {
-        /// Who opened it.
+        /// The remote address.
         from: SocketAddr,
         error: &'a dyn std::error::Error,
     },
-    /// Connections cannot be accepted for now.
+    /// Accepting connections failed temporarily.
     Accept(&'a io::Error),
-    /// A peer cannot be reached, for the first time since it was last reached.
+    /// A peer became unreachable. Reported once per outage.
     Lost {
         peer: &'a Name,
         error: &'a ConnectionError,
     },
-    /// A peer that was lost confirmed something.
+    /// A lost peer has confirmed a transfer again.
     Reached { peer: &'a Name },
     /// The messages kept for a peer exceeded 64 MiB. It will get a snapshot instead.
     Late { peer: &'a Name },
-    /// The certificate of this node names no member of the group: whoever has another under the same root can speak
-    /// in its name.
+    /// This node's certificate names no group member, so any holder of a certificate from the same root can impersonate
+    /// it.
     Unnamed,
     /// A peer has messages of this member that the directory lacks: it was lost, restored or cloned. The node keeps
     /// serving requests while it fetches them.
     Behind,
-    /// The node has fetched those messages.
+    /// The node has fetched the messages that it lacked at [`Event::Behind`].
     CaughtUp {
         /// Always 0: a message keeps its identity, so none is submitted again.
         submitted: usize,
@@ -132,64 +131,64 @@ pub enum Event<'a> {
         peer: &'a Name,
         reason: &'a Incompatible,
     },
-    /// The node has ended: it cannot write its files.
+    /// The node has stopped, because it cannot write its files.
     Failed(&'a StoreError),
 }
 
-/// Why a node cannot be started, or what ended it.
+/// Why a node could not start, or why it stopped.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum NodeError {
-    /// Its files cannot be used.
+    /// The node's files cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// It cannot listen.
+    /// The listener is unusable.
     #[error("the listener has no address: {0}; nothing was changed")]
     Listen(io::Error),
-    /// Peers and group do not fit.
+    /// The configured peers are not exactly the other members of the group.
     #[error("peers {found}, expected one for each other member: {expected}; nothing was changed")]
     Peers {
         found: String,
-        /// The other members.
+        /// The names of the other members.
         expected: String,
     },
-    /// The certificate is that of another member.
+    /// The certificate belongs to another member.
     #[error(
         "the certificate is for {found}, expected one for {expected}, the name of this node; nothing \
          was changed"
     )]
     Certificate {
-        /// What it names.
+        /// The members that the certificate names.
         found: String,
         /// The name of the node.
         expected: String,
     },
-    /// The system has no room for another thread.
+    /// A thread could not be spawned.
     #[error("no thread could be started: {0}; the files of the node are as after a crash")]
     Thread(io::Error),
-    /// It panicked, which is a fault of the program.
+    /// The thread that owns the core panicked. This is a bug.
     #[error("the owner of the core panicked; the files are as after a crash; please report it")]
     Panicked,
 }
 
-/// Why a request has no answer.
+/// Why a request got no answer.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// It could not be transferred to any peer.
+    /// The request is too large to transfer to peers.
     #[error("the request has {bytes} bytes, expected at most {limit}; nothing was changed")]
     TooLarge {
-        /// Its strings and contents.
+        /// The total size of the request's strings and contents.
         bytes: usize,
-        /// What may be transferred.
+        /// The maximum size of a request.
         limit: usize,
     },
-    /// The node has ended or ends.
+    /// The node has stopped or is stopping.
     #[error(transparent)]
     Unanswered(#[from] Unanswered),
 }
 
-/// A running node. [`Node::shutdown`] stops it in order; without, it runs until the process ends.
+/// A running node. It runs until [`Node::shutdown`] is called or the process exits.
 pub struct Node {
     shared: Arc<Shared>,
     listener: Listener,
@@ -197,7 +196,7 @@ pub struct Node {
     others: Vec<JoinHandle<()>>,
 }
 
-/// What the routines of a node share.
+/// The state shared by a node's threads.
 struct Shared {
     settings: Arc<Settings>,
     peers: BTreeMap<Name, Peer>,
@@ -212,11 +211,10 @@ struct Shared {
 type Tell = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
-    /// Starts a node. `tell` hears of what happens beside its answers, on any thread; it must return
-    /// soon and use nothing of the node.
+    /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
     ///
     /// # Errors
-    /// If its files or its address cannot be used, or the peers are not those of the group.
+    /// If the files or the listener cannot be used, or the peers do not match the group.
     pub fn start(
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
@@ -283,22 +281,21 @@ impl Node {
         })
     }
 
-    /// Where it listens.
+    /// Returns the address on which the node listens.
     pub fn address(&self) -> SocketAddr {
         self.listener.address
     }
 
-    /// A handle for requests, for any thread.
+    /// Returns a request handle that any thread can use.
     pub fn requests(&self) -> Requests {
         Requests(Arc::clone(&self.shared))
     }
 
-    /// Stops in order (6.7): closes the listener and all connections, answers what was asked before,
-    /// records the shutdown and leaves a checkpoint. Waits for all that, and at most for one attempt
-    /// to connect to each peer.
+    /// Shuts down gracefully (spec 6.7): closes the listener and all connections, answers queued requests, records the
+    /// shutdown and writes a checkpoint. Blocks until done, which may include one connection attempt per peer.
     ///
     /// # Errors
-    /// What ended the node, if something did.
+    /// The error that stopped the node earlier, if any.
     pub fn shutdown(self) -> Result<(), NodeError> {
         let shared = &self.shared;
         shared.stop.set();
@@ -308,7 +305,7 @@ impl Node {
         shared.shell.close();
         let ended = self.owner.join();
         for other in self.others {
-            // One that panicked has nothing left to be told.
+            // A thread that panicked needs no cleanup.
             let _ = other.join();
         }
         match ended {
@@ -323,10 +320,10 @@ impl Node {
 pub struct Requests(Arc<Shared>);
 
 impl Requests {
-    /// Submits, and gives the answer once the message is durable (6.2).
+    /// Submits a request, and returns once its message is durable (spec 6.2).
     ///
     /// # Errors
-    /// If the node has ended, or the message could never be transferred.
+    /// If the node has stopped, or the message is too large to transfer.
     pub fn submit(
         &self,
         request: FramedRequest,
@@ -348,7 +345,7 @@ impl Requests {
         Ok(self.0.ask(|owned, _| Ok(owned.status()))?)
     }
 
-    /// Looks at the state.
+    /// Answers a query about the node's state.
     ///
     /// # Errors
     /// If the node has ended.
@@ -356,7 +353,7 @@ impl Requests {
         Ok(self.0.ask(move |owned, _| owned.durable.look(&look))?)
     }
 
-    /// What never changes of the node.
+    /// Returns the node's immutable settings.
     pub fn settings(&self) -> &Settings {
         &self.0.settings
     }
@@ -389,7 +386,7 @@ impl Shared {
     }
 }
 
-/// Those that run already end with the shell, which is closed when its owner is dropped.
+/// Spawns a thread. On an error, the running ones exit with the shell, which closes when its owner is dropped.
 fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
@@ -397,7 +394,7 @@ fn spawn<T: Send + 'static>(
     threads::spawn(name, run).map_err(NodeError::Thread)
 }
 
-/// Bytes of a request that travel, but for what is the same in every message.
+/// Returns the encoded size of a request, excluding the overhead common to all messages.
 fn weight(request: &FramedRequest) -> usize {
     match request {
         FramedRequest::Send(msg) => msg.encode().len(),

@@ -1,4 +1,4 @@
-//! Connections that come in.
+//! Serves incoming connections.
 
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -18,7 +18,7 @@ use crate::threads::Stop;
 /// Status of a transfer that is stored durably.
 const STORED: u32 = 0;
 
-/// Status of a transfer that was refused; nothing of it is stored.
+/// Status of a refused transfer. None of its messages are stored.
 const REFUSED: u32 = 1;
 
 impl Service for Shared {
@@ -45,7 +45,7 @@ impl Service for Shared {
     }
 }
 
-/// Answers one request after the other, each once its effect is durable.
+/// Answers requests in order, each once its effect is durable.
 fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), Broken> {
     let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
     let mut session = Session {

@@ -17,7 +17,7 @@ use crate::net::sockets::Permit;
 /// Why a connection ended early.
 #[derive(Debug, Error)]
 pub(super) enum Broken {
-    /// The node ends.
+    /// The node is stopping.
     #[error(transparent)]
     Ended(#[from] Unanswered),
     #[error(transparent)]
@@ -64,14 +64,14 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
     }
 }
 
-/// The way to a peer.
+/// The sender's state for one peer.
 struct Link<'a> {
     shared: &'a Shared,
     name: &'a Name,
     peer: Member,
-    /// The connection that was used last.
+    /// The most recently used connection.
     open: Option<Connection>,
-    /// Whether something was confirmed since that was last asked.
+    /// Whether the peer has confirmed a transfer since the last check.
     progressed: bool,
 }
 
@@ -82,7 +82,7 @@ struct Connection {
     has_answered: bool,
     /// Set if the peer runs an earlier release.
     bridge: Option<Bridge>,
-    /// Given up after the connection.
+    /// Released after the connection is dropped.
     _permit: Permit,
 }
 
@@ -190,7 +190,7 @@ impl Link<'_> {
         Ok(!is_stalled)
     }
 
-    /// The connection that is open, if the peer will not have closed it for its silence, or another.
+    /// Returns the open connection, or dials a new one if it is missing or close to the peer's idle timeout.
     fn connection(&mut self) -> Result<Connection, Broken> {
         let timeouts = self.shared.limits.timeouts;
         match self.open.take() {
@@ -204,7 +204,7 @@ impl Link<'_> {
             self.shared
                 .identity
                 .dial(&peer.address, &peer.server_name, timeouts, admit)?;
-        // The name of a host may be that of several members.
+        // Several members may share a host name.
         let bound = bound(&outgoing.names(), &self.shared.settings.group, self.name);
         bound.map_err(ConnectionError::from)?;
         Ok(Connection {

@@ -1,4 +1,4 @@
-//! Connections: those that come in, those that are kept to peers, and what runs on them.
+//! Accepts, dials and serves connections.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::{Event, Shared, streams};
 use crate::net::tls::Peer;
 use crate::pullsync::transport::{Connection, Opener, Side, TransportError, connect, receive};
 
-/// Accepts connections until the node stops, whatever fails meanwhile.
+/// Accepts connections until the node stops, continuing after errors.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     let room = Arc::new(Semaphore::new(shared.limits.connections));
     while let Some(accepted) = shared.stop.run_until_cancelled(listener.accept()).await {
@@ -47,7 +47,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     }
 }
 
-/// Keeps a connection to a peer until the node stops.
+/// Keeps a connection to a peer open, redialling until the node stops.
 pub(super) async fn dial(shared: Arc<Shared>, peer: String) {
     let limits = &shared.limits;
     let mut pause = limits.pause;
@@ -88,7 +88,7 @@ async fn reach(shared: &Shared, peer: &str) -> Result<Connection, TransportError
     establish(shared, socket, Some(&peer)).await
 }
 
-/// Makes a connection of a socket to a peer, or from one if none is named.
+/// Performs the handshake on a socket: as the dialler if `peer` is given, and otherwise as the listener.
 async fn establish(
     shared: &Shared,
     socket: TcpStream,

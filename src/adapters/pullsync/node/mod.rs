@@ -1,17 +1,15 @@
-//! A running node: the core and its chunk store behind the shell, and routines on TCP.
+//! A running node: the core and its chunk store behind the shell, with tokio tasks on TCP.
 //!
-//! Claim: every transport error ends one stream or one connection and is followed by another attempt; a
-//! peer that is slow or silent delays nobody but those who wait for it; what was stored is durable
-//! before anybody hears of it. Assumed: peers are reached in the end, and are who they say.
+//! Guarantee: a transport error ends only one stream or connection, which is retried. A slow or silent peer delays only
+//! the tasks that wait for it. Stored chunks are durable before they are revealed. Assumptions: peers are eventually
+//! reachable, and report their true overlays.
 //!
-//! Two routines serve each stream, its reader and its writer; both run as one task. One task runs each
-//! connection, one carries out what the core asks for beside its streams, one tries again. They step
-//! the core where they are, and wait while another does: a step takes as long as one transaction.
+//! Each stream has one task, which runs its reader and its writer. Each connection has one task, the driver has one,
+//! and another retries failures. Tasks step the core directly under its lock; a step takes as long as one transaction.
 //!
-//! Deadlines are kept here, since the core has no clock: of reading and of writing one message, of the
-//! wait for the other side's end, of a cancel. Those of messages that a peer may be slow to have
-//! are none: the offer of a live exchange and the want that follows an offer. Cancel, disconnection and
-//! close end these.
+//! The core has no clock, so this module enforces the timeouts for reading or writing a message, for the peer's close,
+//! and for a cancel. By default, two messages that may legitimately be late have none: the offer of a live exchange,
+//! and the want after an offer. A cancel, disconnection or close ends these waits.
 
 mod links;
 mod pulling;
@@ -50,56 +48,56 @@ pub use crate::net::tls::Identity;
 
 pub use pulling::{Intervals, Peer, Status, Tally};
 
-/// Threads that run all tasks. Some may wait for the storage while others read and write.
+/// The number of runtime threads. Some may block on the storage while others do network I/O.
 const THREADS: usize = 4;
 
-/// How a node is set up.
+/// A node's configuration.
 #[derive(Debug)]
 pub struct Config {
     pub overlay: Address,
-    /// What decides on the stamps of deliveries.
+    /// The batches whose stamps the node accepts.
     pub batches: Batches,
-    /// Chunks of bins below it are not pulled.
+    /// The lowest bin that the node pulls.
     pub depth: u8,
-    /// The file of its chunk store; made if there is none.
+    /// The path of the chunk store, which is created if necessary.
     pub store: PathBuf,
-    /// Where peers reach it.
+    /// The socket on which peers connect.
     pub listener: TcpListener,
-    /// Host and port of those to whom it keeps a connection, and where certificates are used perhaps a comma and the
-    /// name in that of the peer, if it is not the host.
+    /// The peers to stay connected to, as `host:port`. With TLS, append `,name` if the peer's certificate is not for
+    /// `host`.
     pub peers: Vec<String>,
-    /// What it bears.
+    /// Timeouts and resource limits.
     pub limits: Limits,
 }
 
-/// What a node bears.
+/// A node's timeouts and resource limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Those of each connection.
+    /// The limits of each connection.
     pub bounds: Bounds,
-    /// Connections from peers at once; those beyond are closed.
+    /// The maximum number of concurrent incoming connections. Further ones are closed.
     pub connections: usize,
-    /// How long one message may take, to be read or to be written.
+    /// The timeout for reading or writing one message.
     pub message: Duration,
-    /// How long the offer of a live exchange may take; as long as it likes if none.
+    /// The timeout for the offer of a live exchange, or `None` to wait indefinitely.
     pub live: Option<Duration>,
-    /// Time without a further entry after which a page that is not full is offered (3.1).
+    /// The time without a new entry after which a partial page is offered (spec 3.1).
     pub idle: Duration,
-    /// How long the other side's end of a stream is awaited (6).
+    /// The timeout for the peer to close its half of a stream (spec 6).
     pub full_close: Duration,
-    /// How long a cancel may take (7).
+    /// The timeout for sending a cancel (spec 7).
     pub cancel: Duration,
-    /// How long a shutdown waits for streams to end (8.4).
+    /// The timeout for streams to end during shutdown (spec 8.4).
     pub shutdown: Duration,
-    /// Pause after a first failure, before it is tried again; each further one takes twice as long.
+    /// The initial retry delay, which doubles after each failure.
     pub pause: Duration,
-    /// Longest pause.
+    /// The maximum retry delay.
     pub longest_pause: Duration,
-    /// Hashes in an offer, at most.
+    /// The maximum number of hashes in an offer.
     pub max_page: usize,
-    /// Pending cancels of one peer, at most (8.3).
+    /// The maximum number of pending cancels per peer (spec 8.3).
     pub pending_cancels: usize,
-    /// Bytes of the store's pages kept in memory, about.
+    /// The approximate size of the store's page cache, in bytes.
     pub cache: usize,
 }
 
@@ -123,79 +121,78 @@ impl Default for Limits {
     }
 }
 
-/// What a node tells beside its answers. Nothing needs to be done about any of it but `Failed`.
+/// A notification from a running node. Only `Failed` requires action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// Connections cannot be accepted for now.
+    /// Accepting connections failed temporarily.
     Accept(&'a io::Error),
-    /// Somebody who came is no peer, or a connection that a peer opened is lost.
+    /// An incoming connection failed its handshake or was lost.
     Incoming {
-        /// Who opened it.
+        /// The remote address.
         from: SocketAddr,
         error: &'a TransportError,
     },
-    /// A peer cannot be reached, for the first time since it was last reached, or the connection is lost.
+    /// A dialled peer became unreachable, or its connection was lost. Reported once per outage.
     Lost {
-        /// Where it should be.
+        /// The peer's configured address.
         peer: &'a str,
         error: &'a TransportError,
     },
-    /// There is a connection.
+    /// A connection to a peer was established.
     Connected { peer: Address },
-    /// Whoever reaches this address is trusted, and it is not one of this machine alone: certificates are advised.
+    /// The node uses this non-loopback address without TLS, so it trusts anyone who can reach it. Use certificates.
     Exposed { address: &'a str },
-    /// Chunks of a peer are left out since their stamps are of no batch that this node accepts; told once for
-    /// each peer. A node that is started with their batch gets them.
+    /// A peer's chunks were skipped, because their stamps belong to no accepted batch. Reported once per peer. Restart
+    /// the node with their batch to fetch them.
     Rejected { peer: Address },
-    /// The chunk store failed while the node pulled: it can do nothing more. Whoever asks for something that
-    /// fails so is told by the answer.
+    /// The chunk store failed while pulling, so the node cannot continue. A failure during a request is returned to its
+    /// caller instead.
     Failed(&'a StoreError),
     /// Two running processes have the overlay `peer`. The node pulls from both, and [`Status`] lists the one that
     /// connected earlier as `alias`.
     Cloned { peer: Address, alias: Address },
 }
 
-/// Why a node cannot be started, or was not stopped in order.
+/// Why a node could not start, or could not shut down gracefully.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum NodeError {
-    /// Its chunk store cannot be used.
+    /// The chunk store cannot be used.
     #[error(transparent)]
     Store(#[from] Error),
-    /// Its chunk store failed at once, or the last seals were not made durable; what they cover is asked for
-    /// once more.
+    /// The chunk store failed at startup, or the last seals could not be synced. Their ranges will be requested again.
     #[error(transparent)]
     Unsynced(#[from] StoreError),
-    /// It cannot listen, or the system has no room for its threads.
+    /// The listener is unusable, or threads could not be spawned.
     #[error("the node could not begin to run: {0}; nothing was changed")]
     Start(#[from] io::Error),
 }
 
-/// A running node. [`Node::shutdown`] stops it in order; dropped, it stops as after a crash.
+/// A running node. [`Node::shutdown`] stops it gracefully; dropping it is equivalent to a crash.
 pub struct Node {
     shared: Arc<Shared>,
     address: SocketAddr,
     runtime: Runtime,
 }
 
-/// A handle for requests to a node. They block: they are not for asynchronous tasks.
+/// A handle for requests to a node. Its methods block, so do not call them from async tasks.
 #[derive(Clone)]
 pub struct Requests(Arc<Shared>);
 
-/// What the routines of a node share.
+/// The state shared by a node's tasks.
 struct Shared {
     shell: Shell<Real, ChunkStore>,
     overlay: Address,
-    /// Who it is, and whom it trusts; everybody if none.
+    /// The node's TLS certificate and trusted root. With `None`, every peer is trusted.
     identity: Option<Identity>,
     limits: Limits,
-    /// Locked before the shell, never after.
+    /// Lock order: this lock is taken before the shell's.
     topology: Mutex<Topology>,
     /// The number of the next stream or connection.
     numbers: AtomicU64,
     tally: Mutex<Tally>,
-    /// Peers of which chunks were left out for their stamps.
+    /// The peers that delivered chunks with rejected stamps.
     rejected: Mutex<BTreeSet<Address>>,
     messages: Messages,
     stop: CancellationToken,
@@ -206,11 +203,10 @@ struct Shared {
 type Tell = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
-    /// Starts a node. `tell` hears of what happens beside its answers, on any thread; it must return
-    /// soon and use nothing of the node.
+    /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
     ///
     /// # Errors
-    /// If its store or its address cannot be used.
+    /// If the store or the listener cannot be used.
     pub fn start(
         config: Config,
         tell: impl Fn(Event<'_>) + Send + Sync + 'static,
@@ -218,7 +214,8 @@ impl Node {
         Self::start_as(None, config, tell)
     }
 
-    /// The same as somebody: all connections are TLS, and none is made with who has no certificate under the same root.
+    /// Like [`Node::start`], but with mutual TLS if `identity` is given. Peers then need a certificate from the same
+    /// root.
     ///
     /// # Errors
     /// As [`Node::start`].
@@ -299,25 +296,25 @@ impl Node {
         })
     }
 
-    /// Where it listens.
+    /// Returns the address on which the node listens.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// A handle for requests, for any thread.
+    /// Returns a request handle that any thread can use.
     pub fn requests(&self) -> Requests {
         Requests(Arc::clone(&self.shared))
     }
 
-    /// Stops in order (8.4): handlers and exchanges are cancelled and told so, for as long as
-    /// [`Limits::shutdown`]; connections are closed, and seals made durable.
+    /// Shuts down gracefully (spec 8.4): cancels handlers and exchanges, waits up to [`Limits::shutdown`] for them,
+    /// closes the connections and syncs the seals.
     ///
     /// # Errors
     /// If the last seals could not be made durable.
     pub fn shutdown(self) -> Result<(), NodeError> {
         let shared = &self.shared;
         self.runtime.block_on(async {
-            // What has not ended by then is ended with the connections.
+            // Tasks that outlast the timeout end with their connections.
             let _ = timeout(shared.limits.shutdown, shared.shell.ended()).await;
             shared.stop.cancel();
             shared.connections.close();
@@ -330,7 +327,7 @@ impl Node {
 }
 
 impl Requests {
-    /// Puts chunks, which are not validated. They are durable when this returns.
+    /// Stores chunks without validating them. They are durable when this returns.
     ///
     /// # Errors
     /// If the storage fails: nothing was put.
@@ -338,7 +335,7 @@ impl Requests {
         self.0.shell.put(mode, chunks)
     }
 
-    /// Deletes a chunk, and tells whether there was one.
+    /// Deletes a chunk, and returns whether it existed.
     ///
     /// # Errors
     /// If the storage fails: nothing was deleted.
@@ -346,33 +343,34 @@ impl Requests {
         self.0.shell.delete(address)
     }
 
-    /// Deletes chunks that were synced, so that they may be synced again (9.5).
+    /// Evicts synced chunks, and resets the interval sets so that they can be synced again (spec 9.5).
     ///
     /// # Errors
-    /// If the storage fails: some of them may be deleted, all sets are.
+    /// If the storage fails. The interval sets are deleted before any chunk, and some chunks may remain.
     pub fn evict(&self, addresses: Vec<Address>) -> Result<(), Undone> {
         self.0.shell.evict(addresses)
     }
 
-    /// Changes the depth below which chunks are not pulled.
+    /// Sets the depth, which is the lowest bin that the node pulls.
     pub fn set_depth(&self, depth: u8) {
         self.0.set_depth(depth);
     }
 
-    /// Looks at the chunk store. Everything else waits for as long as that takes.
+    /// Calls `look` with the chunk store. All other work is blocked meanwhile.
     pub fn inspect<T>(&self, look: impl FnOnce(&ChunkStore) -> T) -> T {
         self.0.shell.inspect(|_, store| look(store))
     }
 
-    /// Offers, wants and deliveries that passed since the node was started: those sent, then those received.
+    /// Returns the numbers of offers, wants and deliveries since the node started: first those sent, then those
+    /// received.
     pub fn messages(&self) -> [[u64; 3]; 2] {
         self.0.messages.counts()
     }
 
-    /// What it has and does.
+    /// Returns a summary of the node's store, peers and exchanges.
     ///
     /// # Errors
-    /// Those of the store.
+    /// If the store cannot be read.
     pub fn status(&self) -> Result<Status, StoreError> {
         self.0.status()
     }

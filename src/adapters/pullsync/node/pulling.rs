@@ -1,4 +1,4 @@
-//! What the core asks for beside its streams, trying again, and what came of it all.
+//! The driver task, retries, and the node's statistics.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use crate::pullsync::store::{ChunkStore, Synced};
 use crate::pullsync::transport::Stream;
 use crate::threads::locked;
 
-/// What became of exchanges since the node was started.
+/// Counters of exchanges and chunks since the node started.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Tally {
-    /// Exchanges that were sealed.
+    /// Exchanges whose range was sealed.
     pub sealed: u64,
     /// Exchanges that failed and were cancelled at the server.
     pub failed: u64,
@@ -27,60 +27,60 @@ pub struct Tally {
     pub stopped: u64,
     /// Chunks that were stored.
     pub stored: u64,
-    /// Chunks whose stamp was not verifiable.
+    /// Chunks whose stamp failed verification.
     pub rejected: u64,
 }
 
-/// What a node has and does.
+/// A summary of a node's store, peers and exchanges.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Status {
-    /// The depth below which no chunks are pulled.
+    /// The lowest bin that the node pulls.
     pub depth: u8,
     /// Number of chunks held, cached ones included.
     pub chunks: u64,
     /// Number of chunks in the pull index.
     pub indexed: u64,
-    /// The highest number ever assigned, for each bin.
+    /// The highest ID ever assigned in each bin.
     pub cursors: Vec<u64>,
-    /// What became of all chunks ever synced, former lives of the node included.
+    /// Counters of all chunks ever synced, including earlier runs.
     pub synced: Synced,
-    /// What became of exchanges in this life.
+    /// Counters of the exchanges since the node started.
     pub exchanges: Tally,
-    /// Handlers that serve peers now.
+    /// The number of handlers that are serving peers.
     pub handlers: usize,
-    /// Those it pulls from.
+    /// The peers that the node pulls from.
     pub peers: Vec<Peer>,
-    /// All interval sets, those of peers that are gone included.
+    /// All interval sets, including those of disconnected peers.
     pub intervals: Vec<Intervals>,
 }
 
-/// A peer that is pulled from.
+/// The status of a peer that the node pulls from.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Peer {
-    /// Its overlay, or the alias of [`Event::Cloned`].
+    /// The peer's overlay, or its alias from [`Event::Cloned`].
     pub overlay: Address,
-    /// Its cursors as they were fetched, if they were.
+    /// The peer's cursors, once they are fetched.
     pub cursors: Option<Vec<u64>>,
-    /// Workers that run.
+    /// The number of running workers.
     pub running: usize,
-    /// Workers that found nothing missing any more.
+    /// The number of workers with nothing left to pull.
     pub finished: usize,
-    /// Workers that failed and were not started again yet.
+    /// The number of failed workers that await a restart.
     pub failed: usize,
 }
 
-/// An interval set.
+/// The interval set of one peer's bin.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Intervals {
-    /// Of which peer.
+    /// The peer's overlay.
     pub peer: Address,
-    /// Of which of its bins.
+    /// The peer's bin.
     pub bin: u8,
-    /// The set in its binary form (4).
+    /// The sealed ranges in their stored text form (spec 4).
     pub set: String,
 }
 
-/// Opens streams as the core asks, until the node ends.
+/// Handles the driver's events, such as opening streams, until the node stops.
 pub(super) async fn drive(shared: Arc<Shared>, mut driver: Driver<Real, ChunkStore>) {
     while let Some(task) = driver.event().await {
         match task {
@@ -90,13 +90,13 @@ pub(super) async fn drive(shared: Arc<Shared>, mut driver: Driver<Real, ChunkSto
             Task::Received { .. } => {}
             Task::Exchanged(exchanged) => shared.exchanged(&exchanged),
             Task::Failed(CursorsError::Store(error)) => (shared.tell)(Event::Failed(&error)),
-            // The peer is asked again.
+            // The peer's cursors are fetched again at the next retry.
             Task::Failed(CursorsError::LengthMismatch { .. }) => {}
         }
     }
 }
 
-/// Starts failed workers and fetches again, after a pause that grows as long as some fail.
+/// Retries failed workers and cursor fetches, backing off while failures continue.
 pub(super) async fn retry(shared: Arc<Shared>) {
     let limits = &shared.limits;
     let mut pause = limits.pause;
@@ -118,7 +118,7 @@ pub(super) async fn retry(shared: Arc<Shared>) {
 /// Opens a stream and serves it to its end.
 async fn open(shared: Arc<Shared>, peer: Address, purpose: Purpose) {
     let limits = &shared.limits;
-    // A cancel has a deadline of its own, since that of its exchange has passed (7).
+    // A cancel needs its own deadline, because its exchange's may have passed (spec 7).
     let (patience, cancel) = match purpose {
         Purpose::Cancel { .. } => (limits.cancel, Some(limits.cancel)),
         Purpose::Fetch | Purpose::Pull { .. } => (limits.message, None),
@@ -156,9 +156,9 @@ impl Shared {
         // The name may have passed to another process while the stream was opened. The lock keeps it from doing so now.
         let topology = self.topology();
         let opened = opened.filter(|(process, _)| topology.incarnation(&peer) == Some(*process));
-        // A random number for each, as 7 has it.
+        // Each exchange gets a random ruid (spec 7).
         let Some(((_, stream), ruid)) = opened.zip(getrandom::u32().ok()) else {
-            // A node that has ended needs not be told.
+            // The error only means that the node has stopped.
             let _ = self.shell.unopened(peer, purpose);
             return None;
         };

@@ -18,7 +18,7 @@ use super::{Limits, Shared};
 use crate::pullsync::store::ChunkStore;
 use crate::pullsync::transport::{Stream, receive};
 
-/// Messages that passed since the node was started: those sent, then those received.
+/// Counters of offers, wants and deliveries since the node started: first those sent, then those received.
 #[derive(Debug, Default)]
 pub(super) struct Messages([[AtomicU64; 3]; 2]);
 
@@ -33,16 +33,16 @@ impl Messages {
         self.0[usize::from(received)][kind].fetch_add(1, Relaxed);
     }
 
-    /// Offers, wants and deliveries: sent, then received.
+    /// Returns the numbers of offers, wants and deliveries: first those sent, then those received.
     pub(super) fn counts(&self) -> [[u64; 3]; 2] {
         let load = |count: &AtomicU64| count.load(Relaxed);
         self.0.each_ref().map(|of| of.each_ref().map(load))
     }
 }
 
-/// How the writer came to its end.
+/// How a stream's writer ended.
 enum Done {
-    /// The own direction is closed; the end of the other is awaited.
+    /// The stream is half-closed, and the peer's close is awaited.
     Closed,
     /// The stream is reset.
     Reset,
@@ -51,7 +51,7 @@ enum Done {
 /// Serves a stream that a peer opened.
 pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Stream) {
     let limits = &shared.limits;
-    // A stream for nothing that is known is reset.
+    // A stream with an unknown protocol is reset.
     let Ok(protocol) = stream.protocol(limits.bounds.patience).await else {
         return;
     };
@@ -60,8 +60,7 @@ pub(super) async fn accepted(shared: Arc<Shared>, peer: Address, mut stream: Str
     }
 }
 
-/// Serves a stream to its end; `purpose` says for what it was opened if this node did. Dropped before, it
-/// resets the stream.
+/// Serves a stream until it ends. `purpose` is given if this node opened it. Dropping the future resets the stream.
 pub(super) async fn serve(
     shared: &Shared,
     (reader, writer): Routines<Real, ChunkStore>,
@@ -77,13 +76,13 @@ pub(super) async fn serve(
             writing.await;
         }
         done = &mut writing => if let Done::Closed = done {
-            // What does not end by itself is reset.
+            // The stream is reset if the peer does not close it in time.
             let _ = timeout(limits.full_close, reading).await;
         }
     }
 }
 
-/// Reads messages and gives them to the core, until the stream ends or is stopped.
+/// Passes incoming messages to the core, until the stream ends or is stopped.
 async fn read(
     Shared {
         limits, messages, ..
@@ -121,17 +120,17 @@ async fn read(
     }
 }
 
-/// How long a message of this kind may take; as long as it likes if none.
+/// Returns the timeout for reading a message of this kind, or `None` for no timeout.
 fn patience(limits: &Limits, kind: Kind, purpose: Option<Purpose>) -> Option<Duration> {
     match (kind, purpose) {
-        // Entries may come late, and the want comes after them.
+        // A live offer waits for new entries, and the want follows it.
         (Kind::Offer, Some(Purpose::Pull { range, .. })) if range.to == MAX => limits.live,
         (Kind::Want, _) => None,
         _ => Some(limits.message),
     }
 }
 
-/// The next message, or if none is expected the end of the stream.
+/// Reads the next message. If none is expected, waits for the end of the stream.
 async fn next(
     stream: &mut ReadHalf<Stream>,
     frames: &mut wire::Reader,
@@ -146,7 +145,7 @@ async fn next(
     }
 }
 
-/// Passes over what nobody expects; too much of it is not borne.
+/// Discards unexpected bytes until the stream ends. More than one maximum-size message counts as malformed.
 async fn end(stream: &mut ReadHalf<Stream>) -> Reason {
     let mut block = [0; 1024];
     let mut surplus = 0;
@@ -160,7 +159,7 @@ async fn end(stream: &mut ReadHalf<Stream>) -> Reason {
     Reason::Malformed
 }
 
-/// Does what the core wants done with the stream, until the last of it.
+/// Performs the core's actions on the stream, up to the last one.
 async fn write(
     Shared {
         limits, messages, ..
@@ -208,7 +207,7 @@ async fn write(
     }
 }
 
-/// Sends a message, unless that is void meanwhile.
+/// Sends a message, unless the action becomes obsolete first.
 async fn send(
     limits: &Limits,
     writer: &mut Writer<Real, ChunkStore>,

@@ -20,15 +20,15 @@ pub(super) type Incarnation = Option<u64>;
 /// The depth, and the connected processes.
 pub(super) struct Topology {
     depth: u8,
-    /// By the name under which the core knows them: see [`name`].
+    /// The processes, keyed by the core's name for them: see [`name`].
     processes: BTreeMap<Address, Process>,
 }
 
 struct Process {
     overlay: Address,
     incarnation: Incarnation,
-    /// By number, oldest first, never empty. Both sides may have dialled, and the loss of an old connection may not
-    /// have been noticed yet.
+    /// The numbered connections, oldest first. Never empty. Both sides may have dialled, and the loss of an old
+    /// connection may not have been noticed yet.
     connections: Vec<(u64, Opener)>,
     /// Whether [`Event::Cloned`] was reported for it.
     is_reported: bool,
@@ -55,7 +55,7 @@ impl Topology {
         }
     }
 
-    /// Below which no chunks are pulled.
+    /// Returns the lowest bin that the node pulls.
     pub(super) const fn depth(&self) -> u8 {
         self.depth
     }
@@ -157,19 +157,19 @@ impl Shared {
         self.change(&topology);
     }
 
-    /// Tells the core once more.
+    /// Reports the unchanged topology to the core, which triggers retries.
     pub(super) fn try_again(&self) {
         self.change(&self.topology());
     }
 
-    /// Changes reach the core in the order in which they are made, since the topology is locked.
+    /// Reports the topology to the core. The caller holds its lock, so changes arrive in order.
     fn change(&self, topology: &Topology) {
         let neighbour = |peer: &Address| Neighbour::<Real> {
             peer: *peer,
             order: proximity(&self.overlay, peer),
         };
         let peers = topology.processes.keys().map(neighbour).collect();
-        // A node that has ended needs not be told.
+        // The error only means that the node has stopped.
         let _ = self.shell.change(topology.depth, peers);
     }
 

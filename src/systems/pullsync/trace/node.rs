@@ -81,7 +81,7 @@ impl Replica {
         }
     }
 
-    /// Stores what an exchange kept, in one put (7).
+    /// Stores an exchange's accepted chunks in one put (spec 7).
     pub(super) fn keep(&mut self, kept: &[Chunk<Real>]) -> Result<(), Flaw> {
         if !kept.is_empty() {
             self.disk.put(Mode::Sync, kept).map_err(code::store)?;
