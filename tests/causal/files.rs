@@ -496,7 +496,7 @@ fn files_that_no_crash_leaves_are_refused_and_left_alone() {
         assert!(refused.contains(expected), "{file}: {refused}");
         assert!(refused.ends_with("nothing was changed"), "{refused}");
     }
-    assert!(refusal(&used(), "b").contains("is of member 0 of the group a, b, c"));
+    assert!(refusal(&used(), "b").contains("belongs to member 0 of the group a, b, c"));
 }
 
 #[test]
@@ -540,7 +540,7 @@ fn a_state_that_was_set_back_is_refused() {
     older.put("clock", &newer.content("clock").expect("it is there"));
     let refused = refusal(&older, "a");
     assert!(
-        refused.contains("had reached 1, but the files beside it only tell up to 0"),
+        refused.contains("had reached 1, but the saved state only has 0"),
         "{refused}"
     );
 }

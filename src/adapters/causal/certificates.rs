@@ -15,15 +15,15 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum CertificateError {
     /// A file could not be written. Earlier files remain.
-    #[error("{file}: could not be written: {source}; files that were made before it are there")]
+    #[error("{file}: could not be written: {source}; files written before it were kept")]
     Write { file: PathBuf, source: io::Error },
     /// A node name is not a valid file name.
     #[error(
-        "{name:?} cannot be the name of a file, expected one without '/', '\\\\' and leading '.'; nothing was written"
+        "{name:?} is not a valid file name, expected no '/', '\\\\' or leading '.'; nothing was written"
     )]
     Name { name: String },
     /// A certificate could not be generated.
-    #[error("{name}: no certificate could be made: {source}; nothing was written for it")]
+    #[error("{name}: could not generate a certificate: {source}; nothing was written for it")]
     Make { name: String, source: rcgen::Error },
 }
 

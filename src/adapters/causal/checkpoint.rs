@@ -11,7 +11,7 @@ use bytes::Bytes;
 use concord_systems::causal::replica::Store;
 use concord_systems::causal::{Contents, Dot, Node, Pair, Record, Set, Settings, UserSets};
 
-use super::encoding::{Flaw, Reader, listed, put, put_clock};
+use super::encoding::{DecodeError, Reader, listed, put, put_clock};
 
 const MAGIC: &[u8] = b"concord causal checkpoint 1\n";
 const STORE_MAGIC: &[u8] = b"concord causal checkpoint 2\n";
@@ -26,14 +26,14 @@ pub(super) struct Checkpoint {
 
 /// Why a checkpoint cannot be used.
 #[derive(Debug)]
-pub(super) enum Unusable {
-    Damaged(Flaw),
+pub(super) enum CheckpointError {
+    Damaged(DecodeError),
     /// The checkpoint belongs to another node. Holds descriptions of the actual and the expected node.
     Other(String, String),
 }
 
-impl From<Flaw> for Unusable {
-    fn from(flaw: Flaw) -> Self {
+impl From<DecodeError> for CheckpointError {
+    fn from(flaw: DecodeError) -> Self {
         Self::Damaged(flaw)
     }
 }
@@ -62,7 +62,7 @@ fn open<'a>(
     file: &'a [u8],
     magic: &[u8],
     settings: &Settings,
-) -> Result<(u64, Reader<'a>), Unusable> {
+) -> Result<(u64, Reader<'a>), CheckpointError> {
     let mut reader = Reader::new(checked(file, magic)?);
     reader.take(magic.len() as u64, "a checkpoint of this version")?;
     let generation = reader.u64("a generation")?;
@@ -82,10 +82,14 @@ pub(super) fn encode_store(generation: u64, store: &Store, settings: &Settings) 
 }
 
 /// Returns the generation and the store of a checkpoint of version 2.
-pub(super) fn decode_store(file: &Bytes, settings: &Settings) -> Result<(u64, Store), Unusable> {
+pub(super) fn decode_store(
+    file: &Bytes,
+    settings: &Settings,
+) -> Result<(u64, Store), CheckpointError> {
     let (generation, mut reader) = open(file, STORE_MAGIC, settings)?;
     let store = Store::from_bytes(settings, &file.slice_ref(reader.part("a store")?));
-    let store = store.map_err(|error| reader.flaw(format!("{error} before here"), "a store"))?;
+    let store =
+        store.map_err(|error| reader.flaw(format!("{error} before this offset"), "a store"))?;
     Ok((generation, store))
 }
 
@@ -123,7 +127,7 @@ fn put_set(set: &Set, out: &mut Vec<u8>) {
 }
 
 /// Decodes a checkpoint of version 1. Allocates at most a small multiple of the file's length.
-pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unusable> {
+pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, CheckpointError> {
     let (generation, mut reader) = open(file, MAGIC, settings)?;
     let members = settings.group.size();
     let clock = reader.clock(members, "a clock")?;
@@ -139,7 +143,7 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unu
         users.push((user, sets));
     }
     if !reader.is_empty() {
-        return Err(reader.flaw("more bytes", "the checksum").into());
+        return Err(reader.flaw("trailing bytes", "the checksum").into());
     }
     let record = Record {
         clock,
@@ -150,8 +154,8 @@ pub(super) fn decode(file: &[u8], settings: &Settings) -> Result<Checkpoint, Unu
 }
 
 /// Verifies the magic and the checksum, and returns the file without its checksum.
-fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], Flaw> {
-    let flaw = |offset, found: String, expected| Flaw {
+fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], DecodeError> {
+    let flaw = |offset, found: String, expected| DecodeError {
         offset,
         found,
         expected,
@@ -164,29 +168,33 @@ fn checked<'a>(file: &'a [u8], magic: &[u8]) -> Result<&'a [u8], Flaw> {
         return Err(flaw(0, found, "a checkpoint of version 1"));
     }
     let Some((body, sum)) = file.split_last_chunk() else {
-        return Err(flaw(file.len(), String::from("the end"), "a checksum"));
+        return Err(flaw(
+            file.len(),
+            String::from("the end of the file"),
+            "a checksum",
+        ));
     };
     let (stored, counted) = (u32::from_be_bytes(*sum), crc32fast::hash(body));
     if stored != counted {
-        let found = format!("the checksum {stored:08x} of other bytes");
+        let found = format!("the mismatched checksum {stored:08x}");
         return Err(flaw(
             body.len(),
             found,
-            "the checksum of what stands before it",
+            "the checksum of the preceding bytes",
         ));
     }
     Ok(body)
 }
 
 /// Checks that the checkpoint belongs to this node and group.
-fn check_node(reader: &mut Reader<'_>, settings: &Settings) -> Result<(), Unusable> {
-    let me = reader.u16("the place of the node")?;
+fn check_node(reader: &mut Reader<'_>, settings: &Settings) -> Result<(), CheckpointError> {
+    let me = reader.u16("the node's index")?;
     let members = reader.u16("a number of members")?;
     let mut names = Vec::new();
     for _ in 0..members {
         names.push(reader.string("the name of a member")?.into());
     }
-    let initial = reader.clock(names.len(), "the clock of the start")?;
+    let initial = reader.clock(names.len(), "the initial clock")?;
     if me == settings.me.0 && names == settings.group.names() && initial == settings.initial {
         return Ok(());
     }
@@ -202,10 +210,10 @@ fn check_node(reader: &mut Reader<'_>, settings: &Settings) -> Result<(), Unusab
         settings.initial.entries(),
     );
     let found = describe(&names, me, initial.entries());
-    Err(Unusable::Other(found, expected))
+    Err(CheckpointError::Other(found, expected))
 }
 
-fn set(reader: &mut Reader<'_>, members: usize) -> Result<Set, Flaw> {
+fn set(reader: &mut Reader<'_>, members: usize) -> Result<Set, DecodeError> {
     let mut set = Set::default();
     for _ in 0..reader.u64("a number of pairs")? {
         let pair = Pair {
@@ -221,23 +229,23 @@ fn set(reader: &mut Reader<'_>, members: usize) -> Result<Set, Flaw> {
     Ok(set)
 }
 
-fn dot(reader: &mut Reader<'_>, members: usize) -> Result<Dot, Flaw> {
+fn dot(reader: &mut Reader<'_>, members: usize) -> Result<Dot, DecodeError> {
     let node = Node(reader.u16("a member")?);
     if node.index() >= members {
-        return Err(reader.flaw(format!("member {} before here", node.0), "a member"));
+        return Err(reader.flaw(format!("member {} before this offset", node.0), "a member"));
     }
-    let seq = reader.u64("a number of a message")?;
+    let seq = reader.u64("a sequence number")?;
     Ok(Dot { node, seq })
 }
 
-fn contents(reader: &mut Reader<'_>) -> Result<Contents, Flaw> {
-    match reader.u8("whether there are contents")? {
+fn contents(reader: &mut Reader<'_>) -> Result<Contents, DecodeError> {
+    match reader.u8("a contents flag")? {
         0 => Ok(None),
         // A slice would keep the whole file in memory.
         1 => reader
             .part("contents")
             .map(|part| Some(Bytes::copy_from_slice(part))),
-        other => Err(reader.flaw(format!("{other} before here"), "0 or 1")),
+        other => Err(reader.flaw(format!("{other} before this offset"), "0 or 1")),
     }
 }
 

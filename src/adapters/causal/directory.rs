@@ -96,7 +96,7 @@ impl Folder {
             let file = path.display().to_string();
             move |source| StoreError::unchanged(file, task, source)
         };
-        fs::create_dir_all(&path).map_err(failed("made"))?;
+        fs::create_dir_all(&path).map_err(failed("created"))?;
         let lock = File::options()
             .create(true)
             .truncate(false)

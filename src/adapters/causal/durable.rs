@@ -282,7 +282,7 @@ pub enum Relief {
 /// Returns a random, nonzero incarnation number.
 pub(super) fn fresh_incarnation() -> Result<u64, StoreError> {
     let random = getrandom::u64().map_err(|error| StoreError::Unchanged {
-        file: String::from("the random numbers of the system"),
+        file: String::from("the system's random number generator"),
         task: "read",
         source: std::io::Error::other(error),
     });

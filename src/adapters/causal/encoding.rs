@@ -8,7 +8,7 @@ use concord_systems::causal::{Clock, Group, Message, Name, Operation};
 
 /// A decoding error.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Flaw {
+pub(super) struct DecodeError {
     /// The error's offset from the start of the input.
     pub(super) offset: usize,
     pub(super) found: String,
@@ -31,15 +31,19 @@ impl<'a> Reader<'a> {
         self.offset == self.bytes.len()
     }
 
-    pub(super) fn flaw(&self, found: impl Into<String>, expected: &'static str) -> Flaw {
-        Flaw {
+    pub(super) fn flaw(&self, found: impl Into<String>, expected: &'static str) -> DecodeError {
+        DecodeError {
             offset: self.offset,
             found: found.into(),
             expected,
         }
     }
 
-    pub(super) fn take(&mut self, len: u64, expected: &'static str) -> Result<&'a [u8], Flaw> {
+    pub(super) fn take(
+        &mut self,
+        len: u64,
+        expected: &'static str,
+    ) -> Result<&'a [u8], DecodeError> {
         let rest = &self.bytes[self.offset..];
         let taken = usize::try_from(len).ok().and_then(|len| rest.get(..len));
         let taken = taken.ok_or_else(|| {
@@ -50,43 +54,48 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], Flaw> {
+    fn array<const N: usize>(&mut self, expected: &'static str) -> Result<[u8; N], DecodeError> {
         let mut array = [0; N];
         array.copy_from_slice(self.take(N as u64, expected)?);
         Ok(array)
     }
 
-    pub(super) fn u8(&mut self, expected: &'static str) -> Result<u8, Flaw> {
+    pub(super) fn u8(&mut self, expected: &'static str) -> Result<u8, DecodeError> {
         self.array(expected).map(u8::from_be_bytes)
     }
 
-    pub(super) fn u16(&mut self, expected: &'static str) -> Result<u16, Flaw> {
+    pub(super) fn u16(&mut self, expected: &'static str) -> Result<u16, DecodeError> {
         self.array(expected).map(u16::from_be_bytes)
     }
 
-    pub(super) fn u32(&mut self, expected: &'static str) -> Result<u32, Flaw> {
+    pub(super) fn u32(&mut self, expected: &'static str) -> Result<u32, DecodeError> {
         self.array(expected).map(u32::from_be_bytes)
     }
 
-    pub(super) fn u64(&mut self, expected: &'static str) -> Result<u64, Flaw> {
+    pub(super) fn u64(&mut self, expected: &'static str) -> Result<u64, DecodeError> {
         self.array(expected).map(u64::from_be_bytes)
     }
 
     /// Reads length-prefixed bytes, as written by [`put`].
-    pub(super) fn part(&mut self, expected: &'static str) -> Result<&'a [u8], Flaw> {
+    pub(super) fn part(&mut self, expected: &'static str) -> Result<&'a [u8], DecodeError> {
         let len = self.u64(expected)?;
         self.take(len, expected)
     }
 
     /// Reads a length-prefixed UTF-8 string, as written by [`put`].
-    pub(super) fn string(&mut self, expected: &'static str) -> Result<&'a str, Flaw> {
+    pub(super) fn string(&mut self, expected: &'static str) -> Result<&'a str, DecodeError> {
         let part = self.part(expected)?;
-        str::from_utf8(part).map_err(|_| self.flaw("no UTF-8 before here", expected))
+        str::from_utf8(part).map_err(|_| self.flaw("invalid UTF-8 before this offset", expected))
     }
 
     /// Reads a clock with `members` entries, as written by [`put_clock`].
-    pub(super) fn clock(&mut self, members: usize, expected: &'static str) -> Result<Clock, Flaw> {
-        let entries: Result<Vec<u64>, Flaw> = (0..members).map(|_| self.u64(expected)).collect();
+    pub(super) fn clock(
+        &mut self,
+        members: usize,
+        expected: &'static str,
+    ) -> Result<Clock, DecodeError> {
+        let entries: Result<Vec<u64>, DecodeError> =
+            (0..members).map(|_| self.u64(expected)).collect();
         entries.map(Clock::from_entries)
     }
 }

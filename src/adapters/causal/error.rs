@@ -11,7 +11,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum StoreError {
     /// Another process, or another handle in this one, has locked the directory.
-    #[error("{directory}: is in use elsewhere, expected to be its only user; nothing was changed")]
+    #[error("{directory}: locked by another process or handle; nothing was changed")]
     InUse { directory: String },
     /// A file could not be accessed or read.
     #[error("{file}: could not be {task}: {source}; nothing was changed")]
@@ -33,7 +33,7 @@ pub enum StoreError {
         expected: String,
     },
     /// The directory belongs to another node, group or profile.
-    #[error("{file}: is of {found}, expected {expected}; nothing was changed")]
+    #[error("{file}: belongs to {found}, expected {expected}; nothing was changed")]
     OtherNode {
         file: String,
         /// A description of the directory's node.
@@ -43,8 +43,8 @@ pub enum StoreError {
     },
     /// The state is older than the clock file, so it was replaced with an old copy (D10).
     #[error(
-        "{file}: the clock of {node:?} had reached {reached}, but the files beside it only tell up \
-         to {found}; expected a state that is not older; nothing was changed"
+        "{file}: the clock of {node:?} had reached {reached}, but the saved state only has {found}, \
+         so it is an older copy; nothing was changed"
     )]
     RolledBack {
         /// The path of the clock file.
@@ -64,9 +64,9 @@ pub enum StoreError {
     },
     /// The directory was lost or restored from a backup, and the node cannot adopt its peers' state.
     #[error(
-        "{directory}: was lost or set back to an older copy, and the node cannot take over what its \
-         peers hold: {source}; to go on, stop the group, keep the directory of one member and start the \
-         others with empty ones"
+        "{directory}: was lost or restored from a backup, and the node cannot adopt its peers' state: \
+         {source}; to recover, stop the group, keep one member's directory and start the others with \
+         empty directories"
     )]
     SetBack {
         directory: String,
@@ -74,8 +74,8 @@ pub enum StoreError {
     },
     /// A write or sync failed, which counts as a crash of the node (spec 6.1).
     #[error(
-        "{file}: could not be {task} at byte {offset}: {source}; what was written since the last \
-         sync may or may not be there; open the directory again"
+        "{file}: could not be {task} at byte {offset}: {source}; writes since the last sync may be \
+         lost; open the directory again"
     )]
     Write {
         file: String,
@@ -89,7 +89,7 @@ pub enum StoreError {
     #[error("{directory}: stopped by an earlier failure; nothing was changed; open it again")]
     Stopped { directory: String },
     /// The core requested a write that only its faulty variants make.
-    #[error("{directory}: {found} cannot be carried out here; nothing was changed")]
+    #[error("{directory}: unsupported write: {found}; nothing was changed")]
     Unsupported {
         directory: String,
         /// A description of the requested write.

@@ -69,7 +69,7 @@ pub struct Since {
 
 /// The contents of the file `incarnations`.
 #[derive(Debug, Serialize, Deserialize)]
-struct Lives {
+struct IncarnationFile {
     #[serde(flatten)]
     incarnations: Incarnations,
     /// The end of the files at the last graceful shutdown, or `None` while they are in use.
@@ -156,7 +156,11 @@ impl<D: Directory> Files<D> {
         settings: Arc<Settings>,
         mark: Option<Mark>,
     ) -> Result<(Self, Opened), StoreError> {
-        assert_eq!(settings.profile, Profile::Framed, "only frames are stored");
+        assert_eq!(
+            settings.profile,
+            Profile::Framed,
+            "only the framed profile can be stored"
+        );
         let found = scan(&mut directory, &settings, mark)?;
         match found {
             Some(found) => Self::resume(directory, settings, found),
@@ -245,12 +249,12 @@ impl<D: Directory> Files<D> {
             // Earlier releases did not write this file.
             return Ok((Incarnations::new(members), false));
         };
-        let lives: Option<Lives> = serde_json::from_slice(&content).ok();
+        let lives: Option<IncarnationFile> = serde_json::from_slice(&content).ok();
         let lives = lives.filter(|lives| lives.incarnations.fits(members));
         let lives = lives.ok_or_else(|| StoreError::Damaged {
             file,
             offset: 0,
-            found: String::from("other content"),
+            found: String::from("invalid content"),
             expected: format!("the incarnations of a node in a group of {members}"),
         })?;
         let is_durable = lives.closed == Some(self.mark());
@@ -266,7 +270,7 @@ impl<D: Directory> Files<D> {
         incarnations: &Incarnations,
         closed: bool,
     ) -> Result<(), StoreError> {
-        let lives = Lives {
+        let lives = IncarnationFile {
             incarnations: incarnations.clone(),
             closed: closed.then(|| self.mark()),
         };
@@ -434,7 +438,7 @@ impl<D: Directory> Files<D> {
 
     fn purge(&mut self, id: u64) -> Result<(), StoreError> {
         let Some(range) = self.receive.remove(id) else {
-            return Err(self.unsupported("removing an entry that is not there"));
+            return Err(self.unsupported("removing an entry that does not exist"));
         };
         let (Ok(start), Ok(end)) = (range.start.try_into(), range.end.try_into()) else {
             return Err(self.unsupported("removing an entry beyond 2^63 bytes"));
@@ -445,7 +449,7 @@ impl<D: Directory> Files<D> {
 
     fn truncate(&mut self, count: usize) -> Result<(), StoreError> {
         if count > self.send.records.len() {
-            return Err(self.unsupported("removing more entries than there are"));
+            return Err(self.unsupported("removing more entries than the log has"));
         }
         let removed: u64 = self.send.records.drain(..count).sum();
         self.send.start += removed;

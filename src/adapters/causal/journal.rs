@@ -9,7 +9,7 @@ use bytes::Bytes;
 use concord_systems::causal::framed;
 use concord_systems::causal::{Change, Group, areas};
 
-use super::encoding::{Flaw, Reader, frame_of, message_in, put};
+use super::encoding::{DecodeError, Reader, frame_of, message_in, put};
 
 /// The length of an entry's header.
 const HEAD: usize = 12;
@@ -87,7 +87,7 @@ pub(super) fn has_later_entry(bytes: &[u8]) -> bool {
 }
 
 /// Decodes the items of an entry. Error offsets are relative to the body.
-pub(super) fn decode(body: &[u8], group: &Group) -> Result<Vec<Item>, Flaw> {
+pub(super) fn decode(body: &[u8], group: &Group) -> Result<Vec<Item>, DecodeError> {
     let mut reader = Reader::new(body);
     let mut items = Vec::new();
     while !reader.is_empty() {
@@ -96,22 +96,22 @@ pub(super) fn decode(body: &[u8], group: &Group) -> Result<Vec<Item>, Flaw> {
     Ok(items)
 }
 
-fn item(reader: &mut Reader<'_>, group: &Group) -> Result<Item, Flaw> {
-    match reader.u8("a kind of item")? {
+fn item(reader: &mut Reader<'_>, group: &Group) -> Result<Item, DecodeError> {
+    match reader.u8("an item type")? {
         PURGED => {
-            let text = reader.part("ranges of bytes")?;
+            let text = reader.part("byte ranges")?;
             let ranges = areas::parse(text);
-            let flaw = |error| reader.flaw(format!("{error} before here"), "ranges of bytes");
+            let flaw = |error| reader.flaw(format!("{error} before this offset"), "byte ranges");
             ranges.map(Item::Purged).map_err(flaw)
         }
         TRUNCATED => reader.u64("an offset").map(Item::Truncated),
         DELIVERED => delivered(reader, group).map(Item::Change),
         CURSOR => cursor(reader, group).map(Item::Change),
-        other => Err(reader.flaw(format!("{other} before here"), "a kind of item")),
+        other => Err(reader.flaw(format!("{other} before this offset"), "an item type")),
     }
 }
 
-fn delivered(reader: &mut Reader<'_>, group: &Group) -> Result<Change, Flaw> {
+fn delivered(reader: &mut Reader<'_>, group: &Group) -> Result<Change, DecodeError> {
     const EXPECTED: &str = "the frame of a message of this group";
     // Copy the frame, because decoded contents are slices of it.
     let frame = Bytes::copy_from_slice(reader.part(EXPECTED)?);
@@ -119,15 +119,16 @@ fn delivered(reader: &mut Reader<'_>, group: &Group) -> Result<Change, Flaw> {
         Ok((body, len)) if len == frame.len() => message_in(&frame.slice(body), group),
         _ => None,
     };
-    let message = message.ok_or_else(|| reader.flaw("none before here", EXPECTED))?;
+    let message =
+        message.ok_or_else(|| reader.flaw("an invalid frame before this offset", EXPECTED))?;
     Ok(Change::Delivered(message))
 }
 
-fn cursor(reader: &mut Reader<'_>, group: &Group) -> Result<Change, Flaw> {
+fn cursor(reader: &mut Reader<'_>, group: &Group) -> Result<Change, DecodeError> {
     const EXPECTED: &str = "the name of a member";
     let name = reader.string(EXPECTED)?;
     let peer = group.node(name);
-    let peer = peer.ok_or_else(|| reader.flaw(format!("{name:?} before here"), EXPECTED))?;
+    let peer = peer.ok_or_else(|| reader.flaw(format!("{name:?} before this offset"), EXPECTED))?;
     let seq = reader.u64("a cursor")?;
     Ok(Change::Cursor { peer, seq })
 }

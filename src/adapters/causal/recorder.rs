@@ -90,7 +90,7 @@ impl Recorder {
         let last = recorder.resume(&header(settings))?;
         let intent = recorder.read_intent().map_err(failed)?;
         if let Some(intent) = intent.as_ref().filter(|intent| intent.at > recorder.len) {
-            let expected = "the steps that its intent knows of";
+            let expected = "the steps that its .intent file refers to";
             return Err(recorder.damaged(intent.at, "the end of the trace", expected));
         }
         let is_open = intent
@@ -159,7 +159,7 @@ impl Recorder {
                 Found::New => Ok(None),
                 Found::Unused => self.recover_from(CrashPoint::Idle, None, 0, mark).map(Some),
                 Found::Used { .. } => {
-                    let expected = "the steps that led to what the node's directory holds";
+                    let expected = "the steps that produced the node's current state";
                     Err(self.damaged(self.len, "no step", expected))
                 }
             };
@@ -180,7 +180,7 @@ impl Recorder {
                 .map(Some),
             (_, Some(intent)) => {
                 let since = since.ok_or_else(|| {
-                    let expected = format!("the step of {}, which ended", intent.op);
+                    let expected = format!("a step for the completed operation {}", intent.op);
                     self.damaged(self.len, "the end of the trace", &expected)
                 })?;
                 let point = crash_point(intent, since);
@@ -275,7 +275,7 @@ impl Recorder {
         }
         let step: Option<Value> = serde_json::from_slice(&line).ok();
         let op = step.as_ref().and_then(|step| step["op"].as_str());
-        let op = op.ok_or_else(|| self.damaged(last, "another line", "a step"))?;
+        let op = op.ok_or_else(|| self.damaged(last, "an invalid line", "a step"))?;
         Ok(Some(op.to_owned()))
     }
 

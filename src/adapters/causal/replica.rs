@@ -62,7 +62,11 @@ impl<D: Directory> DurableReplica<D> {
         settings: Arc<Settings>,
         trace: Option<&Path>,
     ) -> Result<Self, StoreError> {
-        assert_eq!(settings.profile, Profile::Framed, "only frames are stored");
+        assert_eq!(
+            settings.profile,
+            Profile::Framed,
+            "only the framed profile can be stored"
+        );
         let incarnation = fresh_incarnation()?;
         let file = Scan::new(&mut directory, &settings).read(CHECKPOINT)?;
         let (mut opened, must_checkpoint) = match file {
@@ -167,7 +171,7 @@ impl<D: Directory> DurableReplica<D> {
         }
         if journal::has_later_entry(&bytes[end..]) {
             let found = "an entry with a wrong checksum";
-            return Err(scan.damaged(&name, end as u64, found, "one only at the end"));
+            return Err(scan.damaged(&name, end as u64, found, "only the last entry to be torn"));
         }
         let has_leftovers = !leftovers(scan.files()?, generation).is_empty();
 

@@ -5,9 +5,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use concord_systems::causal::{Change, LogName, Record, Settings, clock_file, framed};
 
-use super::checkpoint::{self, Checkpoint, Unusable};
+use super::checkpoint::{self, Checkpoint, CheckpointError};
 use super::directory::Directory;
-use super::encoding::{Flaw, message_in};
+use super::encoding::{DecodeError, message_in};
 use super::error::StoreError;
 use super::files::{Mark, Since};
 use super::journal::{self, Item};
@@ -148,7 +148,12 @@ impl<'a, D: Directory> Scan<'a, D> {
     pub(super) fn read_required(&mut self, file: &str) -> Result<Vec<u8>, StoreError> {
         let content = self.read(file)?;
         content.ok_or_else(|| {
-            self.damaged(file, 0, "no such file", "the one that the checkpoint names")
+            self.damaged(
+                file,
+                0,
+                "no such file",
+                "the file that the checkpoint refers to",
+            )
         })
     }
 
@@ -181,12 +186,12 @@ impl<'a, D: Directory> Scan<'a, D> {
                 None => name != CLOCK,
             };
             if !is_first {
-                let found = format!("no such file, but {name}");
+                let found = format!("no such file, although {name} exists");
                 return Err(self.damaged(
                     CHECKPOINT,
                     0,
                     found,
-                    "a checkpoint, or none of its files",
+                    "a checkpoint or an unused directory",
                 ));
             }
         }
@@ -197,10 +202,10 @@ impl<'a, D: Directory> Scan<'a, D> {
         checkpoint::decode(file, self.settings).map_err(|unusable| self.unusable(unusable))
     }
 
-    pub(super) fn unusable(&self, unusable: Unusable) -> StoreError {
+    pub(super) fn unusable(&self, unusable: CheckpointError) -> StoreError {
         match unusable {
-            Unusable::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
-            Unusable::Other(found, expected) => StoreError::OtherNode {
+            CheckpointError::Damaged(flaw) => self.flawed(CHECKPOINT, 0, flaw),
+            CheckpointError::Other(found, expected) => StoreError::OtherNode {
                 file: path(self.directory, CHECKPOINT),
                 found,
                 expected,
@@ -208,7 +213,7 @@ impl<'a, D: Directory> Scan<'a, D> {
         }
     }
 
-    fn flawed(&self, file: &str, start: u64, flaw: Flaw) -> StoreError {
+    fn flawed(&self, file: &str, start: u64, flaw: DecodeError) -> StoreError {
         self.damaged(file, start + flaw.offset as u64, flaw.found, flaw.expected)
     }
 
@@ -268,16 +273,17 @@ impl<'a, D: Directory> Scan<'a, D> {
                 Some((start, stop)) if *start <= range.start && range.end <= *stop => {}
                 Some((start, stop)) => {
                     let found = format!("a record up to byte {at}");
-                    let expected =
-                        format!("none that bytes {start} to {stop} cut, as the journal says");
+                    let expected = format!(
+                        "the journal's removal of bytes {start} to {stop} to cover whole records"
+                    );
                     return Err(self.damaged(&name, range.start, found, expected));
                 }
             }
             end = at;
         }
         if let Some((_, stop)) = removed.find(|(_, stop)| *stop > end as u64) {
-            let expected = format!("whole records up to byte {stop}, as the journal says");
-            return Err(self.damaged(&name, end as u64, "no whole record", expected));
+            let expected = format!("complete records up to byte {stop}, according to the journal");
+            return Err(self.damaged(&name, end as u64, "no complete record", expected));
         }
         let tail = &file[end..];
         // Trailing zeros were never written, unless the process was killed in the middle of a write.
@@ -323,7 +329,7 @@ impl<'a, D: Directory> Scan<'a, D> {
             // A power failure left the file extended, but the record only partly written.
             None if start + len == file.len() && body.ends_with(&[0]) => Ok(None),
             None => {
-                let found = "another frame";
+                let found = "an invalid frame";
                 let expected = "a message of this group";
                 Err(self.damaged(name, start as u64, found, expected))
             }

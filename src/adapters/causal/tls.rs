@@ -160,7 +160,7 @@ fn read_update(stream: &mut impl Read, first: &Bytes) -> Result<Option<Update>, 
     };
     let mut bytes = Vec::from(fragment);
     while !is_last {
-        let body = read_frame(stream)?.ok_or_else(|| invalid(&"the end"))?;
+        let body = read_frame(stream)?.ok_or_else(|| invalid(&"the end of the stream"))?;
         let fragment;
         (fragment, is_last) = decode(&body)?.ok_or_else(|| invalid(&"no fragment"))?;
         bytes.extend_from_slice(&fragment);
@@ -207,7 +207,7 @@ impl From<OtherMember> for ConnectionError {
 
 /// A request from a peer.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) enum Said {
+pub(super) enum PeerRequest {
     /// An update from a replica.
     Update(Update),
     /// The greeting that starts a connection of an earlier release.
@@ -231,14 +231,14 @@ impl Incoming {
     pub fn receive(&mut self) -> Result<Option<Bytes>, ConnectionError> {
         match self.hear()? {
             None => Ok(None),
-            Some(Said::Bulk(bulk)) => Ok(Some(bulk)),
+            Some(PeerRequest::Bulk(bulk)) => Ok(Some(bulk)),
             // Treat these as an empty bulk, as an earlier release does.
-            Some(Said::Greeting(_) | Said::Update(_)) => Ok(Some(Bytes::new())),
+            Some(PeerRequest::Greeting(_) | PeerRequest::Update(_)) => Ok(Some(Bytes::new())),
         }
     }
 
     /// Returns the next request, or `None` once the peer closes the connection or the idle timeout expires.
-    pub(super) fn hear(&mut self) -> Result<Option<Said>, ConnectionError> {
+    pub(super) fn hear(&mut self) -> Result<Option<PeerRequest>, ConnectionError> {
         let socket = &self.stream.sock;
         let limited = socket.set_read_timeout(Some(self.timeouts.idle));
         limited.map_err(failed("waiting for a bulk"))?;
@@ -258,7 +258,7 @@ impl Incoming {
             return Ok(None);
         };
         if let Some(update) = read_update(&mut self.stream, &body)? {
-            return Ok(Some(Said::Update(update)));
+            return Ok(Some(PeerRequest::Update(update)));
         }
         let malformed = |error: &dyn std::error::Error| ConnectionError::Malformed {
             found: error.to_string(),
@@ -266,10 +266,10 @@ impl Incoming {
         };
         if let Some(greeting) = framed::decode_greeting(&body).map_err(|error| malformed(&error))? {
             let greeting = Greeting::from_bytes(&greeting).map_err(|error| malformed(&error))?;
-            return Ok(Some(Said::Greeting(greeting)));
+            return Ok(Some(PeerRequest::Greeting(greeting)));
         }
         let bulk = framed::decode_bulk(&body).map_err(|error| malformed(&error))?;
-        Ok(Some(Said::Bulk(bulk)))
+        Ok(Some(PeerRequest::Bulk(bulk)))
     }
 
     /// Returns the names in the peer's certificate.
@@ -334,7 +334,7 @@ fn read_frame(stream: &mut impl Read) -> Result<Option<Bytes>, ConnectionError> 
 fn read_length(stream: &mut impl Read) -> Result<Option<usize>, ConnectionError> {
     let malformed = |found: String| ConnectionError::Malformed {
         found,
-        expected: "the length of a frame, of at most 268437504 bytes",
+        expected: "a frame length of at most 268437504 bytes",
     };
     // More digits than the limit has could only be leading zeros, which no sender needs.
     let mut head = Vec::with_capacity(10);
@@ -342,7 +342,7 @@ fn read_length(stream: &mut impl Read) -> Result<Option<usize>, ConnectionError>
         let mut byte = [0];
         match stream.read(&mut byte) {
             Ok(0) if head.is_empty() => return Ok(None),
-            Ok(0) => return Err(malformed(String::from("the end"))),
+            Ok(0) => return Err(malformed(String::from("the end of the stream"))),
             Ok(_) if byte == *b";" => {
                 let digits = str::from_utf8(&head).ok();
                 let len = digits.and_then(|digits| digits.parse().ok());
@@ -355,7 +355,7 @@ fn read_length(stream: &mut impl Read) -> Result<Option<usize>, ConnectionError>
             Ok(_) => return Err(malformed(format!("the byte {}", byte[0]))),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                return Err(malformed(String::from("the end, without a word")));
+                return Err(malformed(String::from("an abrupt end of stream")));
             }
             Err(error) => return Err(failed("reading a frame")(error)),
         }

@@ -49,7 +49,7 @@ impl<D: Directory> Writer<D> {
     }
 
     pub(super) fn cut(&mut self, file: &str, len: u64) -> Result<(), StoreError> {
-        self.run(file, "cut", len, |it| it.cut(file, len))
+        self.run(file, "truncated", len, |it| it.cut(file, len))
     }
 
     pub(super) fn remove(&mut self, file: &str) -> Result<(), StoreError> {
@@ -58,7 +58,7 @@ impl<D: Directory> Writer<D> {
 
     /// Creates a file and syncs its content, but not its name.
     pub(super) fn create(&mut self, file: &str, content: &[u8]) -> Result<(), StoreError> {
-        self.run(file, "made", 0, |it| it.create(file, content))?;
+        self.run(file, "created", 0, |it| it.create(file, content))?;
         self.sync(file, 0)
     }
 

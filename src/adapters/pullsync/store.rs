@@ -102,7 +102,7 @@ impl ChunkStore {
     /// unchanged.
     pub fn open(path: impl AsRef<Path>, overlay: Address, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
-        let (redb, ()) = file::open(path, &StoreOf { overlay, cache })?;
+        let (redb, ()) = file::open(path, &StoreFormat { overlay, cache })?;
         Self::new(path.display().to_string(), redb, overlay)
     }
 
@@ -116,7 +116,7 @@ impl ChunkStore {
         overlay: Address,
         cache: usize,
     ) -> Result<Self, Error> {
-        let (redb, ()) = file::with_backend(name, storage, &StoreOf { overlay, cache })?;
+        let (redb, ()) = file::with_backend(name, storage, &StoreFormat { overlay, cache })?;
         Self::new(name.to_owned(), redb, overlay)
     }
 
@@ -354,7 +354,7 @@ impl Storage<Real> for ChunkStore {
 
     fn put(&mut self, mode: Mode, chunks: &[Chunk<Real>]) -> Result<Vec<Placed>, StoreError> {
         let placed = self.write(Durability::Immediate, |to, overlay| {
-            let mut putting = Putting::new(to, overlay, mode)?;
+            let mut putting = PutTransaction::new(to, overlay, mode)?;
             let placed = chunks.iter().map(|chunk| putting.put(chunk));
             let placed = placed.collect::<Result<Vec<Placed>, Flaw>>()?;
             Ok(Changed::if_so(putting.tally()?, placed))
@@ -527,7 +527,7 @@ impl<T> Changed<T> {
 }
 
 /// The open tables and counters of a put in progress.
-struct Putting<'t> {
+struct PutTransaction<'t> {
     overlay: Address,
     mode: Mode,
     chunks: Table<'t, &'static Hash, (&'static [u8], &'static [u8])>,
@@ -539,7 +539,7 @@ struct Putting<'t> {
     tally: Synced,
 }
 
-impl<'t> Putting<'t> {
+impl<'t> PutTransaction<'t> {
     fn new(to: &'t WriteTransaction, overlay: &Address, mode: Mode) -> Result<Self, Flaw> {
         Ok(Self {
             overlay: *overlay,
@@ -630,12 +630,12 @@ impl<'t> Putting<'t> {
 }
 
 /// The file format of a node's chunk store. It includes the overlay, because bins depend on it.
-struct StoreOf {
+struct StoreFormat {
     overlay: Address,
     cache: usize,
 }
 
-impl Kind for StoreOf {
+impl Kind for StoreFormat {
     type Opened = ();
 
     fn format(&self) -> String {
@@ -677,6 +677,6 @@ fn decode(key: &str, value: &[u8]) -> Result<IntervalSet, Flaw> {
 /// Returns the error for an invalid key of [`INTERVALS`].
 fn flaw(key: &str) -> Flaw {
     Flaw::Record(format!(
-        "interval set under {key:?}, expected a peer and a bin"
+        "invalid interval set key {key:?}, expected a peer and a bin"
     ))
 }

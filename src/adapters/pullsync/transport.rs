@@ -83,22 +83,24 @@ pub enum TransportError {
     #[error("the connection failed: {0}")]
     Multiplexer(#[from] yamux::ConnectionError),
     /// The peer did not send a pullsync greeting.
-    #[error("a greeting that begins with {found:?}, expected {GREETING:?}")]
+    #[error("invalid greeting {found:?}, expected {GREETING:?}")]
     Greeting {
         /// The first bytes received.
         found: Vec<u8>,
     },
     /// The peer has this node's overlay.
-    #[error("the peer has the overlay of this node")]
+    #[error("the peer has the same overlay as this node")]
     Itself,
     /// A stream's first line is not one of the three protocol IDs.
-    #[error("a stream for {found:?}, expected one of the ids of section 6")]
+    #[error(
+        "unknown stream protocol {found:?}, expected the protocol ID of pullsync, cursors or cancel"
+    )]
     Protocol {
         /// The line received, truncated after the length of the longest ID.
         found: String,
     },
     /// The operation timed out after this duration.
-    #[error("nothing came within {0:?}")]
+    #[error("timed out after {0:?}")]
     Late(Duration),
     /// The connection has ended.
     #[error("the connection has ended")]
@@ -118,14 +120,14 @@ pub struct Connection {
 /// Opens streams on a connection.
 #[derive(Clone, Debug)]
 pub struct Opener {
-    asks: mpsc::Sender<Ask>,
+    asks: mpsc::Sender<OpenRequest>,
     room: Arc<Semaphore>,
     /// Cancelled when the connection ends.
     ended: CancellationToken,
 }
 
 /// A request to open a stream: the channel on which to return it.
-type Ask = oneshot::Sender<yamux::Stream>;
+type OpenRequest = oneshot::Sender<yamux::Stream>;
 
 impl Connection {
     /// Exchanges greetings on a socket, as the node with overlay `me`.
@@ -200,7 +202,7 @@ impl Connection {
         let (asks, asked) = mpsc::channel(1);
         let (accepted, incoming) = mpsc::channel(bounds.streams);
         let ended = CancellationToken::new();
-        let driver = Multiplexing {
+        let driver = MultiplexerTask {
             multiplexer,
             asked,
             accepted,
@@ -333,19 +335,19 @@ async fn greet(socket: &mut dyn Socket, me: Address) -> Result<Address, Transpor
 }
 
 /// Runs the multiplexer of one connection.
-struct Multiplexing {
+struct MultiplexerTask {
     multiplexer: yamux::Connection<Compat<Box<dyn Socket>>>,
-    asked: mpsc::Receiver<Ask>,
+    asked: mpsc::Receiver<OpenRequest>,
     accepted: mpsc::Sender<Stream>,
     /// The request that is waiting for a new stream.
-    wanted: Option<Ask>,
+    wanted: Option<OpenRequest>,
     /// Limits the streams that the peer opens.
     room: Arc<Semaphore>,
     /// Cancelled as soon as the connection stops carrying data, because yamux wakes no task on a local close.
     ended: CancellationToken,
 }
 
-impl Multiplexing {
+impl MultiplexerTask {
     async fn run(mut self, patience: Duration) -> Result<(), yamux::ConnectionError> {
         let ended: DropGuard = self.ended.clone().drop_guard();
         std::future::poll_fn(|context| self.poll(context)).await?;
@@ -400,7 +402,7 @@ impl Multiplexing {
 #[derive(Debug)]
 pub struct Stream {
     /// `Some` until the stream is dropped.
-    carried: Option<Carried>,
+    carried: Option<InnerStream>,
     /// Whether this side has closed its half.
     closed: bool,
     /// Whether the peer has closed its half.
@@ -412,7 +414,7 @@ pub struct Stream {
 }
 
 #[derive(Debug)]
-struct Carried {
+struct InnerStream {
     stream: Compat<yamux::Stream>,
     /// Released after the stream is dropped.
     _room: OwnedSemaphorePermit,
@@ -424,7 +426,7 @@ const WRITER: usize = 1;
 
 impl Stream {
     fn new(stream: yamux::Stream, room: OwnedSemaphorePermit, ended: CancellationToken) -> Self {
-        let carried = Carried {
+        let carried = InnerStream {
             stream: stream.compat(),
             _room: room,
         };
@@ -439,7 +441,7 @@ impl Stream {
 
     fn carried(&mut self) -> Pin<&mut Compat<yamux::Stream>> {
         let carried = self.carried.as_mut();
-        Pin::new(&mut carried.expect("it is there until the drop").stream)
+        Pin::new(&mut carried.expect("the stream is taken only on drop").stream)
     }
 
     fn is_reset(&mut self) -> bool {

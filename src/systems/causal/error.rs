@@ -124,7 +124,7 @@ pub enum ReceiveError {
         index: usize,
         name: super::Name,
     },
-    /// The sender's own entry is absent or 0.
+    /// The sender's entry in the stamp is absent or 0.
     #[error("message {index}: the sender's own clock entry is missing; nothing was stored")]
     MissingOwnEntry {
         /// The message's index in the transfer.

@@ -70,11 +70,11 @@ choices! {
     }
     /// The order of a submit's writes.
     SubmitOrder {
-        /// Log, then state (6.2).
+        /// The send log, then the state record (spec 6.2).
         LogFirst,
-        /// Own clock entry, then log, then effect (D2).
+        /// The node's clock entry, then the send log, then the effect (D2).
         ClockFirst,
-        /// Effect and clock, then log (D31).
+        /// The effect and the clock, then the send log (D31).
         StateFirst,
     }
     /// When a message gets its stamp.
@@ -123,7 +123,7 @@ choices! {
     }
     /// How the clock is saved.
     ClockSave {
-        /// With the rest of the state record, atomically.
+        /// Atomically, with the rest of the state record.
         Atomic,
         /// In a separate file that is overwritten in place, so a crash may leave only a prefix (D10).
         InPlace,
@@ -158,7 +158,7 @@ choices! {
     }
     /// The result of a submit at the maximum clock value.
     Overflow {
-        /// The submit fails (rule 3).
+        /// The submit fails with a clock overflow (spec 2, rule 3).
         Refused,
         /// The clock entry wraps to 0 (D18).
         Wraps,

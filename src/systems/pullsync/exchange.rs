@@ -30,9 +30,9 @@ pub struct Exchange<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 enum Phase<S: Space> {
-    /// The offer is expected.
+    /// The exchange waits for the offer.
     Offer,
-    /// Deliveries are expected.
+    /// The exchange waits for deliveries.
     Deliveries(Delivering<S>),
     Ended,
 }

@@ -1,12 +1,12 @@
-//! Constants (1).
+//! The protocol's constants and default limits (spec 1).
 
 /// Length of a hash, an overlay and a chunk address, in bytes.
 pub const HASH_SIZE: usize = 32;
-/// Leaves of the hash tree of a chunk.
+/// Number of leaves in a chunk's Merkle tree.
 pub const BRANCHES: usize = 128;
 /// Maximum payload of a chunk, in bytes.
 pub const CHUNK_SIZE: usize = HASH_SIZE * BRANCHES;
-/// Length of a span, in bytes.
+/// Length of a chunk's span, the size prefix of its payload, in bytes.
 pub const SPAN_SIZE: usize = 8;
 /// Length of a signature, in bytes.
 pub const SIGNATURE_SIZE: usize = 65;

@@ -1,4 +1,4 @@
-//! A node with its disk, as one value.
+//! A node together with its in-memory disk, as a state machine.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl<S: Space> Machine for State<S> {
 
     fn step(&mut self, input: Input<S>, outputs: &mut Vec<Output<S>>) {
         let failing = Cell::new(self.failing);
-        let mut recorded = Recorded {
+        let mut recorded = RecordingHost {
             storage: Recording {
                 disk: &mut self.disk,
                 writes: &mut Vec::new(),
@@ -71,13 +71,13 @@ impl<S: Space> Machine for State<S> {
 }
 
 /// A host that interleaves the disk's writes with the outputs, in the order of occurrence.
-struct Recorded<'a, S: Space> {
+struct RecordingHost<'a, S: Space> {
     storage: Recording<'a, S>,
     outputs: &'a mut Vec<Output<S>>,
     syncing: Syncing,
 }
 
-impl<S: Space> Recorded<'_, S> {
+impl<S: Space> RecordingHost<'_, S> {
     /// Emits the recorded writes, and a sync if peers can observe them. Peers see the pull index, so its changes must
     /// be durable first. A lost seal only repeats a request, and a peer's epoch is lost only together with the ranges
     /// sealed in it.
@@ -92,7 +92,7 @@ impl<S: Space> Recorded<'_, S> {
     }
 }
 
-impl<'a, S: Space> Host<S> for Recorded<'a, S> {
+impl<'a, S: Space> Host<S> for RecordingHost<'a, S> {
     type Storage = Recording<'a, S>;
 
     fn storage(&mut self) -> &mut Self::Storage {

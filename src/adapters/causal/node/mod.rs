@@ -146,7 +146,7 @@ pub enum NodeError {
     #[error("the listener has no address: {0}; nothing was changed")]
     Listen(io::Error),
     /// The configured peers are not exactly the other members of the group.
-    #[error("peers {found}, expected one for each other member: {expected}; nothing was changed")]
+    #[error("the peers are {found}, expected the other members: {expected}; nothing was changed")]
     Peers {
         found: String,
         /// The names of the other members.
@@ -164,10 +164,12 @@ pub enum NodeError {
         expected: String,
     },
     /// A thread could not be spawned.
-    #[error("no thread could be started: {0}; the files of the node are as after a crash")]
+    #[error("could not start a thread: {0}; the next start recovers as from a crash")]
     Thread(io::Error),
     /// The thread that owns the core panicked. This is a bug.
-    #[error("the owner of the core panicked; the files are as after a crash; please report it")]
+    #[error(
+        "the core's thread panicked; the next start recovers as from a crash; please report this bug"
+    )]
     Panicked,
 }
 
@@ -205,10 +207,10 @@ struct Shared {
     shell: Shell<Job>,
     outgoing: Arc<Sockets>,
     stop: Stop,
-    tell: Box<Tell>,
+    tell: Box<EventHandler>,
 }
 
-type Tell = dyn Fn(Event<'_>) + Send + Sync;
+type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
     /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
@@ -223,7 +225,7 @@ impl Node {
     }
 
     /// Not generic, so that the node is compiled once rather than in every calling crate.
-    fn start_dyn(config: Config, tell: Box<Tell>) -> Result<Self, NodeError> {
+    fn start_dyn(config: Config, tell: Box<EventHandler>) -> Result<Self, NodeError> {
         config.check_peers()?;
         let settings = &config.settings;
         let me = settings.group.name(settings.me);

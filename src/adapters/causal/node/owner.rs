@@ -12,11 +12,11 @@ use super::super::replica::DurableReplica;
 use super::{Event, Shared};
 
 /// A job for the owner. An error ends the node.
-pub(super) type Job = Box<dyn FnOnce(&mut Owned, &Shared) -> Result<(), StoreError> + Send>;
+pub(super) type Job = Box<dyn FnOnce(&mut OwnerState, &Shared) -> Result<(), StoreError> + Send>;
 
-pub(super) struct Owned {
+pub(super) struct OwnerState {
     pub(super) durable: DurableReplica<Folder>,
-    /// Indexed by member.
+    /// The latest contact with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
     recovery: Recovery,
 }
@@ -43,7 +43,7 @@ enum Recovery {
 pub struct Status {
     /// The number of the running incarnation.
     pub incarnation: u64,
-    /// Nodes with equal heads have delivered the same messages.
+    /// The latest delivered messages of each member. Nodes with equal heads have delivered the same messages.
     pub heads: Vec<MessageId>,
     /// The status of each other member.
     pub peers: BTreeMap<Name, PeerStatus>,
@@ -68,7 +68,7 @@ impl Shared {
     /// Runs a job on the owner's thread, and waits for its result.
     pub(super) fn ask<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut Owned, &Self) -> Result<T, StoreError> + Send + 'static,
+        job: impl FnOnce(&mut OwnerState, &Self) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Unanswered> {
         self.shell.ask(|answer| -> Job {
             Box::new(|owned, shared| job(owned, shared).map(|result| answer.give(result)))
@@ -86,7 +86,7 @@ pub(super) fn own(
     durable: DurableReplica<Folder>,
     shared: &Shared,
 ) -> Result<(), StoreError> {
-    let mut owned = Owned {
+    let mut owned = OwnerState {
         durable,
         contacts: vec![Contact::None; shared.settings.group.size()],
         recovery: Recovery::NotNeeded,
@@ -102,7 +102,7 @@ pub(super) fn own(
     owned.durable.close()
 }
 
-impl Owned {
+impl OwnerState {
     pub(super) const fn replica(&self) -> &Replica {
         self.durable.replica()
     }

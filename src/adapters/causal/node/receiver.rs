@@ -9,8 +9,8 @@ use concord_systems::causal::incarnation::Greeting;
 use concord_systems::causal::replica::{Update, UpdateError};
 use concord_systems::causal::shell::Unanswered;
 
-use super::super::tls::{ConnectionError, Incoming, Said, bound};
-use super::sender::Broken;
+use super::super::tls::{ConnectionError, Incoming, PeerRequest, bound};
+use super::sender::LinkError;
 use super::{Event, Shared};
 use crate::net::listener::Service;
 use crate::threads::Stop;
@@ -27,7 +27,7 @@ impl Service for Shared {
     }
 
     fn serve(&self, socket: TcpStream, from: SocketAddr) {
-        if let (Err(Broken::Connection(error)), false) =
+        if let (Err(LinkError::Connection(error)), false) =
             (&receive(self, socket, from), self.stop.is_set())
         {
             (self.tell)(Event::Incoming { from, error });
@@ -46,7 +46,7 @@ impl Service for Shared {
 }
 
 /// Answers requests in order, each once its effect is durable.
-fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), Broken> {
+fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), LinkError> {
     let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
     let mut session = Session {
         shared,
@@ -57,9 +57,9 @@ fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), B
     };
     while let Some(said) = session.incoming.hear()? {
         match said {
-            Said::Update(update) => session.update(update)?,
-            Said::Greeting(greeting) => session.greeting(greeting)?,
-            Said::Bulk(frames) => session.bulk(frames)?,
+            PeerRequest::Update(update) => session.update(update)?,
+            PeerRequest::Greeting(greeting) => session.greeting(greeting)?,
+            PeerRequest::Bulk(frames) => session.bulk(frames)?,
         }
     }
     session.incoming.close();
@@ -77,7 +77,7 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    fn update(&mut self, update: Update) -> Result<(), Broken> {
+    fn update(&mut self, update: Update) -> Result<(), LinkError> {
         let settings = &self.shared.settings;
         let peer = match update.peer(settings) {
             Ok(peer) if update.is_request() => peer,
@@ -92,7 +92,7 @@ impl Session<'_> {
         }
     }
 
-    fn greeting(&mut self, greeting: Greeting) -> Result<(), Broken> {
+    fn greeting(&mut self, greeting: Greeting) -> Result<(), LinkError> {
         self.authorize(&greeting.node)?;
         self.greeting = Some(Greeting {
             node: greeting.node.clone(),
@@ -105,7 +105,7 @@ impl Session<'_> {
         }
     }
 
-    fn bulk(&mut self, frames: Bytes) -> Result<(), Broken> {
+    fn bulk(&mut self, frames: Bytes) -> Result<(), LinkError> {
         let senders = framed::senders(&frames);
         if let Err(error) = senders.iter().try_for_each(|it| self.authorize(it)) {
             return self.refuse(&error);
@@ -129,7 +129,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn refuse(&mut self, error: &dyn std::error::Error) -> Result<(), Broken> {
+    fn refuse(&mut self, error: &dyn std::error::Error) -> Result<(), LinkError> {
         let from = self.from;
         (self.shared.tell)(Event::Incoming { from, error });
         Ok(self.incoming.confirm(REFUSED)?)

@@ -16,7 +16,7 @@ use crate::net::sockets::Permit;
 
 /// Why a connection ended early.
 #[derive(Debug, Error)]
-pub(super) enum Broken {
+pub(super) enum LinkError {
     /// The node is stopping.
     #[error(transparent)]
     Ended(#[from] Unanswered),
@@ -41,8 +41,8 @@ pub(super) fn send(shared: &Arc<Shared>, number: usize, peer: Member) {
         loop {
             match link.catch_up() {
                 Ok(()) => break,
-                Err(Broken::Ended(_)) => return,
-                Err(Broken::Connection(error)) => {
+                Err(LinkError::Ended(_)) => return,
+                Err(LinkError::Connection(error)) => {
                     if std::mem::take(&mut link.progressed) {
                         pause = limits.pause;
                     }
@@ -87,7 +87,7 @@ struct Connection {
 }
 
 impl Link<'_> {
-    fn catch_up(&mut self) -> Result<(), Broken> {
+    fn catch_up(&mut self) -> Result<(), LinkError> {
         let mut connection = self.connection()?;
         if connection.bridge.is_none() {
             self.exchange(&mut connection)?;
@@ -101,7 +101,7 @@ impl Link<'_> {
     }
 
     /// Exchanges updates until neither side lacks a message that the other reported.
-    fn exchange(&mut self, connection: &mut Connection) -> Result<(), Broken> {
+    fn exchange(&mut self, connection: &mut Connection) -> Result<(), LinkError> {
         let (peer, has_answered) = (self.peer, connection.has_answered);
         let mut next = Some(self.shared.ask(move |owned, _| {
             Ok(match has_answered {
@@ -132,7 +132,11 @@ impl Link<'_> {
     }
 
     /// Sends the own messages to a peer of an earlier release.
-    fn serve_legacy(&mut self, outgoing: &mut Outgoing, bridge: &mut Bridge) -> Result<(), Broken> {
+    fn serve_legacy(
+        &mut self,
+        outgoing: &mut Outgoing,
+        bridge: &mut Bridge,
+    ) -> Result<(), LinkError> {
         let (peer, mut is_idle) = (self.peer, true);
         loop {
             let copy = bridge.clone();
@@ -178,7 +182,7 @@ impl Link<'_> {
         outgoing: &mut Outgoing,
         bridge: &mut Bridge,
         greeting: Greeting,
-    ) -> Result<bool, Broken> {
+    ) -> Result<bool, LinkError> {
         let welcome = outgoing.greet(&greeting)?;
         let is_stalled =
             (welcome.as_ref()).is_some_and(|it| it.empty_handed || (it.behind && !greeting.asks));
@@ -191,7 +195,7 @@ impl Link<'_> {
     }
 
     /// Returns the open connection, or dials a new one if it is missing or close to the peer's idle timeout.
-    fn connection(&mut self) -> Result<Connection, Broken> {
+    fn connection(&mut self) -> Result<Connection, LinkError> {
         let timeouts = self.shared.limits.timeouts;
         match self.open.take() {
             Some(open) if open.used.elapsed() < timeouts.idle / 2 => return Ok(open),

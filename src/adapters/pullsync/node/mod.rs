@@ -57,7 +57,7 @@ pub struct Config {
     pub overlay: Address,
     /// The batches whose stamps the node accepts.
     pub batches: Batches,
-    /// The lowest bin that the node pulls.
+    /// The node's depth. Bins below it are not pulled.
     pub depth: u8,
     /// The path of the chunk store, which is created if necessary.
     pub store: PathBuf,
@@ -165,7 +165,7 @@ pub enum NodeError {
     #[error(transparent)]
     Unsynced(#[from] StoreError),
     /// The listener is unusable, or threads could not be spawned.
-    #[error("the node could not begin to run: {0}; nothing was changed")]
+    #[error("the node could not start: {0}; nothing was changed")]
     Start(#[from] io::Error),
 }
 
@@ -197,10 +197,10 @@ struct Shared {
     messages: Messages,
     stop: CancellationToken,
     connections: TaskTracker,
-    tell: Box<Tell>,
+    tell: Box<EventHandler>,
 }
 
-type Tell = dyn Fn(Event<'_>) + Send + Sync;
+type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
     /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
@@ -231,7 +231,7 @@ impl Node {
     fn start_dyn(
         identity: Option<Identity>,
         config: Config,
-        tell: Box<Tell>,
+        tell: Box<EventHandler>,
     ) -> Result<Self, NodeError> {
         let limits = config.limits;
         let address = config.listener.local_addr()?;
@@ -351,7 +351,7 @@ impl Requests {
         self.0.shell.evict(addresses)
     }
 
-    /// Sets the depth, which is the lowest bin that the node pulls.
+    /// Sets the depth. Bins below it are not pulled.
     pub fn set_depth(&self, depth: u8) {
         self.0.set_depth(depth);
     }

@@ -34,7 +34,7 @@ pub struct Tally {
 /// A summary of a node's store, peers and exchanges.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Status {
-    /// The lowest bin that the node pulls.
+    /// The node's depth. Bins below it are not pulled.
     pub depth: u8,
     /// Number of chunks held, cached ones included.
     pub chunks: u64,

@@ -41,7 +41,7 @@ impl Messages {
 }
 
 /// How a stream's writer ended.
-enum Done {
+enum WriterExit {
     /// The stream is half-closed, and the peer's close is awaited.
     Closed,
     /// The stream is reset.
@@ -75,7 +75,7 @@ pub(super) async fn serve(
         () = &mut reading => {
             writing.await;
         }
-        done = &mut writing => if let Done::Closed = done {
+        done = &mut writing => if let WriterExit::Closed = done {
             // The stream is reset if the peer does not close it in time.
             let _ = timeout(limits.full_close, reading).await;
         }
@@ -166,7 +166,7 @@ async fn write(
     }: &Shared,
     mut writer: Writer<Real, ChunkStore>,
     mut stream: WriteHalf<Stream>,
-) -> Done {
+) -> WriterExit {
     let mut idle = None;
     loop {
         let fires = async {
@@ -195,14 +195,14 @@ async fn write(
             }
             // The other side may have reset the stream.
             Some(Action::Finish) => match stream.shutdown().await {
-                Ok(()) => return Done::Closed,
-                Err(_) => return Done::Reset,
+                Ok(()) => return WriterExit::Closed,
+                Err(_) => return WriterExit::Reset,
             },
-            Some(Action::Reset) | None => return Done::Reset,
+            Some(Action::Reset) | None => return WriterExit::Reset,
         };
         if let Err(reason) = broken {
             writer.ended(reason);
-            return Done::Reset;
+            return WriterExit::Reset;
         }
     }
 }

@@ -55,7 +55,7 @@ impl Topology {
         }
     }
 
-    /// Returns the lowest bin that the node pulls.
+    /// Returns the depth, below which bins are not pulled.
     pub(super) const fn depth(&self) -> u8 {
         self.depth
     }

@@ -1,18 +1,18 @@
 //! Seeded bugs: duplicates that wait forever (D1), and scans that stop at a waiting entry (D16).
 
-use super::{Look, Pending, Rules};
+use super::{Decision, Pending, Rules};
 use crate::causal::Message;
 use crate::causal::clock::Clock;
 
 /// Classifies an already delivered message as upstream does: it is a duplicate only if its sequence number equals the
 /// clock's entry and all its dependencies are delivered (D1).
-pub(super) fn look(rules: Rules, message: &Message, reached: &mut u16, clock: &Clock) -> Look {
+pub(super) fn look(rules: Rules, message: &Message, reached: &mut u16, clock: &Clock) -> Decision {
     if message.seq() < clock.get(message.sender) {
-        return Look::Waits(None);
+        return Decision::Waits(None);
     }
     match rules.missing(message, reached, clock) {
-        Some(missing) => Look::Waits(Some(missing)),
-        None => Look::Duplicate,
+        Some(missing) => Decision::Waits(Some(missing)),
+        None => Decision::Duplicate,
     }
 }
 
@@ -24,6 +24,6 @@ impl<T: AsRef<Message>> Pending<T> {
         // The first entry at or after the position, wrapping around to the next pass.
         let first = self.iter().min_by_key(|(id, _)| (*id < self.position, *id));
         let look = first.map(|(_, item)| self.rules.look(item.as_ref(), &mut 0, clock));
-        matches!(look, Some(Look::Waits(_)))
+        matches!(look, Some(Decision::Waits(_)))
     }
 }

@@ -1,8 +1,8 @@
 //! Received but undelivered messages, indexed by their missing dependency (spec 6.4).
 
-mod agenda;
 mod faulty;
 mod held;
+mod index_queue;
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -11,8 +11,8 @@ use std::mem;
 use super::Message;
 use super::clock::{Clock, Node};
 use super::strategy::{Dependencies, Duplicates};
-use agenda::Agenda;
 use held::Held;
+use index_queue::IndexQueue;
 
 /// The order in which the receive log is scanned (spec 6.4).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
@@ -59,9 +59,9 @@ pub struct Pending<T> {
     /// The number of the entry at which a sweep continues. Always 0 for [`Scan::Restart`].
     position: u64,
     /// Held entries to reexamine, at or after `position`.
-    ahead: Agenda,
+    ahead: IndexQueue,
     /// Held entries to reexamine, before `position`.
-    behind: Agenda,
+    behind: IndexQueue,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +74,7 @@ struct Rules {
 const ALL: u16 = u16::MAX;
 
 /// The scan's decision for an entry.
-enum Look {
+enum Decision {
     Apply,
     Duplicate,
     Waits(Missing),
@@ -96,24 +96,24 @@ impl<T: AsRef<Message>> Pending<T> {
                 let look = self.rules.look(item.as_ref(), &mut slot.reached, clock);
                 self.pass(id);
                 match look {
-                    Look::Apply => {
+                    Decision::Apply => {
                         let item = self.held.take(place);
                         return Some(Found::Apply { id, item });
                     }
-                    Look::Duplicate => {
+                    Decision::Duplicate => {
                         let item = self.held.take(place);
                         return Some(Found::Duplicate { id, item });
                     }
-                    Look::Waits(missing) => self.wait(place, missing),
+                    Decision::Waits(missing) => self.wait(place, missing),
                 }
             } else if let Some((id, item)) = self.new.pop_front() {
                 self.pass(id);
                 let mut reached = 0;
                 let look = self.rules.look(item.as_ref(), &mut reached, clock);
                 match look {
-                    Look::Apply => return Some(Found::Apply { id, item }),
-                    Look::Duplicate => return Some(Found::Duplicate { id, item }),
-                    Look::Waits(missing) => {
+                    Decision::Apply => return Some(Found::Apply { id, item }),
+                    Decision::Duplicate => return Some(Found::Duplicate { id, item }),
+                    Decision::Waits(missing) => {
                         let place = self.hold(id, item, reached);
                         self.wait(place, missing);
                     }
@@ -170,8 +170,8 @@ impl<T: AsRef<Message>> Pending<T> {
         let slot = self.held.slot(place);
         let item = slot.item.as_ref().expect("what waits is held");
         match self.rules.look(item.as_ref(), &mut slot.reached, clock) {
-            Look::Waits(missing) => self.wait(place, missing),
-            Look::Apply | Look::Duplicate => {
+            Decision::Waits(missing) => self.wait(place, missing),
+            Decision::Apply | Decision::Duplicate => {
                 let is_ahead = slot.id >= self.position;
                 let agenda = if is_ahead {
                     &mut self.ahead
@@ -220,18 +220,18 @@ impl Rules {
     /// Classifies a message (spec 2, rule 4). The clock is known to cover the stamp's entries below `reached`, except
     /// the sender's.
     #[inline(always)]
-    fn look(self, message: &Message, reached: &mut u16, clock: &Clock) -> Look {
+    fn look(self, message: &Message, reached: &mut u16, clock: &Clock) -> Decision {
         let sender = message.sender;
         let (seq, delivered) = (message.seq(), clock.get(sender));
         if seq <= delivered {
             return match self.duplicates {
-                Duplicates::AtOrBelow => Look::Duplicate,
+                Duplicates::AtOrBelow => Decision::Duplicate,
                 Duplicates::EqualOnly => faulty::look(self, message, reached, clock),
             };
         }
         match self.missing(message, reached, clock) {
-            Some(missing) => Look::Waits(Some(missing)),
-            None => Look::Apply,
+            Some(missing) => Decision::Waits(Some(missing)),
+            None => Decision::Apply,
         }
     }
 
@@ -265,8 +265,8 @@ impl<T> Pending<T> {
             new: VecDeque::new(),
             held: Held::new(),
             position: 0,
-            ahead: Agenda::new(),
-            behind: Agenda::new(),
+            ahead: IndexQueue::new(),
+            behind: IndexQueue::new(),
         }
     }
 

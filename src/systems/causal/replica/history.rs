@@ -18,7 +18,7 @@ use crate::map::SortedMap;
 pub struct MessageId {
     /// The member that submitted the message.
     pub member: Node,
-    /// Greater than the number of every message of the member that the incarnation started from.
+    /// The sequence number. It exceeds that of every message of the member that the incarnation started from.
     pub seq: u64,
     /// The incarnation that submitted the message, or 0 for an earlier release.
     pub incarnation: u64,

@@ -44,12 +44,12 @@ enum Stage {
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum LegacyRequest {
-    /// Pass the answer to [`Bridge::welcomed`].
+    /// A greeting to send. Pass the answer to [`Bridge::welcomed`].
     Greeting(Greeting),
     /// Frames of own messages. Once they are confirmed, call [`Bridge::confirmed`].
     Bulk {
         frames: Bytes,
-        /// The last message.
+        /// The last message in the bulk.
         last: MessageId,
     },
 }

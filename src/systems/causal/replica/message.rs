@@ -15,7 +15,7 @@ pub(super) struct Message {
     pub(super) id: MessageId,
     /// The sender's heads before the message. An earlier release sends only the stamp.
     past: Option<Vec<MessageId>>,
-    /// The part that earlier releases read.
+    /// The message without incarnations, as earlier releases read it.
     pub(super) plain: causal::Message,
     pub(super) record: Bytes,
 }

@@ -1,7 +1,7 @@
 //! The replica that nodes run: causal delivery that survives lost, restored and cloned disks (spec 6.9).
 //!
-//! Claim: a message delivered by one live replica is eventually delivered by all that are connected to it, exactly
-//! once and in causal order, and replicas with equal heads have equal sets. Assumed: every start uses an incarnation
+//! Guarantee: a message delivered by one live replica is eventually delivered by all that are connected to it, exactly
+//! once and in causal order, and replicas with equal heads have equal sets. Assumption: every start uses an incarnation
 //! that the member has never used.
 //!
 //! A message is identified by its member, incarnation and sequence number, so an outdated disk cannot reuse an
@@ -28,7 +28,7 @@ pub use wire::{Update, UpdateError};
 
 use super::{Delivery, FramedRequest, Node, Settings, SubmitError, Submitted, framed};
 use message::Message;
-use store::Settled;
+use store::UpdateResult;
 use wire::Kind;
 
 /// A running node of the framed profile.
@@ -45,7 +45,7 @@ pub struct Replica {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Commit {
-    /// Repeats the change when passed to [`Store::apply`].
+    /// The update that repeats the change when passed to [`Store::apply`].
     pub update: Update,
     /// Whether the write must be synced. A crash may lose one that only records a peer's heads.
     pub needs_sync: bool,
@@ -93,7 +93,7 @@ impl Replica {
             wire: framed::frame(&message.record),
         };
         let update = Update::of_messages(vec![message.record.clone()]);
-        let Settled { delivered, late } = self.store.submit(&self.settings, message);
+        let UpdateResult { delivered, late } = self.store.submit(&self.settings, message);
         let commit = Commit {
             update,
             needs_sync: true,
@@ -171,7 +171,8 @@ impl Replica {
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.
     pub fn apply(&mut self, mut update: Update) -> Result<Option<Commit>, UpdateError> {
-        let (progress, Settled { delivered, late }) = self.store.update(&self.settings, &update)?;
+        let (progress, UpdateResult { delivered, late }) =
+            self.store.update(&self.settings, &update)?;
         if progress == Progress::Heads {
             (update.0.messages, update.0.snapshot) = Default::default();
         }

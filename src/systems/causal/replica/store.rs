@@ -23,7 +23,7 @@ pub struct Store {
     log_bytes: usize,
     /// Received messages with an undelivered dependency, by sequence number.
     waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
-    /// Indexed by member.
+    /// The latest report of each peer, indexed by member.
     pub(super) peers: Vec<Peer>,
 }
 
@@ -55,7 +55,7 @@ pub enum Progress {
 
 /// The results of a change, as in [`Commit`](super::Commit).
 #[derive(Default)]
-pub(super) struct Settled {
+pub(super) struct UpdateResult {
     pub(super) delivered: Vec<Delivery>,
     pub(super) late: Vec<Node>,
 }
@@ -94,7 +94,7 @@ impl Store {
         &mut self,
         settings: &Settings,
         Update(update): &Update,
-    ) -> Result<(Progress, Settled), UpdateError> {
+    ) -> Result<(Progress, UpdateResult), UpdateError> {
         let sender = update.sender.as_ref();
         let sender = sender.map(|it| Peer::decode(settings, it)).transpose()?;
         let messages = decode_messages(settings, &update.messages)?;
@@ -123,18 +123,18 @@ impl Store {
             }
         }
         Ok(match progress {
-            Progress::None => (progress, Settled::default()),
+            Progress::None => (progress, UpdateResult::default()),
             _ => (progress, self.settle(settings)),
         })
     }
 
     /// Has the effect of [`Self::apply`] for one own message.
-    pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> Settled {
+    pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> UpdateResult {
         self.enqueue(message);
         self.settle(settings)
     }
 
-    /// Returns whether the message is new.
+    /// Queues a message for delivery, and returns whether it is new.
     fn enqueue(&mut self, message: Message) -> bool {
         let id = message.id;
         if self.snapshot.history.contains(id) {
@@ -147,7 +147,7 @@ impl Store {
     }
 
     /// Delivers every message whose dependencies are delivered, then trims the log.
-    fn settle(&mut self, settings: &Settings) -> Settled {
+    fn settle(&mut self, settings: &Settings) -> UpdateResult {
         let mut delivered = Vec::new();
         loop {
             let before = delivered.len();
@@ -173,7 +173,7 @@ impl Store {
             });
             if delivered.len() == before {
                 let late = self.trim(settings);
-                return Settled { delivered, late };
+                return UpdateResult { delivered, late };
             }
         }
     }

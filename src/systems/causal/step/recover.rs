@@ -88,7 +88,7 @@ impl Settings {
     /// Checks that the disk's clocks fit the group's size and the profile's range.
     ///
     /// # Errors
-    /// `Members` or `Range`.
+    /// [`RecoverError::Members`] or [`RecoverError::Range`] if they do not.
     pub fn check_clocks(&self, disk: &Disk) -> Result<(), RecoverError> {
         let (expected, largest) = (self.group.size(), self.profile.largest());
         for clock in [&disk.record.clock, &disk.record.cursors] {

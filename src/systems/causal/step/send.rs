@@ -60,7 +60,7 @@ impl State {
         }
     }
 
-    /// Stamps a payload (rules 1 to 3).
+    /// Stamps a payload with the incremented clock (spec 2, rules 1 to 3).
     pub(super) fn draft(&self, payload: Payload) -> Result<Draft, SubmitError> {
         let last = self.own().saturating_add(faulty::unstamped(self));
         let mut stamp = self.disk.record.clock.clone();

@@ -23,7 +23,7 @@ pub(super) struct Decoded {
     pub(super) operation: Option<Operation>,
 }
 
-/// A message that passed the checks.
+/// A received record after validation.
 pub(super) enum Admitted {
     /// A valid message that is eventually deliverable.
     Message(Arc<Message>),
@@ -33,7 +33,7 @@ pub(super) enum Admitted {
     Undecodable,
 }
 
-/// A transfer that passed the checks.
+/// A validated transfer, ready to be stored.
 pub(super) struct Transfer {
     /// The bytes to append to the receive log.
     pub(super) append: Bytes,

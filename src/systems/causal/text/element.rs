@@ -6,7 +6,7 @@ use super::{Error, Kind, Place};
 use crate::causal::orset::Pair;
 use crate::causal::{Name, base64};
 
-/// A pair with contents.
+/// A mail as it appears in a payload: value, tag and contents.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
 pub struct Triple {
     /// Name of a mail file.

@@ -37,14 +37,14 @@ pub(super) struct Nodes {
 #[derive(Debug)]
 struct Host {
     settings: Arc<Settings>,
-    life: Life,
+    life: Lifecycle,
     /// The copy that replaces a lost disk.
     backup: Disk,
 }
 
 /// A node's lifecycle stage, with its state.
 #[derive(Debug)]
-enum Life {
+enum Lifecycle {
     Up(State),
     /// The node is down, and `state` is already its recovered state. Rereading the disk at each recovery would make
     /// many restarts take quadratic time.
@@ -126,7 +126,7 @@ impl Nodes {
             });
             let backup = Disk::new(&settings);
             let mut host = Host {
-                life: Life::Restored(backup.clone()),
+                life: Lifecycle::Restored(backup.clone()),
                 settings,
                 backup,
             };
@@ -144,8 +144,8 @@ impl Nodes {
         let Self { group, nodes } = self;
         let host = &mut nodes[node.index()];
         let state = match &mut host.life {
-            Life::Up(state) => state,
-            Life::Started { replica, is_up } if *is_up => {
+            Lifecycle::Up(state) => state,
+            Lifecycle::Started { replica, is_up } if *is_up => {
                 return match call {
                     Call::Start(incarnation) => {
                         let store = replica.store().clone();
@@ -188,7 +188,7 @@ impl Nodes {
             Call::Rejoin(rejoin) => match state.rejoined(&rejoin) {
                 Ok(state) => {
                     let answer = rejoined(&state);
-                    host.life = Life::Up(state);
+                    host.life = Lifecycle::Up(state);
                     answer
                 }
                 Err(error) => Answer::Fails(error.code()),
@@ -208,9 +208,9 @@ impl Nodes {
     /// Returns a node's state, even while it is down. Returns `None` between a disk loss and the recovery.
     pub(super) fn core(&self, node: Node) -> Option<Core<'_>> {
         match &self.nodes[node.index()].life {
-            Life::Up(state) | Life::Asleep { state, .. } => Some(Core::State(state)),
-            Life::Started { replica, .. } => Some(Core::Replica(replica)),
-            Life::Restored(_) => None,
+            Lifecycle::Up(state) | Lifecycle::Asleep { state, .. } => Some(Core::State(state)),
+            Lifecycle::Started { replica, .. } => Some(Core::Replica(replica)),
+            Lifecycle::Restored(_) => None,
         }
     }
 
@@ -234,18 +234,18 @@ impl Host {
     /// Returns the node's state, or `None` while it is down.
     fn running(&self) -> Option<Core<'_>> {
         match &self.life {
-            Life::Up(state) => Some(Core::State(state)),
-            Life::Started { replica, is_up } => is_up.then_some(Core::Replica(replica)),
-            Life::Asleep { .. } | Life::Restored(_) => None,
+            Lifecycle::Up(state) => Some(Core::State(state)),
+            Lifecycle::Started { replica, is_up } => is_up.then_some(Core::Replica(replica)),
+            Lifecycle::Asleep { .. } | Lifecycle::Restored(_) => None,
         }
     }
 
     fn call_while_down(&mut self, call: Call) -> Answer {
         self.life = match call {
             Call::Recover => return self.recover(),
-            Call::LoseData => Life::Restored(self.backup.clone()),
+            Call::LoseData => Lifecycle::Restored(self.backup.clone()),
             Call::Restore(checkpoint) => match replica::restored(&self.settings, &checkpoint) {
-                Ok(replica) => Life::Started {
+                Ok(replica) => Lifecycle::Started {
                     replica,
                     is_up: false,
                 },
@@ -258,7 +258,7 @@ impl Host {
 
     fn start(&mut self, store: Store, incarnation: u64) -> Answer {
         let replica = Replica::new(Arc::clone(&self.settings), store, incarnation);
-        self.life = Life::Started {
+        self.life = Lifecycle::Started {
             replica,
             is_up: false,
         };
@@ -268,7 +268,7 @@ impl Host {
     /// Steps the running node. All of its writes reach the disk.
     fn step(&mut self, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
-        if let Life::Up(state) = &mut self.life {
+        if let Lifecycle::Up(state) = &mut self.life {
             state.step(input, &mut outputs);
         }
         outputs
@@ -277,41 +277,41 @@ impl Host {
     /// Starts a node that is down.
     fn recover(&mut self) -> Answer {
         let (state, found) = match self.taken() {
-            Life::Started { replica, .. } => {
+            Lifecycle::Started { replica, .. } => {
                 let answer = replica::started(&replica);
                 let is_up = true;
-                self.life = Life::Started { replica, is_up };
+                self.life = Lifecycle::Started { replica, is_up };
                 return answer;
             }
-            Life::Up(state) => woken(state, 0),
-            Life::Asleep { state, discarded } => woken(state, discarded),
-            Life::Restored(disk) => {
+            Lifecycle::Up(state) => woken(state, 0),
+            Lifecycle::Asleep { state, discarded } => woken(state, discarded),
+            Lifecycle::Restored(disk) => {
                 let settings = Arc::clone(&self.settings);
                 let recovered = State::recover(settings, disk, &mut Vec::new());
                 recovered.expect("the disk holds what a node wrote")
             }
         };
-        self.life = Life::Up(state);
+        self.life = Lifecycle::Up(state);
         Answer::Returns(recovered(&self.settings.group, &found))
     }
 
     /// Crashes the node within `during`. Only the writes before `point` reach the disk.
     fn crash(&mut self, point: CrashPoint, during: Option<Box<Call>>) {
         self.life = match self.taken() {
-            Life::Up(mut state) => {
+            Lifecycle::Up(mut state) => {
                 let discarded = match during.map(|call| *call) {
                     Some(Call::Input(input)) => state.interrupt(point, input),
                     _ => 0,
                 };
-                Life::Asleep { state, discarded }
+                Lifecycle::Asleep { state, discarded }
             }
             life => life,
         };
     }
 
     /// Moves the node's state out, leaving a placeholder that the caller must replace.
-    fn taken(&mut self) -> Life {
-        let nothing = Life::Restored(Disk::new(&self.settings));
+    fn taken(&mut self) -> Lifecycle {
+        let nothing = Lifecycle::Restored(Disk::new(&self.settings));
         mem::replace(&mut self.life, nothing)
     }
 }

@@ -35,11 +35,11 @@ pub struct IntervalSet {
 
 #[derive(Clone)]
 enum Form {
-    /// Up to [`CAPACITY`] ranges.
+    /// A sorted vector of up to [`CAPACITY`] ranges.
     Flat(Vec<Range>),
     /// A bitmap, for many ranges close together.
     Dense(Box<Bits>),
-    /// At least two blocks.
+    /// Sorted ranges in at least two blocks.
     Blocked(Box<Blocks>),
 }
 

@@ -8,7 +8,7 @@ pub enum ParseError {
     /// The start limit is not a valid number.
     #[error("field {field}: no start in base 36 up to 3w5e11264sgsf; the set is unchanged")]
     Start {
-        /// Always 0.
+        /// The index of the start limit's field, which is always 0.
         field: usize,
     },
     /// A range has no comma.

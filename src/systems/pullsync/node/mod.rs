@@ -47,7 +47,7 @@ pub struct Node<S: Space> {
     server: Server<S>,
     puller: Puller<S>,
     /// The running workers that wait for a stream, with the ranges that they will request.
-    opening: SortedMap<Place<S>, Range>,
+    opening: SortedMap<WorkerKey<S>, Range>,
     /// This node's exchanges. Each running worker has one, or waits for a stream.
     exchanges: SortedMap<S::Stream, Running<S>>,
     /// The peers to which a cursor stream is being opened.
@@ -61,7 +61,7 @@ pub struct Node<S: Space> {
 }
 
 /// Identifies a worker by peer, bin and kind.
-type Place<S> = (<S as Space>::Peer, u8, Worker);
+type WorkerKey<S> = (<S as Space>::Peer, u8, Worker);
 
 /// A worker's running exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -88,12 +88,12 @@ pub(super) trait Host<S: Space> {
 }
 
 /// A host that does not report writes as outputs.
-struct Plain<'a, S: Space, T> {
+struct PlainHost<'a, S: Space, T> {
     storage: &'a mut T,
     outputs: &'a mut Vec<Output<S>>,
 }
 
-impl<S: Space, T: Storage<S>> Host<S> for Plain<'_, S, T> {
+impl<S: Space, T: Storage<S>> Host<S> for PlainHost<'_, S, T> {
     type Storage = T;
 
     fn storage(&mut self) -> &mut T {
@@ -132,7 +132,7 @@ impl<S: Space> Node<S> {
         input: Input<S>,
         outputs: &mut Vec<Output<S>>,
     ) {
-        self.take(&mut Plain { storage, outputs }, input);
+        self.take(&mut PlainHost { storage, outputs }, input);
     }
 
     /// Handles one input on `host`.

@@ -1,6 +1,6 @@
 //! Outgoing streams: cursor fetches, exchanges and cancels (spec 7 and 9).
 
-use super::{Host, Node, Place, Running, failed, faulty, reset_unless_reset};
+use super::{Host, Node, Running, WorkerKey, failed, faulty, reset_unless_reset};
 use crate::pullsync::epoch::Epoch;
 use crate::pullsync::error::{ExchangeError, Reason, SealError, StoreError};
 use crate::pullsync::exchange::{Complete, Exchange};
@@ -24,7 +24,7 @@ pub(super) enum Cause {
 }
 
 /// The outcome of an exchange.
-struct End<S: Space> {
+struct ExchangeEnd<S: Space> {
     stored: Vec<S::Address>,
     rejected: Vec<S::Address>,
     result: Result<u64, Failure>,
@@ -48,7 +48,7 @@ impl<S: Space> Node<S> {
             Ok(changed) => changed,
             Err(error) => return host.emit(failed(error)),
         };
-        let ends = |place: &Place<S>| {
+        let ends = |place: &WorkerKey<S>| {
             changed.drop.contains(&place.0) || changed.stop.contains(&(place.0, place.1))
         };
         self.stop_pulling(host, ends, Cause::Stopped);
@@ -199,7 +199,7 @@ impl<S: Space> Node<S> {
     fn begin(
         &mut self,
         host: &mut impl Host<S>,
-        (peer, bin, worker): Place<S>,
+        (peer, bin, worker): WorkerKey<S>,
         range: Range,
         stream: S::Stream,
         ruid: u32,
@@ -316,7 +316,7 @@ impl<S: Space> Node<S> {
         host.emit(Output::Finish { stream });
         let sealed = self.seal(host, &running, topmost);
         let succeeded = sealed.is_ok();
-        let end = End {
+        let end = ExchangeEnd {
             stored,
             rejected,
             result: sealed.map_err(Failure::Seal),
@@ -331,7 +331,7 @@ impl<S: Space> Node<S> {
     }
 
     /// Continues a worker with its next range (spec 9.4, step 3).
-    fn go_on(&mut self, host: &mut impl Host<S>, (peer, bin, worker): Place<S>, topmost: u64) {
+    fn go_on(&mut self, host: &mut impl Host<S>, (peer, bin, worker): WorkerKey<S>, topmost: u64) {
         let next = self.puller.next(host.storage(), peer, bin, worker, topmost);
         let outcome = match next {
             Ok(Some(range)) => {
@@ -380,13 +380,13 @@ impl<S: Space> Node<S> {
         host: &mut impl Host<S>,
         running: &mut Running<S>,
         cause: &Cause,
-    ) -> End<S> {
+    ) -> ExchangeEnd<S> {
         let failure = match cause {
             Cause::Read(reason) => Failure::Broken(*reason),
             Cause::Gone => Failure::Broken(Reason::Reset),
             Cause::Stopped => Failure::Stopped,
             Cause::Error(error) => {
-                return End {
+                return ExchangeEnd {
                     stored: Vec::new(),
                     rejected: Vec::new(),
                     result: Err(Failure::Exchange(error.clone())),
@@ -400,7 +400,7 @@ impl<S: Space> Node<S> {
             Err(error) => (Vec::new(), Failure::Exchange(error.into())),
         };
         faulty::seal_part(self, host, running, broken.topmost);
-        End {
+        ExchangeEnd {
             stored,
             rejected: broken.rejected,
             result: Err(failure),
@@ -452,7 +452,7 @@ impl<S: Space> Node<S> {
     pub(super) fn stop_pulling(
         &mut self,
         host: &mut impl Host<S>,
-        ends: impl Fn(&Place<S>) -> bool,
+        ends: impl Fn(&WorkerKey<S>) -> bool,
         cause: Cause,
     ) {
         let puller = &mut self.puller;
@@ -473,11 +473,11 @@ impl<S: Space> Node<S> {
 }
 
 impl<S: Space> Running<S> {
-    fn place(&self) -> Place<S> {
+    fn place(&self) -> WorkerKey<S> {
         (self.peer, self.bin, self.worker)
     }
 
-    fn exchanged(self, end: End<S>) -> Exchanged<S> {
+    fn exchanged(self, end: ExchangeEnd<S>) -> Exchanged<S> {
         let (from, to) = self.exchange.range();
         Exchanged {
             peer: self.peer,

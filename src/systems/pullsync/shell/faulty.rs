@@ -4,7 +4,7 @@ use crate::pullsync::{Input, Message, Node, Space, Storage};
 use crate::sync::{Mutex, MutexGuard, let_in, lock};
 
 use super::strategy::{Registering, Sealing, Waiting};
-use super::{Core, Line, Shared};
+use super::{Core, Shared, StreamEntry};
 
 /// Lets other tasks run between a step's check and its action.
 pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
@@ -33,7 +33,7 @@ pub(super) fn enroll_late<S: Space, D: Storage<S>>(
     shared: &Shared<S, D>,
     core: MutexGuard<'_, Core<S, D>>,
     stream: S::Stream,
-    line: Line<S>,
+    line: StreamEntry<S>,
     input: Input<S>,
 ) {
     shared.step(core, input);

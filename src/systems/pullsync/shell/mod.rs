@@ -107,7 +107,7 @@ struct Core<S: Space, D> {
     node: Node<S>,
     storage: D,
     /// The streams that still have a task.
-    lines: BTreeMap<S::Stream, Line<S>>,
+    lines: BTreeMap<S::Stream, StreamEntry<S>>,
     /// The number of tasks that have joined and not exited.
     members: usize,
     /// Whether shutdown has begun, after which no task may join.
@@ -116,7 +116,7 @@ struct Core<S: Space, D> {
     waiting: Wakers,
 }
 
-struct Line<S: Space> {
+struct StreamEntry<S: Space> {
     peer: S::Peer,
     outbox: Arc<Outbox<Action<S>>>,
     /// The number of the stream's tasks that have not exited.
@@ -283,7 +283,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
     ) -> Result<Routines<S, D>, Refused> {
         let outbox = Arc::new(Outbox::new(&self.0.how));
         let mut core = self.0.joinable()?;
-        let line = Line {
+        let line = StreamEntry {
             peer,
             outbox: Arc::clone(&outbox),
             halves: 2,

@@ -30,7 +30,7 @@ pub struct Member<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 /// The reader and writer of a stream.
 pub type Routines<S, D> = (Reader<S, D>, Writer<S, D>);
 
-pub(super) type OfStream<S, D> = (
+pub(super) type StreamParts<S, D> = (
     Arc<Shared<S, D>>,
     <S as Space>::Stream,
     Arc<Outbox<Action<S>>>,
@@ -45,7 +45,7 @@ struct Half<S: Space, D: Storage<S>> {
 }
 
 impl<S: Space, D: Storage<S>> Reader<S, D> {
-    pub(super) fn new(of: OfStream<S, D>) -> Self {
+    pub(super) fn new(of: StreamParts<S, D>) -> Self {
         Self(Half::new(of))
     }
 
@@ -83,7 +83,7 @@ impl<S: Space, D: Storage<S>> Reader<S, D> {
 }
 
 impl<S: Space, D: Storage<S>> Writer<S, D> {
-    pub(super) fn new(of: OfStream<S, D>) -> Self {
+    pub(super) fn new(of: StreamParts<S, D>) -> Self {
         Self(Half::new(of))
     }
 
@@ -138,7 +138,7 @@ impl<S: Space, D: Storage<S>> Member<S, D> {
 }
 
 impl<S: Space, D: Storage<S>> Half<S, D> {
-    fn new((shared, stream, outbox): OfStream<S, D>) -> Self {
+    fn new((shared, stream, outbox): StreamParts<S, D>) -> Self {
         Self {
             shared,
             stream,

@@ -31,7 +31,7 @@ pub enum Registering {
 pub enum Joining {
     /// Only before shutdown begins (spec 8.4).
     BeforeWait,
-    /// At any time (D33).
+    /// At any time, even during shutdown (D33).
     Always,
 }
 

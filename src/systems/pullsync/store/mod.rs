@@ -132,7 +132,7 @@ pub enum Write<S: Space> {
     SetIntervals {
         /// The peer whose bin IDs the set covers.
         peer: S::Peer,
-        /// The bin of that peer.
+        /// The peer's bin.
         bin: u8,
         /// The new set.
         set: IntervalSet,
@@ -141,7 +141,7 @@ pub enum Write<S: Space> {
     RemoveIntervals {
         /// The peer whose bin IDs the set covers.
         peer: S::Peer,
-        /// The bin of that peer.
+        /// The peer's bin.
         bin: u8,
     },
     /// The store is opened, and an epoch begins at the current cursors.

@@ -16,9 +16,9 @@ use super::{Disk, Mode, Placed, Scan, Storage, Write};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failing {
-    /// The next put.
+    /// The next put fails.
     Put,
-    /// The next iteration of the pull index.
+    /// The next scan of the pull index fails.
     Scan,
 }
 

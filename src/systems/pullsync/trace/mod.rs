@@ -26,7 +26,7 @@ use codec::Codec;
 use json::address;
 use names::Names;
 use node::{Call, Read, Replica};
-use sync::Exchanging;
+use sync::ExchangeCall;
 use value::Values;
 
 /// Replays a trace on the correct code. Memory grows with the nodes' contents and the number of names, not with the
@@ -35,12 +35,12 @@ use value::Values;
 /// # Errors
 /// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
-    replay::replay(source, |words: &Words| Ok(Replay::new(words.settings)))
+    replay::replay(source, |words: &StepParser| Ok(Replay::new(words.settings)))
 }
 
 /// The trace parser's state: the header's configuration, and the names defined so far.
 #[derive(Debug)]
-struct Words {
+struct StepParser {
     settings: Settings,
     names: Names,
 }
@@ -60,10 +60,10 @@ enum Step {
     Value(value::Call),
     NewNode { overlay: Address, batches: Batches },
     Node { node: usize, call: Call },
-    Exchange(Exchanging),
+    Exchange(ExchangeCall),
 }
 
-impl Vocabulary for Words {
+impl Vocabulary for StepParser {
     const SYSTEM: &'static str = "pullsync";
     type Step = Step;
 
@@ -93,7 +93,7 @@ impl Vocabulary for Words {
                 let call = Call::Store(store::Call::Cursors);
                 return Ok(Step::Node { node, call });
             }
-            "sync_interval" => return Exchanging::read(args, names).map(Step::Exchange),
+            "sync_interval" => return ExchangeCall::read(args, names).map(Step::Exchange),
             _ => {}
         }
         if let Some(codec) = Codec::read(op, args)? {
@@ -137,7 +137,7 @@ impl Replay {
 }
 
 impl Interpreter for Replay {
-    type Vocabulary = Words;
+    type Vocabulary = StepParser;
 
     fn perform(&mut self, step: Step) -> Result<Answer, Flaw> {
         match step {

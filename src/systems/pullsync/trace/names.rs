@@ -12,23 +12,23 @@ const AUTO: &str = "auto-";
 /// The names defined so far, including those of steps that failed.
 #[derive(Debug, Default)]
 pub(super) struct Names {
-    pub(super) sets: Given,
-    pub(super) vectors: Given,
+    pub(super) sets: NameSet,
+    pub(super) vectors: NameSet,
     nodes: BTreeMap<SmolStr, usize>,
-    of_nodes: Vec<OfNode>,
+    of_nodes: Vec<NodeNames>,
 }
 
 /// The names that belong to one node.
 #[derive(Debug, Default)]
-pub(super) struct OfNode {
-    handlers: Given,
-    pub(super) copies: Given,
-    pub(super) sessions: Given,
+pub(super) struct NodeNames {
+    handlers: NameSet,
+    pub(super) copies: NameSet,
+    pub(super) sessions: NameSet,
 }
 
 /// The defined names of one kind.
 #[derive(Debug, Default)]
-pub(super) struct Given(BTreeSet<SmolStr>);
+pub(super) struct NameSet(BTreeSet<SmolStr>);
 
 /// Returns the handler name that `sync_interval` generates for a ruid (spec 12.8).
 pub(super) fn auto(ruid: u32) -> SmolStr {
@@ -63,16 +63,16 @@ impl Names {
             return Err(taken(args, "node", name));
         }
         self.nodes.insert(name.into(), place);
-        self.of_nodes.push(OfNode::default());
+        self.of_nodes.push(NodeNames::default());
         Ok(())
     }
 
-    pub(super) fn of_node(&mut self, node: usize) -> &mut OfNode {
+    pub(super) fn of_node(&mut self, node: usize) -> &mut NodeNames {
         &mut self.of_nodes[node]
     }
 }
 
-impl OfNode {
+impl NodeNames {
     /// Parses the name of a handler that an earlier step defined.
     pub(super) fn handler(&self, args: &Args<'_>) -> Result<SmolStr, Flaw> {
         self.handlers.known(args, "handler")
@@ -94,7 +94,7 @@ impl OfNode {
     }
 }
 
-impl Given {
+impl NameSet {
     /// Parses a name that an earlier step defined.
     pub(super) fn known(&self, args: &Args<'_>, field: &str) -> Result<SmolStr, Flaw> {
         let name = args.string(field)?;

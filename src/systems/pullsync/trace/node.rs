@@ -14,7 +14,7 @@ use crate::replay::{Answer, Args, Flaw};
 
 use super::Settings;
 use super::code;
-use super::names::OfNode;
+use super::names::NodeNames;
 use super::serve::Handlers;
 use super::{epoch, pull, serve, session, store};
 
@@ -48,7 +48,7 @@ pub(super) enum Call {
 }
 
 /// A parser for an operation's arguments, except `node`.
-pub(super) type Read = fn(&Args<'_>, &mut OfNode) -> Result<Call, Flaw>;
+pub(super) type Read = fn(&Args<'_>, &mut NodeNames) -> Result<Call, Flaw>;
 
 impl Replica {
     /// Creates a node with an empty store.

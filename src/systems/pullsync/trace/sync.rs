@@ -18,7 +18,7 @@ use super::store::Range;
 
 /// One exchange between two nodes, or of one with itself.
 #[derive(Debug)]
-pub(super) struct Exchanging {
+pub(super) struct ExchangeCall {
     puller: usize,
     server: usize,
     range: Range,
@@ -37,7 +37,7 @@ enum Fault {
 }
 
 /// The server's offer as the puller receives it.
-enum Heard {
+enum ReceivedOffer {
     Offer {
         topmost: u64,
         hashes: Vec<Address>,
@@ -109,7 +109,7 @@ impl Fault {
     }
 }
 
-impl Exchanging {
+impl ExchangeCall {
     pub(super) fn read(args: &Args<'_>, names: &mut Names) -> Result<Self, Flaw> {
         let puller = names.node(args, "node")?;
         let server = names.node(args, "server")?;
@@ -138,15 +138,15 @@ impl Exchanging {
             return Ok(Answer::Fails("reset"));
         };
         match server.heard(stream, self.range, self.fault.as_ref())? {
-            Heard::Nothing => {
+            ReceivedOffer::Nothing => {
                 server.handlers.name(stream, auto(self.ruid));
                 Ok(Answer::Fails("timeout"))
             }
-            Heard::Inconsistent => {
+            ReceivedOffer::Inconsistent => {
                 server.hang_up(stream);
                 Ok(Answer::Fails(code::INCONSISTENT_HASH_LENGTH))
             }
-            Heard::Offer { topmost, hashes } => {
+            ReceivedOffer::Offer { topmost, hashes } => {
                 let server = self.server;
                 let answer = self.transfer(nodes, stream, exchange, topmost, &hashes);
                 nodes[server].hang_up(stream);
@@ -232,12 +232,17 @@ impl Replica {
         }
     }
 
-    fn heard(&mut self, stream: u64, range: Range, fault: Option<&Fault>) -> Result<Heard, Flaw> {
+    fn heard(
+        &mut self,
+        stream: u64,
+        range: Range,
+        fault: Option<&Fault>,
+    ) -> Result<ReceivedOffer, Flaw> {
         if let Some(Fault::Offer { topmost, hashes }) = fault {
             let topmost = *topmost;
             return Ok(match json::split(hashes.clone()) {
-                Ok(hashes) => Heard::Offer { topmost, hashes },
-                Err(_) => Heard::Inconsistent,
+                Ok(hashes) => ReceivedOffer::Offer { topmost, hashes },
+                Err(_) => ReceivedOffer::Inconsistent,
             });
         }
         let Range {
@@ -248,12 +253,12 @@ impl Replica {
         } = range;
         let ranged = self.server.range(&self.disk, stream, (bin, from, to), idle);
         Ok(match ranged.map_err(unexpected)? {
-            Ranged::Offered { topmost, hashes } => Heard::Offer { topmost, hashes },
-            Ranged::Empty { topmost } => Heard::Offer {
+            Ranged::Offered { topmost, hashes } => ReceivedOffer::Offer { topmost, hashes },
+            Ranged::Empty { topmost } => ReceivedOffer::Offer {
                 topmost,
                 hashes: Vec::new(),
             },
-            Ranged::Waiting { .. } => Heard::Nothing,
+            Ranged::Waiting { .. } => ReceivedOffer::Nothing,
         })
     }
 

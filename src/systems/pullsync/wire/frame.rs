@@ -13,25 +13,25 @@ const MAX_LENGTH: usize = 10;
 /// Why a frame could not be read or written. The stream is unusable after any of these errors.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum FrameError {
-    /// The input ends between frames (rule 1).
+    /// The input ends between frames (spec 6, rule 1).
     #[error("no byte at all, expected a frame")]
     Eof,
-    /// The input ends within a frame (rules 2 and 4).
+    /// The input ends within a frame (spec 6, rules 2 and 4).
     #[error("the input ends {held} bytes into a frame")]
     UnexpectedEof {
         /// The number of bytes received of the frame, at least 1.
         held: usize,
     },
-    /// The length prefix is unterminated or exceeds 64 bits (rule 2).
+    /// The length prefix is unterminated or exceeds 64 bits (spec 6, rule 2).
     #[error("a length of more than 64 bits")]
     Overflow,
-    /// The body exceeds the maximum message size (rule 3, D10).
+    /// The body exceeds the maximum message size (spec 6, rule 3; D10).
     #[error("a body of {length} bytes, expected at most 131072")]
     MessageTooLarge {
         /// The declared length in bytes.
         length: u64,
     },
-    /// The body cannot be decoded (rule 5).
+    /// The body cannot be decoded (spec 6, rule 5).
     #[error(transparent)]
     Malformed(#[from] Malformed),
 }

@@ -53,7 +53,7 @@ pub(super) struct Submission {
 #[derive(Debug)]
 pub(super) enum Effect {
     Receipt(Message),
-    /// A stamp or holdings name a message.
+    /// A received stamp or holdings refer to this message.
     Mention(Dot),
     /// `peer` confirmed a message of this node.
     Ack {

@@ -4,9 +4,9 @@ use super::history::{Effect, History, Line, Submission};
 use super::order::Edge;
 use super::{Finding, Place, Rule};
 
-/// Effects with their causes.
+/// The effects of all logs, matched with their causes.
 pub(super) struct Matched<'a> {
-    /// For each log, in the order of its lines.
+    /// The cause-effect edges of each log, in line order.
     pub(super) edges: Vec<Vec<Edge<'a>>>,
     /// The first effect whose cause may lie beyond the end of a log.
     pub(super) beyond_end: Option<Finding>,

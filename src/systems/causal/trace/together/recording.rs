@@ -68,7 +68,7 @@ impl Interpreter for Recording<'_> {
         });
         recorder.history.last_line = self.line;
         let Replay(nodes) = &mut self.replay;
-        let before = nodes.core(node).map(|core| Before::of(core, &call));
+        let before = nodes.core(node).map(|core| PreState::of(core, &call));
         let answer = nodes.call(node, call.clone());
         if node != recorder.history.node {
             recorder.history.other_node.get_or_insert((self.line, node));
@@ -81,7 +81,7 @@ impl Interpreter for Recording<'_> {
 
 /// The part of the state before a step that is needed to compute the step's additions.
 #[derive(Default)]
-struct Before {
+struct PreState {
     sent: usize,
     received: usize,
     cursors: Option<Clock>,
@@ -90,7 +90,7 @@ struct Before {
     draft: Option<Arc<Message>>,
 }
 
-impl Before {
+impl PreState {
     fn of(core: Core<'_>, call: &Call) -> Self {
         match core {
             Core::State(state) => Self {
@@ -128,7 +128,7 @@ struct Recorder {
 }
 
 impl Recorder {
-    fn step(&mut self, call: Call, before: Option<Before>, after: Option<Core<'_>>) {
+    fn step(&mut self, call: Call, before: Option<PreState>, after: Option<Core<'_>>) {
         match (before, after) {
             (before, Some(Core::Replica(replica))) => {
                 self.replica_call(&call, &before.unwrap_or_default(), replica);
@@ -157,7 +157,7 @@ impl Recorder {
         }
     }
 
-    fn call(&mut self, call: &Call, before: &Before, state: &State) {
+    fn call(&mut self, call: &Call, before: &PreState, state: &State) {
         match call {
             Call::Input(Input::Submit(_)) => self.submitted(state, before.sent),
             Call::Input(Input::Flush { peer }) => self.flushed(state, *peer),
@@ -172,7 +172,7 @@ impl Recorder {
         }
     }
 
-    fn replica_call(&mut self, call: &Call, before: &Before, replica: &Replica) {
+    fn replica_call(&mut self, call: &Call, before: &PreState, replica: &Replica) {
         let store = replica.store();
         let history = &mut self.history;
         match call {
@@ -200,7 +200,7 @@ impl Recorder {
         }
     }
 
-    fn updated(&mut self, before: &Before, replica: &Replica, update: &Update) {
+    fn updated(&mut self, before: &PreState, replica: &Replica, update: &Update) {
         let (settings, store) = (replica.settings(), replica.store());
         let (node, line) = (self.history.node, self.history.last_line);
         // Either sign shows that an earlier log may have been lost with the directory.
@@ -284,7 +284,7 @@ impl Recorder {
         self.history.is_provisional = false;
     }
 
-    fn received(&mut self, before: &Before, state: &State, wire: &Bytes) {
+    fn received(&mut self, before: &PreState, state: &State, wire: &Bytes) {
         let settings = state.settings();
         let (_, records) = settings.records(wire).unwrap_or_default();
         // A crash may have torn the transfer.
@@ -297,7 +297,7 @@ impl Recorder {
         }
     }
 
-    fn acked(&mut self, before: &Before, state: &State, peer: Node) {
+    fn acked(&mut self, before: &PreState, state: &State, peer: Node) {
         let (node, record) = (self.history.node, state.record());
         let end = self.offsets.len() - 1;
         if self.offsets[end] - self.offsets[end - before.sent] > BACKLOG {

@@ -8,13 +8,13 @@ const WIDTH: usize = 64;
 /// A set of indices, stored as a hierarchical bitmap. A leaf bit marks an index; an inner bit marks a nonempty subtree.
 /// While indices are small, the root is the only leaf.
 #[derive(Clone, Debug)]
-pub(super) struct Agenda {
+pub(super) struct IndexQueue {
     root: u64,
     /// The levels below the root, ending with the leaves.
     levels: Vec<Vec<u64>>,
 }
 
-impl Agenda {
+impl IndexQueue {
     /// Creates an empty set without allocating.
     pub(super) const fn new() -> Self {
         Self {
@@ -97,7 +97,7 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::Agenda;
+    use super::IndexQueue;
 
     proptest! {
         #[test]
@@ -105,7 +105,7 @@ mod tests {
             ops in prop::collection::vec(prop::option::weighted(0.6, 0..300_000_usize), 0..200),
             bits in 1..19_u32,
         ) {
-            let (mut agenda, mut expected) = (Agenda::new(), BTreeSet::new());
+            let (mut agenda, mut expected) = (IndexQueue::new(), BTreeSet::new());
             for op in ops {
                 if let Some(place) = op {
                     agenda.insert(place % (1 << bits));
