@@ -1,18 +1,18 @@
-//! Why a database fails. Every message names the file and says whether it was changed.
+//! Database errors. Every message names the file and says whether it was changed.
 
 use std::io;
 
 use thiserror::Error;
 
-/// Why a database could not be opened, read or written.
+/// An error opening, reading or writing a database.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// There is something else under this name.
+    /// The path exists but is not a database.
     #[error("{file}: found {found}, expected {expected}; nothing was changed")]
     NotADatabase {
         file: String,
-        /// What is there.
+        /// A description of the object at the path.
         found: String,
         /// The format that was asked for.
         expected: String,
@@ -25,11 +25,11 @@ pub enum Error {
         /// The format that was asked for.
         expected: String,
     },
-    /// The file was altered or cut by something else than this program.
+    /// The file was modified or truncated by something other than this program.
     #[error("{file}: damaged: {found}; expected an intact {expected}; nothing was changed")]
     Damaged {
         file: String,
-        /// What is wrong with it.
+        /// A description of the damage.
         found: String,
         /// The format that was asked for.
         expected: String,
@@ -37,11 +37,11 @@ pub enum Error {
     /// Another process, or another handle of this one, has the file open.
     #[error("{file}: is open elsewhere, expected to be its only user; nothing was changed")]
     InUse { file: String },
-    /// The file could not be reached or read.
+    /// The file could not be accessed.
     #[error("{file}: could not be {task}: {source}; nothing was changed")]
     Io {
         file: String,
-        /// What was tried.
+        /// The operation that failed.
         task: &'static str,
         source: io::Error,
     },

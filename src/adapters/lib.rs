@@ -1,8 +1,7 @@
 //! Files, databases and sockets around the cores.
 //!
-//! Everything here drives a core of `concord-systems` and carries out what it asks for, in order.
-//! What is deliberately absent: protocol decisions. A step, a merge rule or a message that is decided
-//! here is a fault.
+//! Each adapter drives a core of `concord-systems` and performs its effects in order. Adapters make no protocol
+//! decisions: a step, a merge rule or a message that is decided here is a bug.
 
 pub mod catalog;
 pub mod causal;

@@ -1,4 +1,4 @@
-//! Files of lines that a process may have died over.
+//! Helpers for line-based files whose last line may have been cut off by a crash.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -6,7 +6,7 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 /// Bytes that are read at once.
 const BLOCK: u64 = 1 << 16;
 
-/// Behind the last line end among the first `len` bytes.
+/// Returns the offset after the last line end in the first `len` bytes.
 pub(crate) fn after_last_line(file: &mut File, len: u64) -> io::Result<u64> {
     let mut end = len;
     let mut block = Vec::new();

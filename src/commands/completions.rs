@@ -1,4 +1,4 @@
-//! `concord completions` and `concord man`: both from the definition of the command itself.
+//! `concord completions` and `concord man`, both generated from the clap definition.
 
 use anyhow::Result;
 use clap::{Args, Command};
@@ -11,7 +11,7 @@ Examples:
   concord completions fish > ~/.config/fish/completions/concord.fish
   concord completions zsh > \"${fpath[1]}/_concord\"";
 
-/// Prints what a shell needs to complete the subcommands and options.
+/// Print a shell completion script.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Completions {
@@ -29,10 +29,10 @@ impl Completions {
     }
 }
 
-/// Prints the manual page, for example for `man -l -`.
+/// Print the manual page, for example for `man -l -`.
 #[derive(Args)]
 pub(super) struct Man {
-    /// The subcommand that it is about; the command itself if none is given.
+    /// Subcommand to document (default: the command itself).
     #[arg(value_name = "SUBCOMMAND")]
     subcommand: Option<String>,
 }

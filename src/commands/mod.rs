@@ -25,10 +25,10 @@ use foreign::NodeArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0    every property of every correct model holds, and every fault is caught
-  1    a property is violated, a fault escaped, an action never fired, or a trace diverges
-  2    wrong usage, or an input that cannot be read
-  3    inconclusive: a limit ended a run, or a trace ends within a line, and nothing was violated
+  0    every property of every correct model holds, and every variant is caught
+  1    a property is violated, a variant escaped, an action never fired, or a trace diverges
+  2    invalid usage or unreadable input
+  3    inconclusive: no violation was found, but a run hit a limit or a trace ends mid-line
   70   an internal error
   130  interrupted
 
@@ -37,10 +37,10 @@ Names:
   counter/replicated            a model: the correct one and its variants
   counter/recovery@node_keyed   one variant; `@correct` is the correct model alone";
 
-/// Model-checks replicated systems, and replays traces of other implementations on them.
+/// Model-check replicated systems, and replay traces of other implementations against them.
 ///
-/// Every model runs the very code that ships. Beside each correct model stand variants, each with one
-/// known fault, which the model's properties must catch.
+/// Every model runs the production code. Each correct model has variants, each with one seeded bug that the model's
+/// properties must catch.
 #[derive(Parser)]
 #[command(name = "concord", version, after_long_help = EXIT_CODES)]
 enum Command {
@@ -81,12 +81,12 @@ fn parser() -> clap::Command {
     NodeArgs::add_to(Command::command())
 }
 
-/// Runs the command on the streams of this process.
+/// Runs the command with the arguments and standard streams of this process.
 pub fn main(systems: &'static [System]) -> ExitCode {
     with_process_console(|console| run(systems, std::env::args_os(), console))
 }
 
-/// Runs the command with `arguments`, the first of which is its own name, and gives its exit code.
+/// Runs the command with `arguments`, the first of which is the program name, and returns its exit code.
 pub fn run(
     systems: &'static [System],
     arguments: impl IntoIterator<Item = OsString>,

@@ -1,4 +1,4 @@
-//! Line diagrams as SVG, both axes logarithmic.
+//! Log-log line charts as SVG.
 
 use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use concord_cli::internal::WRITABLE;
 use maud::html;
 
-/// In pixels: a diagram without its texts, and the room that it has with them.
+/// The side length of the plot area. All dimensions are in pixels.
 const SIDE: f64 = 210.0;
 const LEFT: f64 = 46.0;
 const TOP: f64 = 34.0;
@@ -14,7 +14,7 @@ const WIDTH: f64 = 300.0;
 const LINE: f64 = 17.0;
 const ACROSS: usize = 3;
 
-/// Lines can be told apart without colour.
+/// Dash patterns make the lines distinguishable without colour.
 const STYLE: &str = "\
 text{font:12px system-ui,sans-serif;fill:#1b1b1f}\
 .area{font-weight:600}\
@@ -31,7 +31,7 @@ pub(super) struct Diagram {
     pub(super) title: String,
     pub(super) x: Axis,
     pub(super) y: Axis,
-    /// The ends of a faint line to compare with.
+    /// The endpoints of a faint reference line.
     pub(super) guide: Option<[(f64, f64); 2]>,
     /// Whether each point has a dot.
     pub(super) has_markers: bool,
@@ -44,13 +44,13 @@ pub(super) struct Line {
 }
 
 pub(super) struct Axis {
-    /// The powers of ten that it shows, at least two.
+    /// The exponents of the powers of ten on the axis; at least two.
     pub(super) decades: RangeInclusive<i32>,
     pub(super) label: fn(f64) -> String,
 }
 
 impl Axis {
-    /// The shortest that has room for all positive values.
+    /// Returns the shortest axis that covers all positive values.
     pub(super) fn fitting(
         values: impl Iterator<Item = f64> + Clone,
         label: fn(f64) -> String,
@@ -73,7 +73,7 @@ impl Axis {
         values.map(|value| (value, (self.label)(value)))
     }
 
-    /// In pixels. What lies outside is drawn at the edge.
+    /// Returns the position of `value` on the axis, in pixels. Values out of range are clamped.
     fn offset(&self, value: f64) -> f64 {
         let [lowest, highest] = [*self.decades.start(), *self.decades.end()].map(f64::from);
         SIDE * (value.log10().clamp(lowest, highest) - lowest) / (highest - lowest)

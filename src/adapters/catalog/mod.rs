@@ -1,4 +1,4 @@
-//! The multi-version store of the catalog on an embedded database, and the watcher of a node.
+//! The catalog's multi-version store on an embedded database, and the thread that keeps a node's engine in sync.
 
 mod record;
 mod store;

@@ -1,7 +1,6 @@
-//! Bytes of one version.
+//! The binary encoding of one version. The timestamp is stored in the key.
 //!
-//! Claim: decoding accepts nothing but what encoding gives, and never panics. The timestamp is part of
-//! the key.
+//! Decoding accepts only the output of encoding, and never panics.
 
 use bytes::Bytes;
 use concord_systems::catalog::store::rules::Version;
@@ -12,7 +11,7 @@ const TOMBSTONE: u8 = 0;
 /// First byte of a value; its expiry follows, 8 bytes big-endian, then the value.
 const VALUE: u8 = 1;
 
-/// The bytes of a version.
+/// Encodes a version.
 pub(super) fn encode(version: &Version) -> Vec<u8> {
     let Some(value) = &version.value else {
         return vec![TOMBSTONE];
@@ -24,10 +23,10 @@ pub(super) fn encode(version: &Version) -> Vec<u8> {
     bytes
 }
 
-/// The version that has exactly these bytes.
+/// Decodes the version with timestamp `ts`.
 ///
 /// # Errors
-/// What is wrong with them.
+/// Returns a description of the problem if the bytes are malformed.
 pub(super) fn decode(ts: u64, bytes: &[u8]) -> Result<Version, &'static str> {
     match bytes.split_first() {
         Some((&TOMBSTONE, [])) => Ok(Version::tombstone(ts)),

@@ -1,10 +1,9 @@
-//! The store contract (5) on an embedded database.
+//! The catalog's store contract (spec section 5) on an embedded database.
 //!
-//! Claim: each call is one transaction: a read sees versions and numbers of one commit; a write looks for
-//! conflicts, chooses its timestamp and changes versions and numbers in one, which is synced before the call
-//! returns; after a crash either all of it is there or none. Assumed: as for [`crate::Database`]. Memory is
-//! that of the cache and of what is asked for, however much is stored. Tested by killed processes and on a
-//! simulated disk (`tests/catalog/{kill,disk}.rs`).
+//! Each call is one transaction. A read sees the versions and global numbers of one commit. A write checks for
+//! conflicts, chooses its timestamp and updates versions and numbers atomically, and is synced before the call returns.
+//! The assumptions of [`crate::Database`] apply. Memory use is bounded by the cache and the requested data, however
+//! much is stored. Tested with killed processes and on a simulated disk (`tests/catalog/{kill,disk}.rs`).
 
 use std::fmt;
 use std::path::Path;
@@ -28,25 +27,24 @@ use crate::database::file::{self, Kind, begin};
 use crate::database::schema::Flaw;
 use crate::error::Error;
 
-/// Key and timestamp. redb compares such pairs part by part, the bytes of the key first, so the versions of
-/// a key stand together and are not sorted among those of longer keys, as they would be if both parts were
-/// one byte string.
+/// A key and a timestamp. redb compares tuples element by element, so the versions of a key are adjacent. In one
+/// concatenated byte string they would interleave with the versions of longer keys.
 type Place = (&'static [u8], u64);
 
-/// All versions, as [`record`] has them.
+/// All versions, encoded by [`record`].
 const VERSIONS: TableDefinition<'_, Place, &[u8]> = TableDefinition::new("versions");
 
-/// The two global numbers by name; what is not there is 0.
+/// The two global numbers by name; a missing number is 0.
 const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
 
 const LAST_COMMIT_TS: &str = "last_commit_ts";
 const MIN_RETAINED_TS: &str = "min_retained_ts";
 
-/// An open multi-version store. One process may have it open; clones share it, from any thread.
+/// An open multi-version store. Only one process can open it; clones share it across threads.
 ///
-/// Every write is durable when it returns. After a failed write everything is refused until the file is
-/// opened again. A read or write of one key takes O(log n) in the number of all versions; a scan passes over
-/// every version of the keys in its range, so compaction keeps it fast.
+/// Every write is durable when it returns. After a failed write, all calls fail until the file is reopened. A read or
+/// write of one key takes O(log n) in the total number of versions. A scan visits every version of the keys in its
+/// range, so compaction keeps it fast.
 #[derive(Clone)]
 pub struct MvccStore(Arc<Shared>);
 
@@ -54,31 +52,31 @@ struct Shared {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
-    /// Of what is committed; none until a split asks for it. Locked from before a commit until it knows of it.
+    /// A summary of the committed versions, built when a split first needs it. Locked from before a commit until it is
+    /// updated.
     summary: Mutex<Option<Summary>>,
-    /// Why nothing is done any more.
+    /// The failure that stopped the store.
     failure: OnceLock<StoreError>,
 }
 
-/// A state to go back to: what the store held when it was made. It costs nothing but the space of what is
-/// replaced after it, until it is dropped. It ends with the process.
+/// A snapshot of the store that can be restored later. Until it is dropped, it retains the space of overwritten data.
+/// It does not outlive the process.
 pub struct Checkpoint(ReadTransaction);
 
 impl MvccStore {
-    /// Opens the store in this file, or makes one if there is no file, with about `cache` bytes of pages kept
-    /// in memory. Reads all of the file to check it.
+    /// Opens or creates the store in this file, with a page cache of about `cache` bytes. Verifies the whole file.
     ///
-    /// The file appears whole, as that of [`crate::Database::open`] does.
+    /// The file is created atomically, as by [`crate::Database::open`].
     ///
     /// # Errors
-    /// If the file is anything else than an intact store that nobody else uses; it is then as it was.
+    /// If the file is not an intact store, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
         let (redb, ()) = file::open(path, &Versions { cache })?;
         Ok(Self::new(path.display().to_string(), redb))
     }
 
-    /// Opens the store in this storage, or makes one if nothing was ever stored there; `name` is for errors.
+    /// Opens the store in `storage`, or creates one if `storage` is empty. `name` appears in errors.
     ///
     /// # Errors
     /// As [`MvccStore::open`].
@@ -100,16 +98,16 @@ impl MvccStore {
         }))
     }
 
-    /// Why nothing is done any more, if so.
+    /// Returns the failure that stopped the store, if any.
     pub fn failure(&self) -> Option<&StoreError> {
         self.0.failure.get()
     }
 
-    /// Closes the file in good order, so that opening it again need not repair it. If there are other
-    /// handles, the last of them to go does.
+    /// Closes the file cleanly, so that the next open needs no repair. If other handles exist, the file is closed when
+    /// the last one is dropped.
     ///
     /// # Errors
-    /// If that fails; all writes are safe all the same.
+    /// If closing fails. All writes are still durable.
     pub fn close(self) -> Result<(), Error> {
         let Some(Shared { file, redb, .. }) = Arc::into_inner(self.0) else {
             return Ok(());
@@ -130,15 +128,14 @@ impl MvccStore {
         read.map_err(|stop| self.told(stop))
     }
 
-    /// Runs one transaction to its commit, unless `write` refuses; then nothing has changed. `note` tells the
-    /// summary of it, if there is one.
+    /// Runs `write` in one transaction and commits it; if `write` fails, nothing changes. `note` updates the summary.
     fn write<T>(
         &self,
         write: impl FnOnce(&mut Writing<'_>) -> Result<T, Stop>,
         note: impl FnOnce(&mut Option<Summary>, &T),
     ) -> Result<T, StoreError> {
         let begun = begin(&self.0.redb, Durability::Immediate);
-        // Asked now that no other write is under way.
+        // Checked here, where no other write is in progress.
         self.refuse_if_failed()?;
         let written = begun
             .map_err(Flaw::from)
@@ -176,7 +173,7 @@ impl MvccStore {
 
     fn summary(&self) -> MutexGuard<'_, Option<Summary>> {
         self.0.summary.lock().unwrap_or_else(|poisoned| {
-            // Somebody panicked between a commit and its note.
+            // A thread panicked between a commit and the update of the summary.
             let mut summary = poisoned.into_inner();
             *summary = None;
             summary
@@ -288,7 +285,7 @@ impl Store for MvccStore {
         build: impl FnOnce(&Self, u64) -> Result<Vec<Mutation>, StoreError>,
     ) -> Result<u64, StoreError> {
         let written = self.write(
-            // Nobody else writes, so what it reads is what this transaction began with.
+            // There is no other writer, so `build` reads the state at the start of this transaction.
             |to| to.apply(start_ts, at, |commit_ts| build(self, commit_ts)),
             |summary, written| written.note(summary),
         )?;
@@ -299,12 +296,12 @@ impl Store for MvccStore {
         self.write(
             |to| {
                 to.raise(MIN_RETAINED_TS, min_ts)?;
-                // Nobody else writes, so this is what the transaction began with.
+                // There is no other writer, so this is the state at the start of the transaction.
                 let before = self.0.redb.begin_read().map_err(Flaw::from)?;
                 Ok(to.drop_shadowed(&Reading::new(&before)?, min_ts)?)
             },
             |summary, ()| {
-                // What is not sound may be gone.
+                // The unsound versions may have been removed.
                 summary.take_if(|summary| !summary.is_sound());
             },
         )
@@ -344,11 +341,11 @@ impl fmt::Debug for Checkpoint {
     }
 }
 
-/// Why a transaction is not carried out.
+/// The reason why a transaction is aborted.
 enum Stop {
-    /// The contract says so.
+    /// The store contract rejects it.
     Refused(StoreError),
-    /// It cannot be.
+    /// The database failed or is corrupt.
     Failed(Flaw),
 }
 
@@ -374,7 +371,7 @@ enum Order {
 struct Batch<B> {
     mutations: B,
     commit_ts: u64,
-    /// The last commit timestamp before it.
+    /// The timestamp of the previous commit.
     last: u64,
 }
 
@@ -395,7 +392,7 @@ struct Tables<V, N> {
 type Reading = Tables<ReadOnlyTable<Place, &'static [u8]>, ReadOnlyTable<&'static str, u64>>;
 type Writing<'t> = Tables<Table<'t, Place, &'static [u8]>, Table<'t, &'static str, u64>>;
 
-/// A place and the version there.
+/// A row of the versions table.
 type Entry<'a> = (AccessGuard<'a, Place>, AccessGuard<'a, &'static [u8]>);
 
 impl<V, N> Tables<V, N>
@@ -407,7 +404,7 @@ where
         Ok(self.numbers.get(name)?.map_or(0, |number| number.value()))
     }
 
-    /// The newest version at or below `ts`.
+    /// Returns the newest version of `key` at or below `ts`.
     fn newest(&self, key: &[u8], ts: u64) -> Result<Option<Entry<'_>>, Flaw> {
         Ok(self
             .versions
@@ -429,7 +426,7 @@ where
         }
     }
 
-    /// Of all versions of route records. One that cannot be read is left to those who ask for it.
+    /// Summarizes all versions of route records. An unreadable record is reported only when it is requested.
     fn summary(&self) -> Summary {
         let mut summary = Summary::default();
         let (from, to) = (keys::ROUTE_PREFIX, keys::ROUTE_END);
@@ -502,7 +499,7 @@ impl<'t> Writing<'t> {
         Ok(())
     }
 
-    /// Writes the batch that `build` makes of the commit timestamp.
+    /// Writes the batch that `build` returns for the commit timestamp.
     fn apply<B: AsRef<[Mutation]>>(
         &mut self,
         start_ts: u64,
@@ -526,8 +523,8 @@ impl<'t> Writing<'t> {
         })
     }
 
-    /// Drops the versions older than the newest one at or below `min_ts` of each key; `before` is what the
-    /// table holds.
+    /// Drops, for each key, the versions older than the newest one at or below `min_ts`. `before` is a snapshot of the
+    /// table.
     fn drop_shadowed(&mut self, before: &Reading, min_ts: u64) -> Result<(), Flaw> {
         let mut older: Option<AccessGuard<'_, Place>> = None;
         for entry in before.versions.iter()? {
@@ -545,7 +542,7 @@ impl<'t> Writing<'t> {
         Ok(())
     }
 
-    /// Replaces everything by what another state holds.
+    /// Replaces the contents of the tables with those of `other`.
     fn become_as(&mut self, other: &Reading) -> Result<(), Flaw> {
         self.versions.retain(|_, _| false)?;
         for entry in other.versions.iter()? {
@@ -559,7 +556,7 @@ impl<'t> Writing<'t> {
     }
 }
 
-/// The pairs visible at `ts` of versions that come in this order, at most `limit`.
+/// Returns up to `limit` key-value pairs that are visible at `ts`. `order` is the order of `versions`.
 fn pairs<'a>(
     versions: impl Iterator<Item = Result<Entry<'a>, StorageError>>,
     order: Order,
@@ -567,7 +564,7 @@ fn pairs<'a>(
     ts: u64,
 ) -> Result<Vec<Pair>, Flaw> {
     let mut pairs = Vec::new();
-    // The newest version so far at or below `ts` of the key that is being passed over.
+    // The newest version so far, at or below `ts`, of the current key.
     let mut newest: Option<Entry<'a>> = None;
     for entry in versions {
         let entry = entry?;
@@ -600,7 +597,7 @@ fn pair(newest: &Entry<'_>, ts: u64) -> Result<Option<Pair>, Flaw> {
     }))
 }
 
-/// What a reader at `ts` sees, if this is the newest version at or below `ts`.
+/// Returns the value visible at `ts`, given the newest version at or below `ts`.
 fn value_at((place, record): &Entry<'_>, ts: u64) -> Result<Option<Bytes>, Flaw> {
     let (key, version_ts) = place.value();
     let version = record::decode(version_ts, record.value());
@@ -611,7 +608,7 @@ fn value_at((place, record): &Entry<'_>, ts: u64) -> Result<Option<Bytes>, Flaw>
     Ok(version.value_at(ts).cloned())
 }
 
-/// The kind of file that holds such a store.
+/// The file [`Kind`] of a multi-version store.
 struct Versions {
     cache: usize,
 }
@@ -633,8 +630,8 @@ impl Kind for Versions {
         Ok(())
     }
 
-    /// Records are looked at when they are asked for: there may be more than fit in memory, and redb has
-    /// checked that all are as they were written.
+    /// Reads nothing: the records may not fit in memory, and redb has verified their checksums. They are validated on
+    /// access.
     fn read(&self, _: &ReadTransaction) -> Result<(), Flaw> {
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A thread that keeps a shared engine up to date with the durable catalog (10, 13.5).
+//! A thread that keeps a shared engine up to date with the durable catalog (spec 10 and 13.5).
 
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
@@ -10,12 +10,12 @@ use concord_systems::catalog::limits::DEFAULT_INTERVAL;
 use concord_systems::catalog::shell::SharedEngine;
 use concord_systems::catalog::{Delta, Error, Route, Settings, Store};
 
-/// How a watcher syncs.
+/// The settings of a [`Watcher`].
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// From the end of one sync to the next; zero is ignored and the default of 100 ms taken.
+    /// The pause between two syncs. Zero selects the default of 100 ms.
     pub interval: Duration,
-    /// Deltas that one sync takes at most, at level 2; if not positive 128.
+    /// The maximum number of deltas per sync, at level 2. Zero or less selects 128.
     pub batch: i64,
 }
 
@@ -28,8 +28,8 @@ impl Default for Options {
     }
 }
 
-/// A running watcher. It syncs at once, then once per interval. A sync that fails is reported and tried
-/// again at the next interval. Dropping it cancels it and waits for the sync in progress.
+/// A thread that syncs an engine with a store: immediately, then once per interval. A failed sync is reported and
+/// retried at the next interval. Dropping the watcher cancels it and waits for the sync in progress.
 #[derive(Debug)]
 pub struct Watcher {
     cancel: Option<Sender<()>>,
@@ -37,7 +37,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Starts to watch `store` for `engine`; `failed` hears of every sync that fails.
+    /// Starts syncing `engine` with `store`. Calls `failed` for every failed sync.
     ///
     /// # Errors
     /// If no thread can be started.
@@ -78,7 +78,7 @@ impl Drop for Watcher {
     fn drop(&mut self) {
         self.cancel = None;
         if let Some(thread) = self.thread.take() {
-            // A panic of `failed` was told by its own thread.
+            // A panic in `failed` was already printed by its thread.
             let _ = thread.join();
         }
     }

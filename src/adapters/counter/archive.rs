@@ -1,4 +1,4 @@
-//! Finding on the disk what a counter does not keep in memory.
+//! Disk lookups for the records that a counter does not keep in memory.
 
 use concord_systems::counter::transfer::{Ticket, Visitor};
 use concord_systems::counter::{DataKey, Direction, Generation, Place, Space};
@@ -14,16 +14,16 @@ use crate::merkle::{MerkleTables, Next};
 /// The database of a counter.
 pub(crate) type Store = Database<MerkleTables<Ids>>;
 
-/// A write to tables beside those of the counter.
+/// A write to other tables in the counter's database.
 pub(crate) type ExtraWrite = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Error> + Send>;
 
 /// The operations that a counter's file has beyond those of any backend `B`, which may fail with `E`.
 #[derive(Debug)]
 pub(super) struct Archive<B, E> {
-    /// The bytes of a block.
+    /// Returns an encoded block.
     pub(super) block: fn(&B, &Address) -> Option<Vec<u8>>,
     pub(super) records: fn(&B, &Lookups<Ids>) -> Result<Records<Ids>, E>,
-    /// The sub-counters of a data key.
+    /// Returns the sub-counters of a data key.
     pub(super) counter: fn(&B, &DataKey) -> Result<Records<Ids>, E>,
     pub(super) scan: fn(&B, &str, &mut Visitor<'_>) -> Result<(), E>,
     /// Writes without a sync.
@@ -37,7 +37,7 @@ impl Archive<Store, Error> {
     pub(super) const OF_STORE: Self = Self {
         block: |store, address| {
             let found = store.read(|from| Ok(Tables::block(from, address)?));
-            // A store that fails says so at the next write; whoever asked can ask somebody else.
+            // A failed store reports its error at the next write, and the requester can ask another peer.
             found.ok().flatten()
         },
         records: |store, lookups| store.read(|from| Tables::records(from, lookups)),

@@ -1,4 +1,4 @@
-//! Commits of a shared counter: their failures, and those that a timer makes.
+//! Group commits and periodic commits of a shared counter, and their errors.
 
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -13,13 +13,13 @@ use super::engine::Signals;
 use super::failure::CallError;
 use crate::error::Error;
 
-/// Why counts could not be committed. They are kept, and the next commit writes them; but after a
-/// failure of the database the counter must be opened again.
+/// A failure to commit counts. They stay in memory and the next commit writes them, but after a database failure the
+/// counter must be reopened.
 #[derive(Debug, Error)]
 #[error("counted, not known to be durable: {0}")]
 pub struct CommitError<E: std::error::Error + 'static = Error>(pub(super) Arc<CallError<E>>);
 
-// Not derived: that would ask it of `E`.
+// Not derived, since that would require `E: Clone`.
 impl<E: std::error::Error> Clone for CommitError<E> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
@@ -58,11 +58,11 @@ impl<E: std::error::Error + 'static> Commit<E> {
     }
 }
 
-/// Commits again and again, until dropped.
+/// A thread that commits periodically until it is dropped.
 pub(super) struct Timer<E: std::error::Error + 'static> {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
-    /// Of the first commit that failed.
+    /// The error of the first failed commit.
     pub(super) failure: Arc<OnceLock<CommitError<E>>>,
 }
 
@@ -74,7 +74,7 @@ impl<E: std::error::Error + Send + Sync + 'static> Timer<E> {
         let failed = Arc::clone(&failure);
         let thread = thread::spawn(move || {
             while stopped.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
-                // What could not be committed stays counted, and whoever asks for a commit is told.
+                // Uncommitted counts stay in memory, and an explicit commit reports the error.
                 if let Err(error) = commit.wait() {
                     failed.get_or_init(|| error);
                 }
@@ -92,7 +92,7 @@ impl<E: std::error::Error + 'static> Drop for Timer<E> {
     fn drop(&mut self) {
         self.stop = None;
         if let Some(thread) = self.thread.take() {
-            // It only commits; should that have panicked, the last commit says so.
+            // If the thread panicked, the final commit reports it.
             let _ = thread.join();
         }
     }

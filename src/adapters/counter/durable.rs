@@ -1,9 +1,8 @@
 //! A durable counter: the core of `concord_systems::counter` over a database.
 //!
-//! Claim: a bump that returned without error survives a crash of process and machine (the table of
-//! section 4 of `docs/spec/counter.md`); every bump says whether it was applied. Assumed: the
-//! generation is fresh (CTR-5), which [`Counter::open`] sees to, or that of the store (CTR-21), as
-//! [`Counter::resume`] has it.
+//! A bump (an increment or decrement) that returned `Ok` survives a crash of the process or the machine (see the table
+//! in section 4 of `docs/spec/counter.md`). Every error says whether the bump was applied. The generation must be fresh
+//! (CTR-5), which [`Counter::open`] ensures, or the store's own (CTR-21), which [`Counter::resume`] ensures.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,7 +26,7 @@ use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::merkle::codec::{encode_block, sha256};
 
-/// An open counter; one process life (section 3 of the spec).
+/// A durable counter for one thread. Each open starts a new incarnation (spec section 3).
 ///
 /// It writes one block per increment and keeps them all. [`SharedCounter`](super::SharedCounter) does not.
 #[derive(Debug)]
@@ -38,14 +37,14 @@ where
     pub(super) state: State<Ids>,
     pub(super) disk: B,
     calls: CallId,
-    /// A database error came; memory may be ahead of the disk.
+    /// Whether the database has failed; memory may then be ahead of the disk.
     pub(super) stopped: bool,
     /// Finds records on the disk. Without it all of them stay in memory.
     archive: Option<Archive<B, B::Error>>,
 }
 
 impl Counter {
-    /// Opens the counter in this file, or makes one, with a fresh generation (CTR-5, CTR-12).
+    /// Opens or creates the counter in this file, with a fresh generation (CTR-5, CTR-12).
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -77,10 +76,10 @@ impl Counter {
         Ok(Self::new(state, disk, Some(Archive::OF_STORE)))
     }
 
-    /// Closes the counter and its file in good order (CTR-15).
+    /// Closes the counter and its file cleanly (CTR-15).
     ///
     /// # Errors
-    /// If the file cannot be closed in good order. Nothing acknowledged is lost by that.
+    /// If closing fails. No acknowledged count is lost.
     pub fn close(mut self) -> Result<(), Error> {
         if self.state.resumes() && !self.stopped {
             ticket::issue(&mut self.disk, self.state.generation())?;
@@ -93,7 +92,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
     /// Opens the counter on any disk. The generation must never have been used before.
     ///
     /// # Errors
-    /// If the node id is not fit or the disk cannot be read.
+    /// If the node id is invalid or the disk cannot be read.
     pub fn on(disk: B, node: &str, generation: Generation) -> Result<Self, OpenError<B::Error>> {
         fit(node).map_err(OpenError::Node)?;
         let (disk, image) =
@@ -115,7 +114,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         }
     }
 
-    /// Forgets what is found on the disk.
+    /// Drops the in-memory records that can be reloaded from the disk.
     pub(super) fn release(&mut self) {
         if self.archive.is_some() {
             self.state.release_records();
@@ -136,7 +135,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         Ok(())
     }
 
-    /// Brings into memory the sub-counters of a data key.
+    /// Loads the sub-counters of a data key.
     fn supply_counter(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
         if let Some(archive) = &self.archive {
             let records = (archive.counter)(&self.disk, key);
@@ -146,16 +145,15 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         Ok(())
     }
 
-    /// The generation of this process life.
+    /// Returns the generation under which this process writes.
     pub fn generation(&self) -> Generation {
         self.state.generation()
     }
 
-    /// Raises a counter by one (CTR-8). Its key is a path; ids in it should be
-    /// [escaped](merkle::key::escape).
+    /// Increments a counter by one (CTR-8). The key is a path; ids in it should be [escaped](merkle::key::escape).
     ///
     /// # Errors
-    /// Each says whether the bump was applied.
+    /// Each error says whether the increment was applied.
     pub fn increment(
         &mut self,
         key: &str,
@@ -164,7 +162,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         self.bump(Direction::Incr, key, network)
     }
 
-    /// Lowers a counter by one (CTR-8).
+    /// Decrements a counter by one (CTR-8).
     ///
     /// # Errors
     /// As [`Counter::increment`].
@@ -176,7 +174,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         self.bump(Direction::Decr, key, network)
     }
 
-    /// The value of a counter (CTR-9).
+    /// Returns the value of a counter (CTR-9).
     ///
     /// # Errors
     /// If the counter was stopped.
@@ -188,12 +186,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         Ok(sum.expect("a read that returns has a sum"))
     }
 
-    /// The heads, ascending.
+    /// Returns the heads of the block log, in ascending order.
     pub fn heads(&self) -> Vec<Address> {
         self.disk_image().heads.keys().copied().collect()
     }
 
-    /// What the re-announcement timer should announce now (section 6).
+    /// Returns the heads that the re-announcement timer should announce now (spec section 6).
     pub fn announcements(&mut self) -> Vec<Address> {
         let mut outputs = Vec::new();
         let input = Input::Store(merkle::Input::Reannounce);
@@ -205,7 +203,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         announced.unwrap_or_default()
     }
 
-    /// The bytes of a stored block, for a peer that asks.
+    /// Returns the encoding of a stored block, to serve a peer's request.
     pub fn block(&self, address: &Address) -> Option<Vec<u8>> {
         match self.disk_image().blocks.get(address) {
             Some(block) => Some(encode_block(block)),
@@ -213,15 +211,16 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         }
     }
 
-    /// The bytes of a stored block and of blocks below it, nearest first: at most so many, none if it is not here.
+    /// Returns up to `most` encoded blocks: the one at `address`, then its ancestors, nearest first. The result is
+    /// empty if that block is not stored.
     pub fn blocks_below(&self, address: &Address, most: usize) -> Vec<Vec<u8>> {
         blocks_below(address, most, |address| self.block(address))
     }
 
-    /// Takes in an announcement (CTR-18), fetching from the peers what is missing here.
+    /// Merges announced blocks (CTR-18), fetching missing ones from peers.
     ///
     /// # Errors
-    /// If the database failed, or did so earlier.
+    /// If the database fails or has failed before.
     pub fn receive(
         &mut self,
         announced: &[Address],
@@ -230,12 +229,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         self.exchange(merkle::Input::Announced(announced.to_vec()), network)
     }
 
-    /// Whether [`Counter::repair`] should run: at start-up and hourly (CTR-20).
+    /// Returns whether [`Counter::repair`] should run. Check it at start-up and hourly (CTR-20).
     pub fn needs_repair(&self) -> bool {
         self.state.store().needs_repair()
     }
 
-    /// Fetches what is missing below the heads (CTR-20).
+    /// Fetches the missing ancestors of the heads (CTR-20).
     ///
     /// # Errors
     /// As [`Counter::receive`].
@@ -273,7 +272,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         self.call(input, network).map(|_| ())
     }
 
-    /// Carries out one call, effect by effect in the order in which the core gives them.
+    /// Runs one call, and performs the core's effects in order.
     fn call(
         &mut self,
         input: Input<Ids>,
@@ -283,7 +282,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         let address = |block: &Arc<_>| Some(sha256(block));
         let mut returned = None;
         let disk = &mut self.disk;
-        // Nobody learns of any of them before the sync, so they go to the disk as one.
+        // No write is observable before the sync, so they are batched.
         let mut writes = Vec::new();
         let done = drive(&mut self.state, input, address, |output| {
             match output {
@@ -309,7 +308,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         returned.map_err(CallError::Failed)
     }
 
-    /// The database failed.
+    /// Stops the counter after a database failure, and returns the error.
     pub(super) fn stop(&mut self, applied: Applied, source: B::Error) -> CallError<B::Error> {
         self.stopped = true;
         CallError::Database { applied, source }

@@ -285,7 +285,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
     }
 
-    /// Like [`Engine::keep_blocks`] for good, on a counter that is being opened.
+    /// Like [`Engine::keep_blocks`], but permanent, for a counter that is being opened.
     pub(super) fn keep_blocks_from_open(&mut self) -> Result<(), B::Error> {
         self.retention = Retention::ForCaller;
         if !self.replica.is_logging() {
@@ -342,7 +342,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
     }
 
-    /// Continues an announcement or a repair until it needs a block that is not at hand, or ends. Returns the entries
+    /// Continues an announcement or a repair until it needs a block that must be fetched, or ends. Returns the entries
     /// that changed. The log must be on.
     pub(super) fn advance(
         &mut self,

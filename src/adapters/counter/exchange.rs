@@ -1,4 +1,4 @@
-//! Announcements and repairs: blocks that come from peers.
+//! Merges blocks from peers, after an announcement or during a repair.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -59,8 +59,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
     }
 }
 
-/// Steps an announcement or a repair until it needs a block that is not at hand, or ends. Returns its writes, which
-/// must become durable together before anybody learns of them.
+/// Steps an announcement or a repair until it needs a block that must be fetched, or ends. Returns its writes, which
+/// must become durable together before they are observable.
 pub(super) fn walk<E>(
     mut input: merkle::Input<Ids>,
     from: &mut impl Source,
@@ -109,14 +109,14 @@ pub(super) fn blocks_below(
     found
 }
 
-/// Where the blocks come from that an announcement or repair asks for.
+/// The source of the blocks that an announcement or a repair needs.
 pub(crate) trait Source {
-    /// A block that need not be waited for.
+    /// Returns a block that is available without waiting.
     fn at_hand(&mut self, _: &Address) -> Option<Vec<u8>> {
         None
     }
 
-    /// A block from whoever has it.
+    /// Fetches a block from any peer that has it.
     fn fetch(&mut self, block: &Address) -> Option<Vec<u8>>;
 }
 
@@ -126,15 +126,14 @@ impl<F: FnMut(&Address) -> Option<Vec<u8>>> Source for F {
     }
 }
 
-/// How far an announcement or repair has come.
+/// The progress of an announcement or a repair.
 pub(crate) enum Progress {
     /// It waits for this block: see [`fetched`].
     Fetch(Address),
     Ended(Exchanged<Ids>),
 }
 
-/// The answer to [`Progress::Fetch`]. With every remedy on, what cannot be read counts as missing, as what never
-/// came.
+/// Returns the input that answers [`Progress::Fetch`]. The correct strategies treat an undecodable block as missing.
 pub(crate) fn fetched(address: Address, bytes: Option<Vec<u8>>) -> merkle::Input<Ids> {
     let block = bytes.and_then(|bytes| verified(&address, &bytes));
     merkle::Input::Fetched {
@@ -143,7 +142,7 @@ pub(crate) fn fetched(address: Address, bytes: Option<Vec<u8>>) -> merkle::Input
     }
 }
 
-/// The block with these bytes, if it is the one asked for.
+/// Decodes a block, and returns it if its hash is `address`.
 fn verified(address: &Address, bytes: &[u8]) -> Option<Arc<Block<Ids>>> {
     let block = decode_block(bytes)?;
     (sha256(&block) == *address).then(|| Arc::new(block))

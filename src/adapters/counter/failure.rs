@@ -1,16 +1,16 @@
-//! Why a counter fails, and what has become of the call.
+//! The errors of a counter, which say whether the failed call was applied.
 
 use concord_systems::counter::Failure;
 use thiserror::Error;
 
 use crate::error::Error;
 
-/// Why a counter could not be opened. Nothing was changed.
+/// An error opening a counter. Nothing was changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError<E: std::error::Error = Error> {
     /// The node id cannot be part of a key.
-    #[error("node id {0:?}: expected a non-empty text without slash that is no dot segment")]
+    #[error("node id {0:?}: expected a non-empty string without a slash, other than `.` and `..`")]
     Node(String),
     /// The operating system gave no random bytes for a generation (CTR-5).
     #[error("no random bytes for a generation: {0}")]
@@ -20,19 +20,19 @@ pub enum OpenError<E: std::error::Error = Error> {
     Database(E),
 }
 
-/// Why a call failed, and whether it changed anything.
+/// An error from a call on a counter. It says whether the call changed anything.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CallError<E: std::error::Error = Error> {
-    /// The counter says why and whether the call was applied.
+    /// The core rejected or failed the call; the failure says whether it was applied.
     #[error(transparent)]
     Failed(Failure),
-    /// The database failed; the counter is of no further use.
+    /// The database failed; the counter must be reopened.
     #[error("{applied}: {source}; open the counter again")]
     Database {
         /// Whether a bump was applied, or blocks were merged.
         applied: Applied,
-        /// What the database says.
+        /// The database error.
         source: E,
     },
     /// The database failed in an earlier call.
@@ -57,14 +57,14 @@ impl<E: std::error::Error> CallError<E> {
     }
 }
 
-/// What became of a call whose database failed.
+/// Whether a call was applied before the database failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Applied {
-    /// Nothing, and nothing will: the call may be repeated on the counter once opened again.
+    /// Not applied. The call can be repeated after reopening the counter.
     No,
-    /// Nothing, everything, or of several writes some: a read on the counter once opened again tells.
+    /// None, some or all of its writes were applied. Reopen the counter and read to find out.
     Unknown,
-    /// Some of it may be there. It is harmless to repeat the call.
+    /// Possibly applied in part. Repeating the call is harmless.
     Partly,
 }
 
@@ -72,7 +72,7 @@ impl std::fmt::Display for Applied {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::No => "not applied",
-            Self::Unknown => "applied or not, a read after opening again tells",
+            Self::Unknown => "possibly applied (reopen and read to find out)",
             Self::Partly => "merged in part, harmless to repeat",
         })
     }

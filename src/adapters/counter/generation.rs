@@ -1,4 +1,4 @@
-//! The identity under which a process writes.
+//! Chooses the generation under which a process writes.
 
 use std::path::Path;
 
@@ -38,7 +38,7 @@ pub(super) fn open(path: &Path, node: &str, resume: bool) -> Result<Opened, Open
     })
 }
 
-/// Whether a node id can be a segment of a key; if not, the id.
+/// Checks that a node id is a valid key segment. The error is the id.
 pub(super) fn fit(node: &str) -> Result<(), String> {
     if matches!(node, "" | "." | "..") || node.contains('/') {
         return Err(node.to_owned());

@@ -1,6 +1,6 @@
 //! The counter on a database.
 //!
-//! [`Counter`] belongs to one thread, [`SharedCounter`] to many, and a [`Node`] runs with its peers.
+//! [`Counter`] is for one thread, [`SharedCounter`] is for many, and a [`Node`] also replicates with peers.
 
 mod archive;
 mod commit;

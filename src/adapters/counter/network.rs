@@ -1,23 +1,24 @@
-//! What a counter needs from the way to its peers.
+//! The network interface that a counter uses to reach its peers.
 
 use concord_systems::counter::Text;
 use thiserror::Error;
 
-/// SHA-256 of the bytes of a block.
+/// The address of a block: the SHA-256 hash of its encoding.
 pub type Address = [u8; 32];
 
-/// Keys as text, blocks under their hashes.
+/// The identifier types of a counter: text keys and SHA-256 block addresses.
 pub type Ids = Text<Address>;
 
-/// The way to the peers.
+/// A counter's connection to its peers.
 pub trait Network {
-    /// Tells the peers of these blocks. Whether it arrives is another matter.
+    /// Announces blocks to the peers. Delivery is not guaranteed.
     ///
     /// # Errors
-    /// If it is known not to have left.
+    /// If the announcement is known not to have been sent.
     fn announce(&mut self, blocks: &[Address]) -> Result<(), Unreachable>;
 
-    /// The bytes of a block, as [`Counter::block`](super::Counter::block) of some peer gives them, if anybody has it in time.
+    /// Fetches a block, encoded by a peer's [`Counter::block`](super::Counter::block). Returns `None` if no peer
+    /// supplies it in time.
     fn fetch(&mut self, block: &Address) -> Option<Vec<u8>>;
 
     /// Returns whether every commit must be announced as a block, which is the default. Otherwise a
@@ -27,12 +28,12 @@ pub trait Network {
     }
 }
 
-/// An announcement did not leave.
+/// The error for an announcement that could not be sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error("no peer could be reached")]
 pub struct Unreachable;
 
-/// No peers: announcements go nowhere, as they may on any network.
+/// A [`Network`] without peers. It drops all announcements, as any network may.
 #[derive(Clone, Copy, Debug)]
 pub struct Offline;
 

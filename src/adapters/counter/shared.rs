@@ -1,8 +1,7 @@
 //! A durable counter that threads share: live counts in memory, committed in groups.
 //!
-//! Claim: nothing that a completed commit covers is lost by a crash, and reads contain every
-//! increment counted here and every sub-counter merged. How much a crash may cost is
-//! [`Durability`]. Source: `docs/spec/counter.md` section 12.
+//! A crash loses nothing that a completed commit covers. Reads include every local increment and every merged
+//! sub-counter. [`Durability`] determines how much a crash can lose. See section 12 of `docs/spec/counter.md`.
 
 use std::fmt;
 use std::path::Path;
@@ -28,27 +27,27 @@ use crate::database::Database;
 use crate::merkle::MerkleTables;
 use crate::threads::locked;
 
-/// What a crash may cost.
+/// When increments become durable, and so how many a crash can lose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Durability {
     /// An increment returns once it is durable: nothing that returned is lost. Increments of many
     /// threads share one sync.
     EachIncrement,
-    /// Increments return at once and are committed so often: a crash loses at most what was counted
-    /// since the last commit that ended began.
+    /// Increments return immediately and are committed at this interval. A crash loses at most the counts since the
+    /// start of the last completed commit.
     Every(Duration),
-    /// Increments return at once and are committed by [`SharedCounter::commit`] only: a crash loses
-    /// what was counted since the last one that ended began.
+    /// Increments return immediately and are committed only by [`SharedCounter::commit`]. A crash loses the counts
+    /// since the start of the last completed commit.
     OnDemand,
 }
 
-/// A counter open for all threads of a process; one process life.
+/// A durable counter shared by the threads of a process. Each open starts a new incarnation.
 ///
 /// It stores one entry per sub-counter, and blocks only if its [`Network`] needs them, if it has merged blocks of
 /// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
 /// removes the blocks that the file has.
 ///
-/// Dropped without [`SharedCounter::close`] it commits once more and says nothing if that fails.
+/// If dropped without [`SharedCounter::close`], it commits once more and ignores any error.
 pub struct SharedCounter<B, N>
 where
     B: Backend<Disk<Ids>, Write<Ids>>,
@@ -56,7 +55,7 @@ where
     live: Live,
     engine: Arc<Mutex<Engine<B, N>>>,
     pub(super) signals: Arc<Signals>,
-    /// Held by the announcement or repair under way, of which there is one at a time.
+    /// Held during an announcement or a repair, so that only one runs at a time.
     pub(super) exchange: Mutex<()>,
     commit: Arc<Commit<B::Error>>,
     pub(super) durability: Durability,
@@ -78,7 +77,7 @@ impl Observer for () {
 }
 
 impl<N: Network + Send + 'static> SharedCounter<Database<MerkleTables<Ids>>, N> {
-    /// Opens the counter in this file, or makes one, with a fresh generation (CTR-5, CTR-12).
+    /// Opens or creates the counter in this file, with a fresh generation (CTR-5, CTR-12).
     ///
     /// # Errors
     /// See [`OpenError`].
@@ -133,7 +132,7 @@ where
     /// Opens the counter on any disk. The generation must never have been used before.
     ///
     /// # Errors
-    /// If the node id is not fit or the disk cannot be read.
+    /// If the node id is invalid or the disk cannot be read.
     pub fn on(
         disk: B,
         node: &str,
@@ -206,18 +205,18 @@ where
         Ok(self.live.reader(&key))
     }
 
-    /// Whether a failure has stopped it: reads still have every count, and nothing is kept any more.
+    /// Returns whether a failure has stopped the counter. Reads still include every count, but nothing is persisted.
     pub fn is_stopped(&self) -> bool {
         self.locked().is_stopped
     }
 
-    /// Why the first commit failed that [`Durability::Every`] made: nobody waits for those.
+    /// Returns the error of the first failed background commit under [`Durability::Every`].
     pub fn failure(&self) -> Option<&CallError<B::Error>> {
         let CommitError(error) = self.timer.as_ref()?.failure.get()?;
         Some(error)
     }
 
-    /// To count by name, for one thread.
+    /// Returns a writer with which one thread counts by key.
     pub fn writer(&self) -> SharedWriter<B> {
         let waits = self.durability == Durability::EachIncrement;
         SharedWriter {
@@ -226,8 +225,8 @@ where
         }
     }
 
-    /// To count one direction of a counter at the cost of one atomic addition, for one thread. It
-    /// waits for nothing: with [`Durability::EachIncrement`] call [`SharedCounter::commit`].
+    /// Returns a handle with which one thread counts one direction of a counter, at the cost of one atomic addition. It
+    /// never waits for a commit: with [`Durability::EachIncrement`], call [`SharedCounter::commit`].
     ///
     /// # Panics
     /// As [`SharedCounter::read`].
@@ -236,7 +235,7 @@ where
         self.live.handle(&DataKey::new(key), direction)
     }
 
-    /// The same for one thread that shares it with no other, at a fraction of the time.
+    /// Like [`SharedCounter::handle`], but several times faster, for a handle that no other thread shares.
     ///
     /// # Panics
     /// As [`SharedCounter::read`].
@@ -245,7 +244,7 @@ where
         self.live.local_handle(&DataKey::new(key), direction)
     }
 
-    /// To read one counter without looking it up.
+    /// Returns a reader for one counter, which avoids the key lookup on each read.
     ///
     /// # Panics
     /// As [`SharedCounter::read`].
@@ -254,16 +253,16 @@ where
         known.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// The value of a counter (CTR-9), with everything counted here, committed or not. The first read of a key looks it up
-    /// in the database, and waits for a commit under way.
+    /// Returns the value of a counter (CTR-9), including uncommitted local counts. The first read of a key loads it
+    /// from the database, and waits for any commit in progress.
     ///
     /// # Panics
-    /// If the database cannot be read then: [`SharedCounter::try_read`] says so instead.
+    /// If that load fails. [`SharedCounter::try_read`] returns the error instead.
     pub fn read(&self, key: &str) -> u64 {
         self.reader(key).value()
     }
 
-    /// As [`SharedCounter::read`].
+    /// Like [`SharedCounter::read`], but returns an error instead of panicking.
     ///
     /// # Errors
     /// If the database cannot be read.
@@ -280,31 +279,31 @@ where
         self.commit.wait()
     }
 
-    /// The generation of this process life.
+    /// Returns the generation under which this process writes.
     pub fn generation(&self) -> Generation {
         self.locked().replica.config().generation
     }
 
-    /// What the re-announcement timer should announce now (section 6).
+    /// Returns the heads that the re-announcement timer should announce now (spec section 6).
     pub fn announcements(&self) -> Vec<Address> {
         self.with_blocks().announcements()
     }
 
-    /// The bytes of a stored block, for a peer that asks.
+    /// Returns the encoding of a stored block, to serve a peer's request.
     pub fn block(&self, address: &Address) -> Option<Vec<u8>> {
         self.locked().block(address)
     }
 
-    /// Takes in an announcement (CTR-18), fetching from the peers what is missing here. Commits go on meanwhile,
-    /// except while the network fetches.
+    /// Merges announced blocks (CTR-18), fetching missing ones from peers. Commits continue meanwhile, except during a
+    /// fetch.
     ///
     /// # Errors
-    /// If the database failed, or did so earlier.
+    /// If the database fails or has failed before.
     pub fn receive(&self, announced: &[Address]) -> Result<Exchanged<Ids>, CallError<B::Error>> {
         self.receive_by(announced, |block| self.locked().network.fetch(block))
     }
 
-    /// The same with blocks that `fetch` gets from the peers, while nobody waits for it.
+    /// Like [`SharedCounter::receive`], but fetches blocks with `fetch`, which does not block commits.
     ///
     /// # Errors
     /// As [`SharedCounter::receive`].
@@ -317,12 +316,12 @@ where
         self.exchange(input, &mut fetch, Retention::ForCaller, &())
     }
 
-    /// Whether [`SharedCounter::repair`] should run: at start-up and hourly (CTR-20).
+    /// Returns whether [`SharedCounter::repair`] should run. Check it at start-up and hourly (CTR-20).
     pub fn needs_repair(&self) -> bool {
         self.locked().replica.blocks().needs_repair()
     }
 
-    /// Fetches what is missing below the heads (CTR-20).
+    /// Fetches the missing ancestors of the heads (CTR-20).
     ///
     /// # Errors
     /// As [`SharedCounter::receive`].
@@ -330,7 +329,7 @@ where
         self.repair_by(|block| self.locked().network.fetch(block))
     }
 
-    /// The same with blocks that `fetch` gets from the peers, while nobody waits for it.
+    /// Like [`SharedCounter::repair`], but fetches blocks with `fetch`, which does not block commits.
     ///
     /// # Errors
     /// As [`SharedCounter::receive`].
@@ -341,12 +340,13 @@ where
         self.exchange(merkle::Input::Repair, &mut fetch, Retention::ForCaller, &())
     }
 
-    /// The heads, ascending.
+    /// Returns the heads of the block log, in ascending order.
     pub fn heads(&self) -> Vec<Address> {
         self.with_blocks().heads()
     }
 
-    /// The bytes of a stored block and of blocks below it, nearest first: at most so many, none if it is not here.
+    /// Returns up to `most` encoded blocks: the one at `address`, then its ancestors, nearest first. The result is
+    /// empty if that block is not stored.
     pub fn blocks_below(&self, address: &Address, most: usize) -> Vec<Vec<u8>> {
         let engine = self.locked();
         blocks_below(address, most, |address| engine.block(address))
@@ -370,7 +370,7 @@ where
         }
     }
 
-    /// Locks the engine, with the block log turned on for good.
+    /// Locks the engine, and turns the block log on permanently.
     fn with_blocks(&self) -> MutexGuard<'_, Engine<B, N>> {
         let mut engine = self.locked();
         // A failure stops the counter, and its next commit says so.
@@ -385,9 +385,8 @@ where
 }
 
 impl<N> SharedCounter<Database<MerkleTables<Ids>>, N> {
-    /// Commits what was counted and lets go of the file (CTR-15), which is closed once no
-    /// [`SharedWriter`] is left that waits for commits: such a one still commits. What other writers
-    /// and handles count from now on is committed by nobody.
+    /// Commits pending counts and releases the file (CTR-15). A [`SharedWriter`] that waits for commits keeps the file
+    /// open, and still commits. Later counts of other writers and handles are never committed.
     ///
     /// # Errors
     /// If the last counts could not be committed.
@@ -400,7 +399,7 @@ impl<N> SharedCounter<Database<MerkleTables<Ids>>, N> {
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Drop for SharedCounter<B, N> {
     fn drop(&mut self) {
         self.timer = None;
-        // Whoever wants to know calls `close`.
+        // Callers that need the error use `close`.
         let _ = self.commit.wait();
     }
 }

@@ -13,7 +13,7 @@ use super::failure::Applied;
 use super::network::{Address, Ids};
 use crate::merkle::codec::sha256;
 
-/// A backend, and the way to its entries.
+/// A backend, with access to its entries.
 pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
     pub(super) disk: B,
     /// Finds records on the disk. Without it, all entries are in `entries`.
@@ -21,7 +21,7 @@ pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
     entries: SortedMap<Arc<str>, Version>,
 }
 
-/// A failure of the disk, and what became of the write.
+/// A disk error, and whether the write was applied.
 pub(super) type WriteError<E> = (Applied, E);
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {

@@ -36,7 +36,7 @@ pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error>
     Ok((generation, ticket.is_some_and(revoke)))
 }
 
-/// Destroys the second copy of a ticket's secret, and returns whether nobody else had done so.
+/// Destroys the second copy of a ticket's secret, and returns whether it still existed.
 pub(super) fn revoke(ticket: Ticket) -> bool {
     ticket
         .redeem(|secret| fs::remove_file(path(secret)).is_ok())

@@ -1,4 +1,4 @@
-//! Counting by name on a shared counter.
+//! Counting by key on a shared counter.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use concord_systems::merkle::{Disk, Write};
 use super::commit::{Commit, CommitError};
 use super::network::Ids;
 
-/// Counts by name, for one thread.
+/// A handle with which one thread increments and decrements counters by key.
 pub struct SharedWriter<B: Backend<Disk<Ids>, Write<Ids>>> {
     pub(super) writer: Writer,
-    /// With [`Durability::EachIncrement`](super::Durability::EachIncrement).
+    /// The commit to wait for; set only with [`Durability::EachIncrement`](super::Durability::EachIncrement).
     pub(super) commit: Option<Arc<Commit<B::Error>>>,
 }
 
@@ -24,17 +24,17 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> fmt::Debug for SharedWriter<B> {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> SharedWriter<B> {
-    /// Raises a counter by one (CTR-8).
+    /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// Only with [`Durability::EachIncrement`](super::Durability::EachIncrement): it is counted, and must not be repeated while the
-    /// counter is open; see [`CommitError`].
+    /// If the commit fails, under [`Durability::EachIncrement`](super::Durability::EachIncrement). The increment is
+    /// still counted, and must not be repeated while the counter is open; see [`CommitError`].
     pub fn increment(&mut self, key: &str) -> Result<(), CommitError<B::Error>> {
         self.writer.increment(key);
         self.wait()
     }
 
-    /// Lowers a counter by one (CTR-8).
+    /// Decrements a counter by one (CTR-8).
     ///
     /// # Errors
     /// As [`SharedWriter::increment`].

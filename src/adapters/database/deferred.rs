@@ -1,11 +1,10 @@
-//! Storage whose writes wait until the file is known to be good.
+//! A storage wrapper that defers writes until the file has been verified.
 //!
-//! Opening a database repairs what a crash left and marks the file as open. A file that turns out to
-//! be damaged or foreign must not be touched by that, so writes are kept in memory, in order and with
-//! the flushes between them, until [`DeferredWrites::release`] carries them out as they would have been.
+//! Opening a database runs crash recovery and marks the file as open. That must not modify a damaged or foreign file,
+//! so writes and flushes are buffered in order until [`DeferredWrites::release`] performs them.
 //!
-//! A storage that fails later may stay readable: from then on everything is kept in memory again, and the storage is as
-//! a crash at that moment leaves it.
+//! A storage can also stay readable after a later failure. Writes are then buffered again, and the storage is left as
+//! if the process had crashed at that moment.
 
 use std::fmt::Debug;
 use std::io;
@@ -16,25 +15,25 @@ use redb::{BackendError, StorageBackend};
 
 use super::file::mark_primary_valid;
 
-/// A handle on the storage; the database holds one, whoever opens it another.
+/// A shared handle to the storage. The database holds one, and the code that opens it holds another.
 #[derive(Debug)]
 pub(crate) struct DeferredWrites<B>(Arc<Inner<B>>);
 
 #[derive(Debug)]
 struct Inner<B> {
     storage: B,
-    /// What waits; none once released.
+    /// The buffered operations; `None` once released.
     log: RwLock<Option<Log>>,
-    /// Where a failure is told that the database need not learn of.
+    /// The slot for a failure that is hidden from the database.
     failure: Option<Failure>,
 }
 
-/// The first failure of a storage that stays readable. Nothing is kept any more once there is one.
+/// The first failure of a storage that stays readable. After it, nothing is persisted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Failure(Arc<OnceLock<io::Error>>);
 
 impl Failure {
-    /// The same error again.
+    /// Returns a copy of the error, if there was one.
     pub(crate) fn get(&self) -> Option<io::Error> {
         self.0.get().map(copy_of)
     }
@@ -64,7 +63,7 @@ enum Op {
 }
 
 impl<B: StorageBackend> DeferredWrites<B> {
-    /// Holds back all writes from now on. With a place for its failure the storage stays readable after one.
+    /// Wraps `storage`, and defers all writes. If `failure` is given, the storage stays readable after a failure.
     pub(crate) fn new(storage: B, failure: Option<Failure>) -> io::Result<Self> {
         let stored = storage.len()?;
         let log = RwLock::new(Some(Log {
@@ -79,8 +78,8 @@ impl<B: StorageBackend> DeferredWrites<B> {
         })))
     }
 
-    /// Carries out what was held back, and from now on every write at once. If it fails, the storage
-    /// is as a crash at that moment leaves it, and the database must not be used.
+    /// Performs the deferred writes, and stops deferring. After an error, the storage is as if the process had crashed,
+    /// and the database must not be used.
     pub(crate) fn release(&self) -> io::Result<()> {
         let mut log = self.0.log.write().unwrap_or_else(PoisonError::into_inner);
         let held = log.as_mut().map(|log| std::mem::take(&mut log.ops));
@@ -95,7 +94,7 @@ impl<B: StorageBackend> DeferredWrites<B> {
         Ok(())
     }
 
-    /// Goes on in memory after a failure of `op`, if it may.
+    /// If `op` failed and a failure slot exists, records the error and continues in memory.
     fn outlive(&self, done: io::Result<()>, op: impl FnOnce() -> Op) -> io::Result<()> {
         let (Err(error), Some(failure)) = (&done, &self.0.failure) else {
             return done;
@@ -110,12 +109,12 @@ impl<B: StorageBackend> DeferredWrites<B> {
             ops: Vec::new(),
         });
         log.push(op());
-        // The first one counts.
+        // Keep the first error.
         let _ = failure.0.set(copy_of(error));
         Ok(())
     }
 
-    /// Whether writes are still held back; if so, `op` waits with them.
+    /// Buffers `op` and returns `true` if writes are being deferred.
     fn holds(&self, op: impl FnOnce() -> Op) -> bool {
         let mut log = self.0.log.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(log) = &mut *log {
@@ -141,7 +140,7 @@ impl Log {
         self.ops.push(op);
     }
 
-    /// Lays what was written over `out`, which was read at `offset`.
+    /// Applies the buffered writes to `out`, which was read at `offset`.
     fn overlay(&self, offset: u64, out: &mut [u8]) {
         for op in &self.ops {
             match op {
@@ -161,8 +160,7 @@ impl Log {
     }
 }
 
-/// The part of the `len` bytes at `start` that the `other_len` bytes at `other` cover, counted from
-/// `start`; empty if there is none.
+/// Returns the intersection of two byte ranges, relative to `start`. It is empty if they are disjoint.
 fn overlap(start: u64, len: usize, other: u64, other_len: usize) -> Range<usize> {
     let clip = |at: u64| {
         let at = at.saturating_sub(start);

@@ -1,4 +1,4 @@
-//! Opening the file of a database: made whole or not at all, checked before it is changed.
+//! Opens database files. A file is created atomically, and verified before it is modified.
 
 use std::any::Any;
 use std::fs::{self, File};
@@ -17,35 +17,34 @@ use crate::error::Error;
 /// First bytes of every redb file.
 const MAGIC: [u8; 9] = *b"redb\x1a\x0a\xa9\x0d\x0a";
 
-/// What a file is to hold.
+/// The format and initial contents of a kind of database file.
 pub(crate) trait Kind {
-    /// What is read while the file is checked.
+    /// The data that is loaded while the file is verified.
     type Opened;
 
-    /// Names the format of the file with its version; files of another are refused.
+    /// Returns the name and version of the file format. Files of other formats are rejected.
     fn format(&self) -> String;
 
-    /// Bytes of pages that redb may keep in memory.
+    /// Returns the size of redb's page cache, in bytes.
     fn cache(&self) -> usize;
 
-    /// Makes the tables of a new database, empty.
+    /// Creates the empty tables of a new database.
     fn make(&self, to: &WriteTransaction) -> Result<(), redb::Error>;
 
-    /// Where a failure of the storage is told while the database goes on in memory, for those who look there after each
-    /// commit. Else the database stops.
+    /// Returns a slot for storage failures, which the caller must check after each commit. With one, the database
+    /// continues in memory after a failure; without, it stops.
     fn failure(&self) -> Option<Failure> {
         None
     }
 
-    /// Reads what is wanted at once, and checks it.
+    /// Loads and validates the data that is needed on opening.
     fn read(&self, from: &ReadTransaction) -> Result<Self::Opened, Flaw>;
 }
 
-/// Opens the database in this file, or makes one if there is no file.
+/// Opens or creates the database in this file. A rejected file is left unchanged.
 ///
-/// The file appears whole: a crash while it is made leaves a temporary file `.concord-*` beside
-/// it at worst. So an empty file is not a new database, but one that lost its content. A file that is
-/// refused is as it was.
+/// Creation is atomic: at worst, a crash leaves a temporary file `.concord-*` in the same directory. An empty file is
+/// therefore a database that lost its content, not a new one.
 pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<(redb::Database, K::Opened), Error> {
     let name = path.display().to_string();
     match fs::metadata(path) {
@@ -56,8 +55,7 @@ pub(crate) fn open<K: Kind>(path: &Path, kind: &K) -> Result<(redb::Database, K:
     }
 }
 
-/// Opens the database in this storage, or makes one if nothing was ever stored there; `name` is
-/// for errors.
+/// Opens the database in `storage`, or creates one if `storage` is empty. `name` appears in errors.
 pub(crate) fn with_backend<K: Kind>(
     name: &str,
     storage: impl StorageBackend,
@@ -96,7 +94,7 @@ pub(super) fn mark_primary_valid(storage: &impl StorageBackend) -> io::Result<()
     Ok(())
 }
 
-/// Reads what a file of this kind opens with.
+/// Runs [`Kind::read`] in a new read transaction.
 pub(crate) fn read<K: Kind>(
     name: &str,
     redb: &redb::Database,
@@ -105,7 +103,7 @@ pub(crate) fn read<K: Kind>(
     read_by(name, redb, kind, |from| kind.read(from))
 }
 
-/// Reads anything from a file of this kind.
+/// Runs `read` in a new read transaction, and adds the file's name to errors.
 pub(crate) fn read_by<K: Kind, T>(
     name: &str,
     redb: &redb::Database,
@@ -159,8 +157,7 @@ fn open_file<K: Kind>(
     opened.unwrap_or_else(|found| Err(damaged(&name, found, kind)))
 }
 
-/// Makes the database under a temporary name and then gives it its own, unless somebody else was
-/// faster.
+/// Creates the database under a temporary name and renames it, unless another process created the file first.
 fn create<K: Kind>(
     path: &Path,
     name: String,
@@ -204,7 +201,7 @@ fn start<K: Kind>(
     let held = DeferredWrites::new(storage, kind.failure());
     let held = held.map_err(|error| refused(name, error.into(), kind))?;
     let checked = check(name, held.clone(), kind, create)?;
-    // What this carries out is what redb does on any opening: it may stop anywhere.
+    // These are the writes that redb makes on every open, so they can safely be interrupted.
     let released = held.release();
     released.map_err(|source| io_error(name.to_owned(), "marked as open", source))?;
     Ok(checked)
@@ -243,7 +240,7 @@ fn check<K: Kind>(
     Ok((redb, opened))
 }
 
-/// Makes the tables of a new database.
+/// Creates the tables of a new database.
 fn make<K: Kind>(redb: &redb::Database, kind: &K) -> Result<(), redb::Error> {
     let transaction = begin(redb, Durability::Immediate)?;
     write_format(&transaction, &kind.format())?;
@@ -251,7 +248,7 @@ fn make<K: Kind>(redb: &redb::Database, kind: &K) -> Result<(), redb::Error> {
     Ok(transaction.commit()?)
 }
 
-/// The format of the database; none if there is not a single table in it.
+/// Returns the format of the database, or `None` if it has no tables.
 fn format_of(redb: &redb::Database) -> Result<Option<String>, redb::Error> {
     let transaction = redb.begin_read()?;
     match read_format(&transaction)? {
@@ -261,8 +258,8 @@ fn format_of(redb: &redb::Database) -> Result<Option<String>, redb::Error> {
     }
 }
 
-/// Runs `open` and gives back what it says if it panics: redb promises errors for damaged files with
-/// the check that is made here, and in debug builds panics all the same.
+/// Runs `open`, and returns the message if it panics. In debug builds, redb panics on some damaged files instead of
+/// returning an error.
 fn unpanicked<T>(open: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(open)).map_err(|panic: Box<dyn Any + Send>| {
         let text = panic.downcast_ref::<String>().map(String::as_str);

@@ -1,10 +1,9 @@
 //! An embedded database as the disk of a replica.
 //!
-//! Claim: what was synced survives a crash of the process or the machine, whole (CTR-13); each write
-//! is there whole or not at all, and never without those before it. A file that is not an intact
-//! database of the right format is refused with its name and is not touched. Assumed: redb 4.5 on
-//! storage that keeps what it flushed; redb checks every page of the file when it is opened here.
-//! Tested by killed processes and on a simulated disk (`tests/counter/{kill,disk,storage}.rs`).
+//! Synced writes survive a crash of the process or the machine (CTR-13). Each write is atomic, and never survives
+//! without the writes before it. A file that is not an intact database of the right format is rejected by name and left
+//! unchanged. This assumes redb 4.5 on storage that honours flushes; redb verifies every page on opening. Tested with
+//! killed processes and on a simulated disk (`tests/counter/{kill,disk,storage}.rs`).
 
 mod deferred;
 pub(crate) mod file;
@@ -23,20 +22,20 @@ use deferred::Failure;
 use file::{Kind, begin};
 use schema::{Flaw, Schema};
 
-/// Pages that redb may keep in memory: those of a commit of some thousand keys.
+/// The size of redb's page cache: enough for a commit of a few thousand keys.
 const CACHE_BYTES: usize = 32 << 20;
 
-/// An open database. One process, one handle: a second one is refused.
+/// An open database. Opening the same file a second time fails.
 ///
-/// A write is a transaction of its own that redb keeps in memory; [`Backend::sync`] makes all of them
-/// durable with one more. After a failed write or sync everything is refused: what redb holds and what
-/// the file holds may differ until it is opened again.
+/// Each write is a separate transaction that redb keeps in memory, until [`Backend::sync`] makes them all durable.
+/// After a failed write or sync, all calls fail until the file is reopened, since redb's state may differ from the
+/// file.
 #[derive(Debug)]
 pub struct Database<S: Schema> {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
-    /// The image as it was read while opening, until something is written or it is asked for.
+    /// The image that was loaded on opening, kept until the first write or until it is requested.
     opened: Option<S::Disk>,
     image: Image<S>,
     unsynced: bool,
@@ -54,19 +53,18 @@ impl fmt::Debug for Last {
 }
 
 impl<S: Schema> Database<S> {
-    /// Opens the database in this file, or makes one if there is no file. Reads all of it.
+    /// Opens or creates the database in this file, and reads all of it.
     ///
-    /// The file appears whole: a crash while it is made leaves a temporary file `.concord-*` beside
-    /// it at worst. So an empty file is not a new database, but one that lost its content.
+    /// Creation is atomic: at worst, a crash leaves a temporary file `.concord-*` in the same directory. An empty file
+    /// is therefore a database that lost its content, not a new one.
     ///
     /// # Errors
-    /// If the file is anything else than an intact database of this schema that nobody else uses; it
-    /// is then as it was.
+    /// If the file is not an intact database of this schema, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, Error> {
         Self::open_as(path.as_ref(), Image::whole())
     }
 
-    /// The same for a replica that finds in the tables what its image leaves out: see [`Schema::load_working`].
+    /// Like [`Database::open`], but loads only the working set: see [`Schema::load_working`].
     pub(crate) fn open_working(path: &Path) -> Result<Self, Error> {
         Self::open_as(path, Image::working())
     }
@@ -76,8 +74,7 @@ impl<S: Schema> Database<S> {
         Ok(Self::new(path.display().to_string(), redb, opened, image))
     }
 
-    /// Opens the database in this storage, or makes one if nothing was ever stored there; `name` is
-    /// for errors.
+    /// Opens the database in `storage`, or creates one if `storage` is empty. `name` appears in errors.
     ///
     /// # Errors
     /// As [`Database::open`].
@@ -99,10 +96,10 @@ impl<S: Schema> Database<S> {
         }
     }
 
-    /// Closes the file in good order, so that opening it again need not repair it.
+    /// Closes the file cleanly, so that the next open needs no repair.
     ///
     /// # Errors
-    /// If that fails; what was synced is safe all the same.
+    /// If closing fails. Synced writes are still durable.
     pub fn close(mut self) -> Result<(), Error> {
         if !self.stopped {
             self.sync()?;
@@ -114,7 +111,7 @@ impl<S: Schema> Database<S> {
         closed.map_err(|cause| Error::InDoubt { file, cause })
     }
 
-    /// Reads from the tables as they are now, also those that a failure kept from the file.
+    /// Reads the current tables, including writes that did not reach the file because of a failure.
     pub(crate) fn read<T>(
         &self,
         read: impl FnOnce(&ReadTransaction) -> Result<T, Flaw>,
@@ -125,7 +122,7 @@ impl<S: Schema> Database<S> {
         file::read_by(&self.file, &self.redb, &self.image, read)
     }
 
-    /// Writes as a transaction of its own, as [`Backend::write`] does; also to tables beside those of the schema.
+    /// Runs `apply` as a separate transaction, like [`Backend::write`]. It may also write tables outside the schema.
     pub(crate) fn write_by(
         &mut self,
         apply: impl FnOnce(&WriteTransaction) -> Result<(), redb::Error>,
@@ -185,7 +182,7 @@ impl<S: Schema> Database<S> {
         }
     }
 
-    /// A commit that was to be durable failed, or one that could not.
+    /// Stops the database after a failure that leaves unsynced writes in doubt.
     fn stop(&mut self, error: &redb::Error) -> Error {
         self.stopped = true;
         Error::InDoubt {
@@ -254,11 +251,11 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
     }
 }
 
-/// The kind of file that holds such an image.
+/// The file [`Kind`] that holds the disk image of schema `S`.
 #[derive(Debug)]
 struct Image<S> {
     schema: PhantomData<fn() -> S>,
-    /// Whether only what a replica cannot do without is read.
+    /// Whether only the working set is loaded.
     is_working: bool,
     failure: Failure,
 }

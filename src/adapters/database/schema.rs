@@ -1,11 +1,11 @@
-//! What a database keeps, and how its writes become those of tables.
+//! Schemas: the mapping from a disk image and its writes to database tables.
 
 use redb::{ReadTransaction, ReadableTable, TableDefinition, Value, WriteTransaction};
 
 /// A table whose keys are byte strings.
 pub(crate) type Table<V> = TableDefinition<'static, &'static [u8], V>;
 
-/// One record by name: the format of the file, and whatever single values a schema has.
+/// The table of named single records: the file format, and any single values of the schema.
 pub(crate) const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 
 /// Name of the format in [`META`].
@@ -17,31 +17,30 @@ const WITH_RUNS: &str = ", with runs";
 /// Follows the format of a file whose entries may have no blocks. Releases that would never replicate these refuse it.
 const PRUNED: &str = ", pruned";
 
-/// How an image and its writes are kept in tables. A schema may keep a part of its image by calling
-/// another's functions, as long as the names of their tables differ; the record `format` of table
-/// `meta` belongs to the database.
+/// A mapping from a disk image and its writes to tables. A schema can delegate part of its image to another schema, as
+/// long as their table names differ. The record `format` of the table `meta` is reserved.
 pub trait Schema: 'static {
-    /// The image.
+    /// The in-memory image of the disk.
     type Disk;
-    /// One atomic write to it.
+    /// One atomic write to the disk.
     type Write;
 
-    /// Names the format of the file with its version; files of another are refused.
+    /// Returns the name and version of the file format. Files of other formats are rejected.
     fn format() -> String;
 
-    /// Makes the tables, empty. What they held before is gone.
+    /// Creates the tables, discarding any previous contents.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     fn clear(to: &WriteTransaction) -> Result<(), redb::Error>;
 
     /// Reads the whole image and checks every record.
     ///
     /// # Errors
-    /// Those of the database, or the first record that no write makes.
+    /// If the database fails, or a record is invalid.
     fn load(from: &ReadTransaction) -> Result<Self::Disk, Flaw>;
 
-    /// The same without what a replica can do without, as long as it finds it in the tables.
+    /// Like [`Schema::load`], but omits the records that a replica can look up in the tables on demand.
     ///
     /// # Errors
     /// As [`Schema::load`].
@@ -53,25 +52,25 @@ pub trait Schema: 'static {
     /// whether there was any, or `None` if this schema does not support pruning.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     fn prune(_to: &WriteTransaction) -> Result<Option<bool>, redb::Error> {
         Ok(None)
     }
 
-    /// Carries out one write.
+    /// Applies one write.
     ///
     /// # Errors
-    /// Those of the database.
+    /// If the database fails.
     fn apply(to: &WriteTransaction, write: &Self::Write) -> Result<(), redb::Error>;
 }
 
-/// Why an image cannot be loaded.
+/// An error loading a disk image.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Flaw {
-    /// The database says so.
+    /// The database failed.
     Database(redb::Error),
-    /// A record that no write makes: which, and what is wrong with it.
+    /// A record is invalid. The text names the record and the problem.
     Record(String),
 }
 
@@ -86,12 +85,12 @@ pub(crate) fn write_format(to: &WriteTransaction, format: &str) -> Result<(), re
     Ok(())
 }
 
-/// Lets the format say that the file has runs.
+/// Marks the file's format as having runs.
 pub(super) fn note_runs(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, WITH_RUNS)
 }
 
-/// Lets the format say that the file was pruned.
+/// Marks the file's format as pruned.
 pub(crate) fn note_pruned(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, PRUNED)
 }
@@ -118,7 +117,7 @@ pub(super) fn is_format(found: &str, expected: &str) -> bool {
     })
 }
 
-/// Makes a table, or empties it.
+/// Creates a table, or empties it.
 pub(crate) fn renew<V: Value + 'static>(
     to: &WriteTransaction,
     table: Table<V>,
@@ -128,7 +127,7 @@ pub(crate) fn renew<V: Value + 'static>(
     Ok(())
 }
 
-/// The format of a file; none if nothing says so.
+/// Returns the format that the file records, if any.
 pub(crate) fn read_format(from: &ReadTransaction) -> Result<Option<String>, redb::Error> {
     let table = match from.open_table(META) {
         Ok(table) => table,

@@ -4,11 +4,11 @@
 //! peers. Per peer and direction there is one connection, so messages of one publisher arrive in the
 //! order of their publications and without gaps while the connection lasts. Nothing is relayed.
 //!
-//! A subscriber that reads slowly slows its publisher down: a publication waits for room. So nothing piles up on either
-//! side. What is lost while no connection breaks is lost by the broadcaster, which counts it.
+//! A slow subscriber applies backpressure to its publisher, so queues stay bounded on both sides. While connections
+//! hold, only the broadcaster drops messages, and it counts them.
 //!
-//! Claim: no peer holds anybody up for good. A subscriber that takes nothing for [`STALL`] is let go. A publisher that is
-//! silent for three times [`HEARTBEAT`] is given up, and subscribed to again once it answers.
+//! No peer can block a node forever. A subscriber that reads nothing for [`STALL`] is disconnected. A publisher that is
+//! silent for three times [`HEARTBEAT`] is disconnected, and subscribed to again once it answers.
 //!
 //! Peers are trusted: they are not authenticated, and a message may have any size.
 //!
@@ -64,36 +64,36 @@ use crate::net::sockets::{Permit, Sockets};
 use crate::threads::{Stop, join_all, locked, spawn};
 use subscribers::{Subscribers, prepare};
 
-/// How often a node says that it is there, to subscribers that listen for it.
+/// The interval between heartbeats to the subscribers that ask for them.
 pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
-/// How long a subscriber may take nothing.
+/// The maximum time that a subscriber may read nothing before it is disconnected.
 pub const STALL: Duration = Duration::from_secs(5);
 
-/// The topic on which a node says that it is there. Other publishers know nothing of it, and are silent as they like.
+/// The heartbeat topic. Other ZeroMQ publishers do not use it, and may stay silent indefinitely.
 const ALIVE: &str = "\0concord/alive";
 
-/// Pause after a failed attempt to reach a peer, and the longest: each further one takes twice as long.
+/// The initial and the maximum pause between attempts to reach a peer. The pause doubles after each failure.
 const PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
-/// Why a transport could not be opened or used.
+/// An error opening or using a transport.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum GossipError {
-    /// The listener, or the thread that serves it, is of no use.
+    /// The listener or its thread could not be set up.
     #[error("{address}: could not listen: {source}; nothing was opened")]
     Listen {
         address: String,
         source: Box<ZmqError>,
     },
-    /// A peer was not reached in time, or refuses.
+    /// A peer was not reached in time, or refused the connection.
     #[error("{peer}: could not subscribe to {topic}: {source}; nothing was subscribed to")]
     Subscribe {
         peer: SocketAddr,
         topic: String,
         source: Box<ZmqError>,
     },
-    /// The message did not leave for every subscriber.
+    /// The message was not sent to every subscriber.
     #[error("could not publish on {topic}: {source}; some subscribers may have the message")]
     Publish {
         topic: String,
@@ -105,13 +105,13 @@ pub enum GossipError {
          message whose publication had begun may or may not have left"
     )]
     Closed {
-        /// Of what was asked for.
+        /// The topic of the failed call.
         topic: String,
     },
 }
 
-/// One node. Serves its connections on threads of its own until it is closed or dropped. Every method blocks, so none
-/// may be called by a handler, nor inside an asynchronous task.
+/// A publish-subscribe endpoint. It serves its connections on its own threads until it is closed or dropped. Every
+/// method blocks, so none may be called from a handler or an asynchronous task.
 pub struct Gossip {
     shared: Arc<Shared>,
     listener: Listener,
@@ -136,8 +136,7 @@ impl fmt::Debug for Gossip {
 }
 
 impl Gossip {
-    /// Lets others subscribe at `listener`. Subscriptions of this node go to `peers`, each of which
-    /// may take up to `patience` to be there.
+    /// Accepts subscribers on `listener`. This node's subscriptions go to `peers`, and wait up to `patience` for each.
     ///
     /// # Errors
     /// If the listener cannot be served.
@@ -169,13 +168,13 @@ impl Gossip {
         })
     }
 
-    /// Where others subscribe.
+    /// Returns the address on which subscribers connect.
     pub fn address(&self) -> SocketAddr {
         self.listener.address
     }
 
-    /// Waits until at least `count` others have subscribed to `topic`; false if that took longer
-    /// than `patience`. A message published before reaches only those subscribed by then.
+    /// Waits until `topic` has at least `count` subscribers. Returns `false` if the timeout `patience` expires first. A
+    /// message reaches only the subscribers that exist when it is published.
     pub fn wait_for_subscribers(&self, topic: &str, count: u64, patience: Duration) -> bool {
         let begun = Instant::now();
         while self.shared.subscribers.count(topic) < count {
@@ -187,8 +186,8 @@ impl Gossip {
         true
     }
 
-    /// Ends every subscription and connection, and publications that wait. No handler runs any more when it returns.
-    /// What was published before has been passed on, unless a subscriber took nothing for [`STALL`]. May be repeated.
+    /// Ends all subscriptions, connections and blocked publications. On return, no handler is running, and all
+    /// published messages have been sent, unless a subscriber read nothing for [`STALL`]. Idempotent.
     pub fn close(&self) {
         let shared = &self.shared;
         shared.stop.set();
@@ -209,8 +208,8 @@ impl Drop for Gossip {
 impl PubSub<Vec<u8>> for Gossip {
     type Error = GossipError;
 
-    /// Subscribes at every peer, waiting for each, and again whenever one comes back. `handler` must
-    /// return at once and use nothing of this transport: meanwhile nothing else of its peer is served.
+    /// Subscribes at every peer, waiting for each, and resubscribes after a reconnect. `handler` blocks its peer's
+    /// connection, so it must return immediately and must not call this transport.
     fn subscribe(&self, topic: &str, handler: Box<Handler>) -> Result<(), GossipError> {
         let shared = &self.shared;
         let mut reached = Vec::new();
@@ -245,8 +244,7 @@ impl PubSub<Vec<u8>> for Gossip {
         Ok(())
     }
 
-    /// Leaves a message for everyone who has subscribed by now, which may be nobody, and waits while much waits for one
-    /// of them.
+    /// Queues a message for all current subscribers, if any. Blocks while one of their queues is full.
     fn publish(&self, topic: &str, message: Vec<u8>) -> Result<(), GossipError> {
         match self.shared.subscribers.publish(topic, &message) {
             true => Ok(()),
@@ -260,7 +258,7 @@ fn closed(topic: &str) -> GossipError {
     GossipError::Closed { topic }
 }
 
-/// Takes the messages of a subscription.
+/// The callback for the messages of a subscription.
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
 /// A connection to a publisher and its permit.
@@ -291,7 +289,7 @@ impl Service for Shared {
 }
 
 impl Shared {
-    /// Subscribes at a peer, which may take so long to be there.
+    /// Subscribes at a peer, retrying for up to `patience`.
     fn reach(&self, peer: SocketAddr, topic: &str, patience: Duration) -> io::Result<Publisher> {
         let deadline = Instant::now() + patience;
         let [mut pause, longest] = PAUSES;
@@ -315,17 +313,17 @@ impl Shared {
         let topics = [topic, ALIVE].map(|topic| [b"\x01", topic.as_bytes()].concat());
         let subscriptions = topics.map(|topic| zmtp::message(&[&topic]));
         socket.write_all(&subscriptions.concat())?;
-        // Until it says that it is there, it may be a publisher that never does.
+        // No timeout until the first heartbeat: this publisher may never send any.
         socket.set_read_timeout(None)?;
         Ok((socket, permit))
     }
 
-    /// Passes messages on, from one connection after the other, until the transport is closed.
+    /// Passes messages to `handler`, reconnecting as needed, until the transport is closed.
     fn listen(&self, peer: SocketAddr, topic: &str, first: Publisher, handler: &Handler) {
         let mut publisher = Some(first);
         while !self.stop.is_set() {
             if let Some((socket, _permit)) = publisher.take() {
-                // It ends with an error, whatever that is.
+                // Any error only means that the connection has ended.
                 let _ = pass_on(&socket, topic, handler);
             }
             let Ok(next) = self.reach(peer, topic, STALL) else {
@@ -356,7 +354,7 @@ fn pass_on(socket: &TcpStream, topic: &str, handler: &Handler) -> io::Result<()>
             message = Some(part.body);
         }
         match message {
-            // A subscription is one to a prefix.
+            // ZeroMQ subscriptions match by prefix, so compare the whole topic.
             Some(message) if parts == 2 && first.body == topic.as_bytes() => handler(message),
             None if first.body == ALIVE.as_bytes() => {
                 socket.set_read_timeout(Some(3 * HEARTBEAT))?;

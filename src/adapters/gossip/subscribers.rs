@@ -1,4 +1,4 @@
-//! Those who subscribed at this node, each with what waits to be written to it.
+//! The subscribers of this node, each with its outgoing queue.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Write as _};
@@ -9,13 +9,13 @@ use std::time::Duration;
 use super::{ALIVE, HEARTBEAT, STALL, zmtp};
 use crate::threads::{locked, spawn};
 
-/// Bytes that may wait for a subscriber before publications wait for it.
+/// The size of a subscriber's queue, in bytes, above which publications block.
 const ROOM: usize = 4 << 20;
 
 #[derive(Default)]
 pub(super) struct Subscribers {
     state: Mutex<State>,
-    /// A message came or was written, a subscriber came or went, or all of it ended.
+    /// Notified when a queue or the set of subscribers changes, and on close.
     changed: Condvar,
 }
 
@@ -29,7 +29,7 @@ struct State {
 #[derive(Default)]
 struct Queue {
     topics: Vec<Vec<u8>>,
-    /// Messages as they are written, one behind the other.
+    /// The queued messages, framed and concatenated.
     waiting: Vec<u8>,
 }
 
@@ -40,15 +40,15 @@ impl Queue {
 }
 
 impl Subscribers {
-    /// How many there are for exactly this topic.
+    /// Returns the number of subscriptions to exactly this topic.
     pub(super) fn count(&self, topic: &str) -> u64 {
         let state = locked(&self.state);
         let topics = state.queues.values().flat_map(|queue| &queue.topics);
         topics.filter(|found| *found == topic.as_bytes()).count() as u64
     }
 
-    /// Leaves a message for everyone who wants it, and waits until there is room for the next. False if closed before
-    /// or meanwhile.
+    /// Queues a message for all matching subscribers, then waits until there is room for the next. Returns `false` if
+    /// closed before or during the call.
     pub(super) fn publish(&self, topic: &str, message: &[u8]) -> bool {
         let framed = zmtp::message(&[topic.as_bytes(), message]);
         let mut state = locked(&self.state);
@@ -68,13 +68,13 @@ impl Subscribers {
         !waited.unwrap_or_else(PoisonError::into_inner).is_closed
     }
 
-    /// Ends publications. What waits is still written.
+    /// Refuses further publications. Queued messages are still written.
     pub(super) fn close(&self) {
         locked(&self.state).is_closed = true;
         self.changed.notify_all();
     }
 
-    /// Serves a subscriber until it goes, does not read, or all is closed.
+    /// Serves a subscriber until it disconnects or stalls, or the transport is closed.
     pub(super) fn serve(self: &Arc<Self>, mut socket: TcpStream) -> io::Result<()> {
         zmtp::shake_hands(&mut socket, "XPUB", ["SUB", "XSUB"])?;
         socket.set_read_timeout(None)?;
@@ -92,7 +92,7 @@ impl Subscribers {
         });
         let served = heard.and_then(|heard| {
             let written = self.write(number, &mut socket);
-            // It also ends the thread that hears.
+            // This also ends the reader thread.
             let _ = socket.shutdown(std::net::Shutdown::Both);
             let _ = heard.join();
             written
@@ -101,7 +101,7 @@ impl Subscribers {
         served
     }
 
-    /// Takes what a subscriber says: 1 and a topic to subscribe, 0 and a topic to end that.
+    /// Reads a subscriber's requests: byte 1 and a topic to subscribe, byte 0 and a topic to unsubscribe.
     fn hear(&self, number: u64, from: &TcpStream) {
         let mut from = BufReader::new(from);
         while let Ok(frame) = zmtp::receive(&mut from, |pong| self.reply(number, pong)) {
@@ -115,7 +115,7 @@ impl Subscribers {
                 1 => {
                     queue.topics.push(topic.to_vec());
                     if topic == ALIVE.as_bytes() {
-                        // At once, so that silence means something from now on.
+                        // Send a heartbeat immediately, which turns on the subscriber's timeout.
                         queue.waiting.extend(zmtp::message(&[topic]));
                         self.changed.notify_all();
                     }
@@ -142,13 +142,13 @@ impl Subscribers {
 
     fn write(&self, number: u64, socket: &mut TcpStream) -> io::Result<()> {
         while let Some(waiting) = self.next(number) {
-            // One that takes nothing for so long makes this fail.
+            // Times out if the subscriber stalls.
             socket.write_all(&waiting)?;
         }
         Ok(())
     }
 
-    /// What is to be written next; none when that was all. Says now and then that this node is there.
+    /// Waits for the next bytes to write, which may be a heartbeat. Returns `None` when no more will come.
     fn next(&self, number: u64) -> Option<Vec<u8>> {
         let is_idle = |state: &mut State| {
             let queue = state.queues.get(&number);
@@ -176,7 +176,7 @@ impl Subscribers {
     }
 }
 
-/// Has a connection end by itself if the other side takes nothing, or has gone without a word.
+/// Sets timeouts and keepalive, so that the connection ends if the peer stalls or disappears.
 pub(super) fn prepare(socket: &TcpStream, patience: Duration) -> io::Result<()> {
     socket.set_nodelay(true)?;
     socket.set_read_timeout(Some(patience))?;

@@ -13,7 +13,7 @@ const COMMAND: u8 = 4;
 /// Maximum bytes of the context that a PONG repeats.
 const MAX_CONTEXT: usize = 16;
 
-/// What both sides say first: signature, version 3.0, no security.
+/// The greeting that both sides send first: signature, version 3.0, no security.
 const GREETING: [u8; 64] = {
     let mut greeting = [0; 64];
     greeting[0] = 0xff;
@@ -44,7 +44,7 @@ fn put(flags: u8, body: &[u8], out: &mut Vec<u8>) {
     out.extend(body);
 }
 
-/// A message of these parts.
+/// Encodes a multi-part message.
 pub(super) fn message(parts: &[&[u8]]) -> Vec<u8> {
     let mut out = Vec::new();
     for (at, part) in parts.iter().enumerate() {
@@ -71,7 +71,7 @@ pub(super) fn receive(from: &mut impl Read, mut reply: impl FnMut(&[u8])) -> io:
     }
 }
 
-/// The next frame. Memory grows with what arrives, not with what was told.
+/// Reads the next frame. Memory grows with the bytes received, not with the declared length.
 fn read(from: &mut impl Read) -> io::Result<Frame> {
     let mut flags = [0];
     from.read_exact(&mut flags)?;
@@ -121,7 +121,7 @@ pub(super) fn shake_hands(
     let kind = properties.and_then(|properties| find("socket-type", properties));
     match kind.is_some_and(|kind| others.iter().any(|other| other.as_bytes() == kind)) {
         true => Ok(()),
-        false => Err(malformed("it is no socket for publications")),
+        false => Err(malformed("it is not a matching publish-subscribe socket")),
     }
 }
 
@@ -136,7 +136,7 @@ fn property(name: &str, value: &str, out: &mut Vec<u8>) {
     out.extend(value.as_bytes());
 }
 
-/// The value of a property, whose name is compared without case.
+/// Returns the value of a property. Names are case-insensitive.
 fn find<'a>(wanted: &str, mut properties: &'a [u8]) -> Option<&'a [u8]> {
     loop {
         let (length, rest) = properties.split_first()?;

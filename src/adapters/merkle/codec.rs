@@ -1,8 +1,8 @@
-//! Bytes of keys, values, addresses and blocks.
+//! The binary encoding of keys, values, addresses and blocks.
 //!
-//! Claim: encoding is injective and decoding accepts nothing but what encoding gives, so equal blocks
-//! have equal bytes and a hash of the bytes may serve as address (5.1 of `docs/spec/counter.md`).
-//! Decoding never panics and allocates no more than the input is long.
+//! Encoding is injective and decoding accepts only its output, so equal blocks have equal bytes and their hash can
+//! serve as the address (section 5.1 of `docs/spec/counter.md`). Decoding never panics, and allocates no more than the
+//! length of the input.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use concord_systems::merkle::value;
 use concord_systems::merkle::{Block, Entry, Ids};
 use sha2::{Digest, Sha256};
 
-/// Something with one form as bytes.
+/// A type with a canonical binary encoding.
 pub trait Bytes: Sized {
-    /// Its bytes; different values have different ones.
+    /// Encodes the value. Different values have different encodings.
     fn to_bytes(&self) -> impl AsRef<[u8]>;
 
-    /// What has exactly these bytes, if anything.
+    /// Decodes a value. Returns `None` if `bytes` is not the encoding of any value.
     fn from_bytes(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -62,17 +62,17 @@ impl Bytes for [u8; 32] {
 
 /// Identifiers of a store that can be kept in a database.
 pub trait Codec: Ids<Key: Bytes, Value: Bytes, Address: Bytes> {
-    /// Names the choice of identifiers; part of the format of a file.
+    /// The name of these identifier types, which is part of the file format.
     const NAME: &'static str;
 
-    /// Whether only one block fits an address, so that none is ever replaced.
+    /// Whether an address determines its block, so that no block is ever replaced.
     const IS_CONTENT_ADDRESSED: bool = false;
 
-    /// Whether a block may stand under this address.
+    /// Returns whether `address` is a valid address for `block`.
     fn fits(address: &Self::Address, block: &Block<Self>) -> bool;
 }
 
-/// Numbered blocks, as in a replay: any number fits any block.
+/// Numbered blocks, as in a replay: any number is valid for any block.
 impl Codec for Text<u32> {
     const NAME: &'static str = "text/numbered";
 
@@ -81,7 +81,7 @@ impl Codec for Text<u32> {
     }
 }
 
-/// Blocks under the SHA-256 of their bytes.
+/// Blocks addressed by the SHA-256 hash of their encoding.
 impl Codec for Text<[u8; 32]> {
     const NAME: &'static str = "text/sha-256";
     const IS_CONTENT_ADDRESSED: bool = true;
@@ -91,16 +91,16 @@ impl Codec for Text<[u8; 32]> {
     }
 }
 
-/// SHA-256 over the bytes of a block.
+/// Returns the SHA-256 hash of a block's encoding.
 pub fn sha256<I: Codec>(block: &Block<I>) -> [u8; 32] {
     Sha256::digest(encode_block(block)).into()
 }
 
-/// First byte of a block; another layout would take another.
+/// The first byte of an encoded block: the version of its layout.
 const BLOCK_LAYOUT: u8 = 1;
 
-/// The bytes of a block: layout, height, number of parents, parents, key, value. Numbers are
-/// big-endian, height 8 bytes, the rest 4; parents, key and value each follow their length.
+/// Encodes a block: layout version, height, number of parents, parents, key, value. Numbers are big-endian, 8 bytes for
+/// the height and 4 otherwise. Each parent, the key and the value have a length prefix.
 ///
 /// # Panics
 /// If key, value or the list of parents is longer than 2^32 - 1.
@@ -116,13 +116,12 @@ pub fn encode_block<I: Codec>(block: &Block<I>) -> Vec<u8> {
     out
 }
 
-/// The block that has exactly these bytes, if there is one. Height 0 and parents that do not strictly
-/// ascend are refused: no writer makes them.
+/// Decodes a block. Returns `None` if it is malformed, has height 0, or its parents are not strictly ascending.
 pub fn decode_block<I: Codec>(bytes: &[u8]) -> Option<Block<I>> {
     let mut rest = bytes.strip_prefix(&[BLOCK_LAYOUT])?;
     let height = u64::from_be_bytes(take(&mut rest)?);
     let count = u32::from_be_bytes(take(&mut rest)?);
-    // Grown as parents are found, never by what the count promises.
+    // Not preallocated, since the count is untrusted.
     let mut parents: Vec<I::Address> = Vec::new();
     for _ in 0..count {
         let parent = part(&mut rest)?;
@@ -141,14 +140,14 @@ pub fn decode_block<I: Codec>(bytes: &[u8]) -> Option<Block<I>> {
     })
 }
 
-/// The bytes of an entry: priority, 8 bytes big-endian, then the value.
+/// Encodes an entry: the priority as 8 big-endian bytes, then the value.
 pub fn encode_entry<I: Codec>(entry: &Entry<I>) -> Vec<u8> {
     let mut out = entry.priority.to_be_bytes().to_vec();
     out.extend(entry.value.to_bytes().as_ref());
     out
 }
 
-/// The entry that has exactly these bytes, if there is one.
+/// Decodes an entry. Returns `None` if it is malformed.
 pub fn decode_entry<I: Codec>(bytes: &[u8]) -> Option<Entry<I>> {
     let (priority, value) = bytes.split_first_chunk()?;
     Some(Entry {
@@ -157,7 +156,7 @@ pub fn decode_entry<I: Codec>(bytes: &[u8]) -> Option<Entry<I>> {
     })
 }
 
-/// Two byte strings as one: the length of the first, then both.
+/// Joins two byte strings: the length of the first, then both.
 pub(crate) fn pair(first: &[u8], second: &[u8]) -> Vec<u8> {
     let mut out = length(first.len()).to_vec();
     out.extend(first);
@@ -165,7 +164,7 @@ pub(crate) fn pair(first: &[u8], second: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The two byte strings that make this one, if there are such.
+/// Splits the result of [`pair`]. Returns `None` if it is malformed.
 pub(crate) fn unpair(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk()?;
     let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;

@@ -23,7 +23,7 @@ const HEADS: Table<u64> = TableDefinition::new("heads");
 /// Name of the dirty flag in `meta`; absent is false.
 const DIRTY: &str = "dirty";
 
-/// Keeps a [`Disk`]: one table for each of its maps, the dirty flag in `meta`.
+/// The schema of a [`Disk`]: one table for each of its maps, and the dirty flag in `meta`.
 #[derive(Debug)]
 pub struct MerkleTables<I>(PhantomData<I>);
 
@@ -40,7 +40,7 @@ impl<I: Codec> Schema for MerkleTables<I> {
         ENTRIES.renew(to)?;
         PROCESSED.renew(to)?;
         renew(to, HEADS)?;
-        // Everything but the format goes.
+        // Keep only the format.
         to.open_table(META)?.retain(|name, _| name == FORMAT)?;
         Ok(())
     }
@@ -61,8 +61,8 @@ impl<I: Codec> Schema for MerkleTables<I> {
         Ok(disk)
     }
 
-    /// Leaves out what [`Store::release_records`](concord_systems::merkle::Store::release_records) does. Where blocks are
-    /// missing the whole image is read: a repair looks into all of it.
+    /// Omits the records that [`Store::release_records`](concord_systems::merkle::Store::release_records) drops. If
+    /// blocks are missing, loads the whole image, since a repair needs all of it.
     fn load_working(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
         let mut disk = Self::start(from)?;
         if disk.dirty {
@@ -103,7 +103,7 @@ impl<I: Codec> Schema for MerkleTables<I> {
     }
 }
 
-/// What a write has for the large tables, each of which takes its records at once.
+/// The records of one write for the large tables, each of which is written in one batch.
 #[derive(Default)]
 struct Batch {
     blocks: Vec<Record>,
@@ -112,7 +112,7 @@ struct Batch {
 }
 
 impl Batch {
-    /// Keeps what belongs here, and carries out the rest.
+    /// Collects the records for the large tables, and applies the rest of `write` directly.
     fn add<I: Codec>(
         &mut self,
         to: &WriteTransaction,
@@ -144,7 +144,7 @@ fn record(key: &impl Bytes, value: Vec<u8>) -> Record {
 }
 
 impl<I: Codec> MerkleTables<I> {
-    /// The bytes of a stored block.
+    /// Returns the encoding of a stored block.
     pub(crate) fn block(
         from: &ReadTransaction,
         address: &I::Address,
@@ -152,7 +152,7 @@ impl<I: Codec> MerkleTables<I> {
         BLOCKS.open(from)?.get(address.to_bytes().as_ref())
     }
 
-    /// What the disk has of these records.
+    /// Loads the requested records that exist on the disk.
     pub(crate) fn records(
         from: &ReadTransaction,
         lookups: &Lookups<I>,
@@ -181,8 +181,7 @@ impl<I: Codec> MerkleTables<I> {
         Ok(records)
     }
 
-    /// The entries whose keys have these bytes or come behind them, in order, until `take` says that it has enough. Reads
-    /// and checks each.
+    /// Validates and passes to `take` the entries at or after the key `first`, in order, until `take` stops.
     pub(crate) fn entries_from(
         from: &ReadTransaction,
         first: &[u8],
@@ -210,7 +209,7 @@ impl<I: Codec> MerkleTables<I> {
         })
     }
 
-    /// An image without blocks, marks and entries.
+    /// Loads an image without blocks, marks and entries.
     fn start(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
         let dirty = match from.open_table(META)?.get(DIRTY)? {
             None => false,
@@ -298,14 +297,14 @@ fn each_entry(
 
 const NO_HEAD: &str = "not a stored block of this height";
 
-/// Whether a pass over records goes on.
+/// Whether a scan continues.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Next {
     Go,
     Stop,
 }
 
-/// A record that no write makes.
+/// Returns the error for an invalid record.
 pub(crate) fn flaw(table: impl TableHandle, record: &[u8], found: &str) -> Flaw {
     let table = table.name();
     let record = HEXLOWER.encode(record);

@@ -27,7 +27,7 @@ pub(crate) fn require_loopback(address: &SocketAddr) -> io::Result<()> {
     if is_loopback(address) {
         return Ok(());
     }
-    let why = "without certificates only loopback addresses are spoken to";
+    let why = "without certificates only loopback addresses are allowed";
     Err(io::Error::new(io::ErrorKind::PermissionDenied, why))
 }
 

@@ -76,7 +76,7 @@ impl Sockets {
         let mut open = locked(&self.open);
         open.closed = true;
         for socket in open.sockets.values() {
-            // One that the peer has ended already cannot be shut down.
+            // Fails harmlessly if the peer has already closed the connection.
             let _ = socket.shutdown(Shutdown::Both);
         }
     }
@@ -102,7 +102,7 @@ pub(crate) fn enable_keepalive(socket: &SockRef<'_>) -> io::Result<()> {
     let (silence, pause) = KEEP_ALIVE;
     let keep_alive = TcpKeepalive::new().with_time(silence).with_interval(pause);
     socket.set_tcp_keepalive(&keep_alive)?;
-    // Elsewhere the system has a limit of its own, of some minutes.
+    // Other systems have their own limit of several minutes.
     #[cfg(any(target_os = "android", target_os = "linux"))]
     socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
     Ok(())

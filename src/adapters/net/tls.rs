@@ -1,8 +1,8 @@
-//! Connections between nodes: TLS with certificates on both sides.
+//! Mutual TLS between nodes.
 //!
-//! Claim: whoever holds no certificate under the configured root exchanges no byte with the node, and a
-//! connection that fails, whatever its bytes, ends alone. Assumed: rustls with ring, and that the
-//! root signs for members of the group only.
+//! A peer without a certificate signed by the configured root exchanges no data with the node. A failing connection
+//! affects no other, whatever bytes it sends. This relies on rustls with ring, and assumes that the root signs only for
+//! members of the group.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -23,7 +23,7 @@ use x509_parser::extensions::GeneralName;
 
 use super::dialer::connect;
 
-/// How a peer is reached.
+/// The address and TLS server name of a peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Peer {
     /// Host and port.
@@ -33,7 +33,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// `HOST:PORT` or `HOST:PORT,SERVER_NAME`; without the last, the host must be the name in the certificate.
+    /// Parses `HOST:PORT` or `HOST:PORT,SERVER_NAME`. The server name defaults to the host.
     pub fn parse(text: &str) -> Option<Self> {
         let (address, server_name) = match text.split_once(',') {
             Some((address, server_name)) => (address, server_name),
@@ -46,16 +46,16 @@ impl Peer {
     }
 }
 
-/// How long a connection may take.
+/// The timeouts of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
-    /// To be connected, for each address of a name.
+    /// The timeout for connecting, for each address that a name resolves to.
     pub connect: Duration,
-    /// To finish the handshake, from the first byte to the last.
+    /// The timeout for the whole handshake.
     pub handshake: Duration,
-    /// For each read or write of a transfer that has begun.
+    /// The timeout for each read or write during a transfer.
     pub progress: Duration,
-    /// Until the next transfer begins.
+    /// The maximum idle time between transfers.
     pub idle: Duration,
 }
 
@@ -70,7 +70,7 @@ impl Default for Timeouts {
     }
 }
 
-/// Why certificates or a key are of no use.
+/// An error loading certificates or a key.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum IdentityError {
@@ -78,40 +78,40 @@ pub enum IdentityError {
     #[error("{file}: {source}; expected {expected} in PEM; nothing was changed")]
     Pem {
         file: PathBuf,
-        /// What it should hold.
+        /// The expected contents of the file.
         expected: &'static str,
         source: rustls::pki_types::pem::Error,
     },
-    /// There must be one root.
+    /// The root file does not hold exactly one certificate.
     #[error("{file}: {found} certificates, expected the one root; nothing was changed")]
     Roots {
         file: PathBuf,
-        /// How many it holds.
+        /// The number of certificates in the file.
         found: usize,
     },
-    /// Certificate, key and root do not go together.
+    /// The certificate, key and root do not match.
     #[error(
         "{file}: {why}; expected a certificate with its key, and the root; nothing was changed"
     )]
     Unusable {
-        /// The file at fault.
+        /// The offending file.
         file: PathBuf,
         why: String,
     },
 }
 
-/// Why a connection ended.
+/// The error that ended a connection.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ConnectionError {
-    /// The name of the peer has no address, or none of them answers.
+    /// The peer's name does not resolve, or none of its addresses answers.
     #[error("{address}: cannot be connected: {source}")]
     Connect {
-        /// As it was configured.
+        /// The peer's address, as configured.
         address: String,
         source: io::Error,
     },
-    /// A name that no certificate can have.
+    /// The server name is invalid.
     #[error("invalid server name {name:?}: {source}")]
     ServerName {
         name: String,
@@ -120,24 +120,24 @@ pub enum ConnectionError {
     /// The handshake, or reading or writing after it, failed.
     #[error("{task}: {source}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         task: &'static str,
         source: io::Error,
     },
-    /// What was read is no frame, or does not hold what it should.
+    /// The peer sent an invalid frame or unexpected contents.
     #[error("the peer sent {found}, expected {expected}")]
     Malformed {
-        /// What was read.
+        /// A description of the received data.
         found: String,
-        /// What should have been.
+        /// A description of the expected data.
         expected: &'static str,
     },
-    /// Somebody else than who was meant, or than who it says it is.
-    #[error("the certificate of the peer is one of {found}, expected one of {expected}")]
+    /// The peer's certificate does not name the intended node, or the node that the peer claims to be.
+    #[error("the peer's certificate is for {found}, expected one for {expected}")]
     OtherNode {
-        /// Whom the certificate names.
+        /// The names in the certificate.
         found: String,
-        /// Who it should be.
+        /// The expected name.
         expected: String,
     },
     /// The peer did not store the bulk.
@@ -145,16 +145,16 @@ pub enum ConnectionError {
     Refused(u32),
 }
 
-/// Who this node is, and whom it trusts.
+/// A node's TLS identity: its certificate and key, and the root that it trusts.
 #[derive(Clone, Debug)]
 pub struct Identity {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
-    /// What the certificate names.
+    /// The names in the certificate.
     names: Arc<[String]>,
 }
 
-/// What a certificate names: its subject and its hosts.
+/// Returns the names in a certificate: its subject and its hosts.
 pub(crate) fn named(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else {
         return Vec::new();
@@ -170,18 +170,17 @@ pub(crate) fn named(certificate: &CertificateDer<'_>) -> Vec<String> {
     subjects.chain(hosts).map(str::to_owned).collect()
 }
 
-/// What the certificate names that the other end showed.
+/// Returns the names in the peer's certificate.
 pub(crate) fn names_of_peer<S: SideData>(connection: &ConnectionCommon<S>) -> Vec<String> {
     let shown = connection.peer_certificates().and_then(<[_]>::first);
     shown.map(named).unwrap_or_default()
 }
 
 impl Identity {
-    /// From files in PEM: the root, the certificate of this node with those between it and the root,
-    /// and its key.
+    /// Loads an identity from PEM files: the root, this node's certificate with any intermediates, and its key.
     ///
     /// # Errors
-    /// The first file that cannot be used.
+    /// If a file cannot be used. The error names the first such file.
     pub fn load(root: &Path, certificate: &Path, key: &Path) -> Result<Self, IdentityError> {
         let roots = certificates(root, "the root's certificate")?;
         let [trusted] = <[CertificateDer<'_>; 1]>::try_from(roots).map_err(|roots| {
@@ -235,19 +234,18 @@ impl Identity {
         })
     }
 
-    /// What the certificate of this node names.
+    /// Returns the names in this node's certificate.
     pub(crate) fn names(&self) -> &[String] {
         &self.names
     }
 
-    /// For connections that a runtime serves.
+    /// Returns the rustls configurations, for connections on an asynchronous runtime.
     pub(crate) fn configs(&self) -> (Arc<ServerConfig>, Arc<ClientConfig>) {
         (Arc::clone(&self.server), Arc::clone(&self.client))
     }
 
-    /// Connects to the peer at `address`, whose certificate must be for `name`. `admit` is shown the
-    /// socket before anything is said, so that somebody else can shut it down; what it gives is given
-    /// back.
+    /// Connects to the peer at `address`, whose certificate must be for `name`. Calls `admit` with the socket before
+    /// the handshake, so that another thread can shut it down, and also returns its result.
     pub(crate) fn connect<P>(
         &self,
         address: &str,
@@ -270,8 +268,7 @@ impl Identity {
         Ok((shake_hands(connection, socket, timeouts)?, permit))
     }
 
-    /// Lets a peer in on a connection that was accepted, if it has a certificate under the root and
-    /// finishes the handshake in time.
+    /// Runs the server handshake on an accepted socket. The peer must present a certificate signed by the root in time.
     pub(crate) fn accept(
         &self,
         socket: TcpStream,
@@ -310,7 +307,7 @@ fn certificates(
 
 pub(crate) fn failed(task: &'static str) -> impl FnOnce(io::Error) -> ConnectionError {
     move |source| {
-        // What a read or write with a time limit gives differs from system to system, and says something else.
+        // The error kind of a timeout differs between systems, and its message is misleading.
         let source = match source.kind() {
             io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut => {
                 io::Error::new(io::ErrorKind::TimedOut, "the peer did not answer in time")
@@ -347,7 +344,7 @@ where
     Ok(StreamOwned::new(connection, socket))
 }
 
-/// An error of a handshake in words, where rustls has only the name of a rule.
+/// Replaces rustls's terse handshake errors with an explanation.
 fn explained(error: io::Error) -> io::Error {
     use rustls::CertificateError::{BadSignature, UnknownIssuer};
     use rustls::Error::InvalidCertificate;
@@ -361,8 +358,7 @@ fn explained(error: io::Error) -> io::Error {
     }
 }
 
-/// A socket all of whose reads and writes end by one deadline: else a peer that sends a byte now and
-/// then could hold it for ever.
+/// A socket with one deadline for all reads and writes, so that a peer cannot hold it forever by trickling bytes.
 struct Limited<'a> {
     socket: &'a TcpStream,
     deadline: Instant,
@@ -396,7 +392,7 @@ impl Write for Limited<'_> {
     }
 }
 
-/// A close that cannot be told is a close all the same.
+/// Closes a TLS connection, ignoring a failure to notify the peer.
 pub(crate) fn part<C, S>(mut stream: StreamOwned<C, TcpStream>)
 where
     C: std::ops::DerefMut<Target = ConnectionCommon<S>>,

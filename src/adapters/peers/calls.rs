@@ -1,4 +1,4 @@
-//! Questions to peers and from them, and what a connection that came in is used for.
+//! Requests to and from peers, and the dispatch of incoming connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpStream;
@@ -11,11 +11,11 @@ use crate::net::sockets::Permit;
 use crate::net::tls::ConnectionError;
 use crate::threads::locked;
 
-/// First byte of an answer.
+/// The first byte of a response that carries an answer.
 pub(super) const FOUND: u8 = 1;
 const UNKNOWN: u8 = 0;
 
-/// Open connections to peers, on which nobody asks now; and who is listened to.
+/// The pool of idle request connections, and the peers that this node is subscribed to.
 #[derive(Default)]
 pub(super) struct Calls {
     idle: Mutex<BTreeMap<String, (Link, Permit)>>,
@@ -27,7 +27,7 @@ impl Calls {
         locked(&self.heard).contains(peer)
     }
 
-    /// A peer is listened to until the result is dropped.
+    /// Marks a peer as subscribed to, until the result is dropped.
     pub(super) fn heard<'a>(&'a self, peer: &'a str) -> impl Drop + 'a {
         struct Heard<'a>(&'a Calls, &'a str);
         impl Drop for Heard<'_> {
@@ -48,7 +48,7 @@ impl Link {
 }
 
 impl Shared {
-    /// Asks on a connection that is open, or on a new one: the peer may have closed it meanwhile.
+    /// Sends a request on a pooled connection, or on a new one if there is none or the peer has closed it.
     pub(super) fn ask(&self, peer: &str, question: &[u8]) -> Option<Vec<u8>> {
         let idle = locked(&self.calls.idle).remove(peer);
         if let Some(open) = idle
@@ -76,7 +76,7 @@ impl Shared {
         Ok(found.then(|| answer.split_off(1)))
     }
 
-    /// Serves a connection that came in, until it ends.
+    /// Serves an incoming connection until it ends.
     pub(super) fn dispatch(&self, socket: TcpStream) -> Result<(), ConnectionError> {
         let (link, hello) = self.welcome(socket)?;
         match hello.split_once(' ') {
@@ -89,7 +89,7 @@ impl Shared {
         }
     }
 
-    /// Says all that is published, and now and then that the node is there.
+    /// Sends a listener all messages on `topic`, and heartbeats.
     fn speak(&self, mut link: Link, topic: &str) -> Result<(), ConnectionError> {
         let listener = self.listeners.admit(topic);
         if let Some(greeting) = self.served.greeting() {
@@ -104,10 +104,10 @@ impl Shared {
         }
     }
 
-    /// Answers until nothing is asked for a while.
+    /// Answers requests until the idle timeout expires.
     fn answer(&self, mut link: Link) -> Result<(), ConnectionError> {
         link.limit(self.limits.timeouts.idle)?;
-        // However it ends, the peer dials again when it has something to ask.
+        // Errors are ignored: the peer dials again for its next request.
         while let Ok(question) = link.read() {
             if let (Some(upgrade), Some(question)) = (&self.upgrade, &question)
                 && upgrade.take_over(question, &mut link)

@@ -19,11 +19,11 @@ pub(crate) struct Attempt<'a> {
     has_succeeded: bool,
 }
 
-/// A connection, and its place among the open sockets.
+/// A connection, and the permit that counts it among the open sockets.
 pub(crate) type Connection = (Link, Permit);
 
 impl<'a> Attempt<'a> {
-    /// Connects to hear the messages of a topic.
+    /// Connects and subscribes to a topic.
     pub(crate) fn listen(&self, topic: &str) -> Result<Connection, ConnectionError> {
         let (link, permit) = self.shared.dial(self.peer, &Hello::Listen(topic))?;
         link.limit(3 * self.shared.limits.heartbeat)?;

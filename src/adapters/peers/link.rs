@@ -1,7 +1,7 @@
-//! One connection, with or without certificates, and its frames.
+//! A framed connection, with or without TLS.
 //!
-//! A frame is its length in four bytes, the highest first, and so many bytes. The side that dials says first what the
-//! connection is for; the other says who it is.
+//! A frame is a four-byte big-endian length, followed by that many bytes. The dialing side first sends the purpose of
+//! the connection, and the other side sends its name.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -14,18 +14,18 @@ use crate::net::dialer::{connect_loopback, require_loopback};
 use crate::net::sockets::Permit;
 use crate::net::tls::{ConnectionError, failed};
 
-/// Largest frame, in bytes.
+/// The maximum size of a frame, in bytes.
 const MAX_FRAME: usize = 16 << 20;
 
-/// The first word of either side; another protocol would have another.
+/// The protocol name and version, which both sides send first.
 const PROTOCOL: &str = "concord-peers/1";
 
-/// What a connection is for.
+/// The purpose of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Hello<'a> {
-    /// To hear messages on a topic.
+    /// Subscribe to a topic.
     Listen(&'a str),
-    /// To ask.
+    /// Send requests.
     Ask,
 }
 
@@ -81,13 +81,13 @@ impl Link {
         }
     }
 
-    /// Ends a read that takes longer.
+    /// Sets the read timeout.
     pub(crate) fn limit(&self, patience: Duration) -> Result<(), ConnectionError> {
         let limited = self.socket().set_read_timeout(Some(patience));
         limited.map_err(failed("waiting for a peer"))
     }
 
-    /// The next frame; none is an empty one, which says only that the peer is there.
+    /// Reads the next frame. Returns `None` for an empty frame, which is a heartbeat.
     pub(crate) fn read(&mut self) -> Result<Option<Vec<u8>>, ConnectionError> {
         read_frame(self)
     }
@@ -100,7 +100,7 @@ impl Link {
             Some(length) => self
                 .write_all(&[&length.to_be_bytes(), frame].concat())
                 .and_then(|()| self.flush()),
-            None => Err(io::Error::other("more than 16 MiB at once")),
+            None => Err(io::Error::other("the frame exceeds 16 MiB")),
         };
         written.map_err(failed("writing to a peer"))
     }
@@ -122,7 +122,7 @@ impl Link {
 }
 
 impl Shared {
-    /// Connects to a peer. It must give the name under which it is known here.
+    /// Connects to a peer, and checks that it reports its configured name.
     pub(super) fn dial(
         &self,
         name: &str,
@@ -154,13 +154,13 @@ impl Shared {
         if found != name {
             return Err(ConnectionError::Malformed {
                 found: format!("the name {found:?}"),
-                expected: "the one under which it is known here",
+                expected: "its configured name",
             });
         }
         Ok((link, permit))
     }
 
-    /// Takes a connection in, and learns what it is for.
+    /// Accepts a connection, and returns it with the purpose that the peer sent.
     pub(super) fn welcome(&self, socket: TcpStream) -> Result<(Link, String), ConnectionError> {
         let timeouts = self.limits.timeouts;
         let mut link = match &self.identity {
@@ -194,7 +194,7 @@ fn read_frame(from: &mut impl Read) -> Result<Option<Vec<u8>>, ConnectionError> 
             expected: "one of at most 16 MiB",
         });
     }
-    // Memory grows with what arrives, not with what was told.
+    // Memory grows with the bytes received, not with the declared length.
     let mut frame = Vec::new();
     match from.take(length as u64).read_to_end(&mut frame) {
         Ok(read) if read == length => Ok((length > 0).then_some(frame)),

@@ -1,4 +1,4 @@
-//! Those who listen to this node, each with the messages that wait for it.
+//! The peers that are subscribed to this node (its listeners), each with its message queue.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -7,10 +7,10 @@ use std::time::Duration;
 use crate::threads::locked;
 
 pub(super) struct Listeners {
-    /// Most messages that wait for one of them.
+    /// The maximum number of queued messages per listener.
     limit: usize,
     state: Mutex<State>,
-    /// A message came, or the node stops.
+    /// Notified when a message is queued or the node stops.
     changed: Condvar,
 }
 
@@ -27,10 +27,10 @@ struct Queue {
     messages: VecDeque<Arc<Vec<u8>>>,
 }
 
-/// What there is for a listener now.
+/// The result of waiting for a listener's next message.
 pub(super) enum Next {
     Message(Arc<Vec<u8>>),
-    /// Nothing for so long.
+    /// The wait timed out.
     Silence,
     /// The node stops.
     End,
@@ -45,7 +45,7 @@ impl Listeners {
         }
     }
 
-    /// Somebody listens from now on, until [`Listener`] is dropped.
+    /// Registers a listener until the returned [`Listener`] is dropped.
     pub(super) fn admit(&self, topic: &str) -> Listener<'_> {
         let mut state = locked(&self.state);
         let number = state.next;
@@ -79,7 +79,7 @@ impl Listeners {
         self.changed.notify_all();
     }
 
-    /// How many there are, and messages that were lost since they did not read.
+    /// Returns the number of listeners, and the number of messages dropped from full queues.
     pub(super) fn counts(&self) -> (usize, u64) {
         let state = locked(&self.state);
         (state.queues.len(), state.lost)
@@ -104,7 +104,7 @@ pub(super) struct Listener<'a> {
 }
 
 impl Listener<'_> {
-    /// Waits for a message, at most for so long.
+    /// Waits up to `patience` for a message.
     pub(super) fn next(&self, patience: Duration) -> Next {
         let Listeners { state, changed, .. } = self.listeners;
         let message = |state: &mut State| state.queues.get_mut(&self.number)?.messages.pop_front();

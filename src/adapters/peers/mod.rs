@@ -1,12 +1,11 @@
-//! Connections among the nodes of a cluster: messages for whoever listens, and questions to one peer.
+//! Connections between the nodes of a cluster: publish-subscribe messages, and requests to one peer.
 //!
-//! A node dials each of its peers twice, to listen and to ask, and again whenever a connection ends. So a peer
-//! that is reached answers for itself, and nothing is relayed.
+//! A node dials each peer twice, once to subscribe and once for requests, and redials whenever a connection ends.
+//! Nothing is relayed.
 //!
-//! Claim: a peer that is dead, slow or hostile delays nobody. Messages wait for each listener on their own; one
-//! that does not read loses the oldest. Who is listened to says something every [`Limits::heartbeat`], so one that
-//! vanished without a word is noticed after three of them. Without an [`Identity`] peers are not authenticated, and
-//! nothing but loopback addresses is listened on or dialled.
+//! A dead, slow or hostile peer delays no other. Each subscriber (*listener*) has its own queue, which drops the oldest
+//! messages when full. Publishers send a heartbeat every [`Limits::heartbeat`], and count as lost after three missed
+//! ones. Without an [`Identity`], peers are not authenticated and only loopback addresses are allowed.
 
 mod calls;
 mod dialer;
@@ -37,34 +36,34 @@ pub(crate) use dialer::Attempt;
 pub(crate) use link::Link;
 use listeners::Listeners;
 
-/// How a node is connected.
+/// The configuration of a node's peer connections.
 #[derive(Debug)]
 pub struct Config {
-    /// Its name, which peers are told.
+    /// The node's name, which is sent to peers.
     pub name: String,
-    /// Where it is reached.
+    /// The socket on which peers connect.
     pub listener: TcpListener,
-    /// The others, by their names.
+    /// The other nodes, by name.
     pub peers: BTreeMap<String, Peer>,
-    /// Who it is, and whom it trusts. Without, it stays on this machine.
+    /// The node's TLS identity. Without one, only loopback addresses are allowed.
     pub identity: Option<Identity>,
     pub limits: Limits,
 }
 
-/// What a node bears.
+/// The resource limits and timeouts of peer connections.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// How long connections may take.
+    /// The timeouts of each connection.
     pub timeouts: Timeouts,
-    /// How often something is said on a connection for messages.
+    /// The interval between heartbeats on a subscription.
     pub heartbeat: Duration,
-    /// Connections from peers at once; those beyond are closed.
+    /// The maximum number of incoming connections. Further ones are closed.
     pub connections: usize,
-    /// Pause after the first failed attempt to reach a peer; each further one takes twice as long.
+    /// The pause after the first failed attempt to reach a peer. It doubles after each further failure.
     pub pause: Duration,
-    /// Longest pause.
+    /// The maximum pause between attempts to reach a peer.
     pub longest_pause: Duration,
-    /// Messages that wait for a listener; the oldest make room.
+    /// The maximum number of queued messages per listener. The oldest are dropped first.
     pub queue: usize,
 }
 
@@ -81,56 +80,56 @@ impl Default for Limits {
     }
 }
 
-/// What is told beside answers. Nothing needs to be done about any of it.
+/// A diagnostic event on a peer connection. None requires action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// A connection that somebody opened failed.
+    /// An incoming connection failed.
     Incoming {
-        /// Who opened it.
+        /// The remote address.
         from: SocketAddr,
         error: &'a ConnectionError,
     },
     /// Connections cannot be accepted for now.
     Accept(&'a io::Error),
-    /// A peer cannot be listened to, for the first time since it last could.
+    /// The subscription to a peer failed. Reported once until the peer is reached again.
     Lost {
         peer: &'a str,
         error: &'a ConnectionError,
     },
-    /// A peer is listened to.
+    /// The subscription to a peer was established.
     Reached { peer: &'a str },
 }
 
-/// Why a node cannot be connected. Nothing was changed.
+/// An error setting up peer connections. Nothing was changed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PeersError {
-    /// The listener has no address, or another thread is one too many.
+    /// The listener has no address, or its thread could not be spawned.
     #[error("cannot listen: {0}; nothing was changed")]
     Listen(io::Error),
-    /// Somebody else could be reached who is not asked who he is.
+    /// A non-loopback address is configured without certificates.
     #[error(
-        "{address} is no loopback address: peers elsewhere need certificates (root, certificate and key); \
+        "{address} is not a loopback address: remote peers need certificates (root, certificate and key); \
          nothing was changed"
     )]
     Exposed {
-        /// Of the listener or a peer.
+        /// The address of the listener or of a peer.
         address: String,
     },
-    /// A name that cannot be told.
+    /// The node's name is invalid.
     #[error(
-        "{0:?} is no name of a node: expected up to 255 characters on one line; nothing was changed"
+        "invalid node name {0:?}: expected up to 255 characters on one line; nothing was changed"
     )]
     Name(String),
 }
 
-/// What peers may ask of this node.
+/// The handler for peers' requests to this node.
 pub trait Served: Send + Sync + 'static {
-    /// The answer to a question, if there is one.
+    /// Returns the answer to a peer's request, if there is one.
     fn answer(&self, question: &[u8]) -> Option<Vec<u8>>;
 
-    /// The message that somebody gets who begins to listen.
+    /// Returns the first message for a new listener, if there is one.
     fn greeting(&self) -> Option<Vec<u8>>;
 }
 
@@ -165,8 +164,8 @@ struct Shared {
 }
 
 impl Peers {
-    /// Lets peers connect. They are listened to from [`PubSub::subscribe`] on. `tell` hears of what happens, on any
-    /// thread; it must return soon.
+    /// Starts accepting peers. Subscriptions to them begin with [`PubSub::subscribe`]. `tell` receives events on any
+    /// thread, and must return quickly.
     ///
     /// # Errors
     /// See [`PeersError`].
@@ -219,32 +218,32 @@ impl Peers {
         })
     }
 
-    /// Where it listens.
+    /// Returns the address that the node listens on.
     pub fn address(&self) -> SocketAddr {
         self.listener.address
     }
 
-    /// The names of the others.
+    /// Returns the names of the configured peers.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.shared.peers.keys().map(String::as_str)
     }
 
-    /// Asks a peer, and waits for its answer. None if it has none, or cannot be reached in time.
+    /// Sends a request to a peer, and waits for the answer. Returns `None` if it has none or is not reached in time.
     pub fn ask(&self, peer: &str, question: &[u8]) -> Option<Vec<u8>> {
         self.shared.ask(peer, question)
     }
 
-    /// Leaves a message for everyone who listens now. Waits for nobody.
+    /// Queues a message for all current listeners of `topic`, without blocking.
     pub fn say(&self, topic: &str, message: Vec<u8>) {
         self.shared.listeners.publish(topic, &Arc::new(message));
     }
 
-    /// Those that listen to this node now, and messages that they lost since they did not read.
+    /// Returns the number of current listeners, and the number of messages dropped because a listener read too slowly.
     pub fn listeners(&self) -> (usize, u64) {
         self.shared.listeners.counts()
     }
 
-    /// Returns whether anybody listens to this topic now.
+    /// Returns whether `topic` has any listeners.
     pub(crate) fn has_listeners(&self, topic: &str) -> bool {
         self.shared.listeners.has_any(topic)
     }
@@ -254,7 +253,7 @@ impl Peers {
         self.shared.listeners.admit(topic)
     }
 
-    /// The peers that this node listens to now.
+    /// Returns the peers that this node is currently subscribed to.
     pub fn heard(&self) -> Vec<&str> {
         let names = self.shared.peers.keys().map(String::as_str);
         names
@@ -262,7 +261,7 @@ impl Peers {
             .collect()
     }
 
-    /// Ends all connections and waits until nothing runs any more. May be repeated.
+    /// Closes all connections, and waits for their threads to end. Idempotent.
     pub fn stop(&self) {
         let shared = &self.shared;
         shared.stop.set();
@@ -277,7 +276,7 @@ impl Peers {
 impl PubSub<Vec<u8>> for Peers {
     type Error = io::Error;
 
-    /// Listens to every peer, now and whenever it is there again. `handler` must return soon.
+    /// Subscribes at every peer, and resubscribes after a reconnect. `handler` must return quickly.
     fn subscribe(&self, topic: &str, handler: Box<Handler>) -> io::Result<()> {
         let handler: Arc<Handler> = handler.into();
         for peer in self.shared.peers.keys() {
@@ -328,7 +327,7 @@ impl Service for Shared {
     }
 }
 
-/// Takes a connection in. Who only speaks on it would not notice for many minutes that the peer vanished.
+/// Registers a connection with keepalive, without which a sender would not notice a dead peer for many minutes.
 fn admit(sockets: &Arc<Sockets>, socket: &TcpStream) -> io::Result<Permit> {
     enable_keepalive(&SockRef::from(socket))?;
     sockets.admit(socket)

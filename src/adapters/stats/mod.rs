@@ -1,4 +1,4 @@
-//! The tables of a node with tweet statistics: its local database beside the replicated store.
+//! The tables of a tweet statistics node: its local database and its replicated store.
 
 use std::marker::PhantomData;
 
@@ -14,11 +14,11 @@ use crate::merkle::{MerkleTables, flaw};
 
 const LIKES: Table<()> = TableDefinition::new("likes");
 const RETWEETS: Table<()> = TableDefinition::new("retweets");
-/// The value is the parent, if any.
+/// The table of replies. Each value is the reply's parent, if any.
 const REPLIES: Table<Option<&[u8]>> = TableDefinition::new("replies");
 const COUNTERS: Table<u64> = TableDefinition::new("counters");
 
-/// Keeps a [`Disk`]: the tables of its replicated store, and one for each map of the local database.
+/// The schema of a [`Disk`]: the tables of its replicated store, and one for each map of the local database.
 /// A local transaction and a write of the store are two transactions, as they are upstream.
 #[derive(Debug)]
 pub struct StatsTables<S>(PhantomData<S>);
@@ -54,7 +54,7 @@ impl<S: Space<Id: Bytes> + Codec> Schema for StatsTables<S> {
     }
 }
 
-/// The local database of a file that is kept for something else, empty if there is none.
+/// Loads the local database from a file of another schema. It is empty if the file has none.
 pub(crate) fn load_local<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<Local<S>, Flaw> {
     let mut tables = from.list_tables()?;
     match tables.any(|table| table.name() == LIKES.name()) {
@@ -63,12 +63,12 @@ pub(crate) fn load_local<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<
     }
 }
 
-/// Writes to the local database of such a file.
+/// Writes to the local database in a file of another schema.
 pub(crate) fn write_local<S: Space<Id: Bytes>>(
     to: &WriteTransaction,
     changes: &[Change<S::Id>],
 ) -> Result<(), redb::Error> {
-    // All tables are there, or none.
+    // Create all tables together, so that either all exist or none.
     to.open_table(LIKES)?;
     to.open_table(RETWEETS)?;
     to.open_table(REPLIES)?;
@@ -98,7 +98,7 @@ fn load_tables<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<Local<S>, 
     })
 }
 
-/// One change of the local database.
+/// Applies one change to the local database.
 fn local<S: Space<Id: Bytes>>(
     to: &WriteTransaction,
     change: &Change<S::Id>,

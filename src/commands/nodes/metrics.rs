@@ -1,4 +1,4 @@
-//! What running nodes tell Prometheus.
+//! The Prometheus endpoint of running nodes.
 
 use std::net::SocketAddr;
 use std::thread;
@@ -13,25 +13,25 @@ use prometheus::{
 };
 use tiny_http::{Method, Server};
 
-/// The type of the text format.
+/// The content type of Prometheus's text format.
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Whether and where metrics are served.
+/// The command-line option that enables the metrics endpoint.
 #[derive(Args)]
 pub(super) struct Metrics {
-    /// Serves metrics for Prometheus at this address, under /metrics; port 0 is any free one.
+    /// Serve Prometheus metrics at this address, under /metrics; port 0 picks a free port.
     #[arg(long = "metrics", value_name = "ADDRESS")]
     address: Option<String>,
 }
 
-/// A metric as it is now.
+/// The current value of a metric.
 pub(super) enum Metric {
     Values(Values),
-    /// How long something took.
+    /// A histogram of durations.
     Times(Histogram),
 }
 
-/// A value, or one for each value of a label.
+/// A counter or gauge: a single value, or one per label value.
 pub(super) struct Values {
     name: &'static str,
     help: &'static str,
@@ -39,7 +39,7 @@ pub(super) struct Values {
     values: Vec<(String, u64)>,
 }
 
-/// Measures how long something takes, up to some seconds.
+/// Creates a histogram for durations of up to a few seconds.
 pub(super) fn times(name: &'static str, help: &'static str) -> Histogram {
     let buckets = exponential_buckets(0.000_1, 2.0, 16).expect("they grow");
     let options = HistogramOpts::new(name, help).buckets(buckets);
@@ -47,7 +47,7 @@ pub(super) fn times(name: &'static str, help: &'static str) -> Histogram {
 }
 
 impl Metric {
-    /// One value. A name that ends in `_total` is that of a counter.
+    /// Creates a metric without labels: a counter if `name` ends in `_total`, otherwise a gauge.
     pub(super) fn one(name: &'static str, help: &'static str, value: u64) -> Self {
         Self::Values(Values {
             name,
@@ -57,7 +57,7 @@ impl Metric {
         })
     }
 
-    /// A value for each value of a label.
+    /// Creates a metric with one value per value of `label`.
     pub(super) fn each<L: Into<String>>(
         name: &'static str,
         help: &'static str,
@@ -105,7 +105,7 @@ impl Values {
     }
 }
 
-/// Metrics in the text format.
+/// Encodes metrics in Prometheus's text format.
 fn text(metrics: &[Metric]) -> prometheus::Result<String> {
     let registry = Registry::new();
     for metric in metrics {
@@ -115,7 +115,7 @@ fn text(metrics: &[Metric]) -> prometheus::Result<String> {
 }
 
 impl Metrics {
-    /// Serves what `gather` gives, if that is wanted, and says where. It goes on until the process ends.
+    /// If an address is configured, serves the metrics from `gather` until the process ends. Returns the bound address.
     pub(super) fn serve(
         &self,
         gather: impl Fn() -> Vec<Metric> + Send + 'static,

@@ -33,24 +33,24 @@ impl Command {
     }
 }
 
-/// Certificates of a node that may do without.
+/// Optional TLS certificates of a node.
 #[derive(Args)]
 struct Certificates {
-    /// The root that signed every node's certificate, in PEM.
+    /// Root certificate that signed every node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
     ca: Option<PathBuf>,
 
-    /// Its own certificate, in PEM.
+    /// This node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["ca", "key"])]
     cert: Option<PathBuf>,
 
-    /// The key of its certificate, in PEM.
+    /// Private key of this node's certificate (PEM).
     #[arg(long, value_name = "FILE", requires_all = ["ca", "cert"])]
     key: Option<PathBuf>,
 }
 
 impl Certificates {
-    /// Who the node is, if it has certificates.
+    /// Loads the node's TLS identity, if certificates were given.
     fn identity(&self) -> Result<Option<Identity>, IdentityError> {
         match (&self.ca, &self.cert, &self.key) {
             (Some(ca), Some(cert), Some(key)) => Identity::load(ca, cert, key).map(Some),

@@ -1,4 +1,4 @@
-//! A node as a process: one request per line, each answered by one line, and an end in order.
+//! The request loop of a node process: one JSON request per line, one response per line, and a graceful shutdown.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::process;
@@ -12,9 +12,9 @@ use serde_json::{Map, Value, json};
 
 use crate::systems::replay::{Answer, Flaw, LONGEST_LINE};
 
-/// A node that runs beside the requests to it.
+/// A node that runs in the background while requests are served.
 pub(super) trait Running: Send + 'static {
-    /// Stops it in order.
+    /// Shuts the node down gracefully.
     fn shutdown(self) -> Result<()>;
 }
 
@@ -43,16 +43,16 @@ impl<F: FnMut(&str, &Map<String, Value>) -> Result<Value, Failure>> Handler for 
     }
 }
 
-/// Why a request has no result.
+/// The error response to a request.
 pub(super) struct Failure {
     code: &'static str,
     message: String,
-    /// The node can do nothing more.
+    /// Whether the failure is fatal to the node.
     ends: bool,
 }
 
 impl Failure {
-    /// With a code for programs, and a message for people.
+    /// Creates a non-fatal failure with a machine-readable code and a human-readable message.
     pub(super) fn new(code: &'static str, message: impl ToString) -> Self {
         let message = message.to_string();
         Self {
@@ -62,7 +62,7 @@ impl Failure {
         }
     }
 
-    /// The same, after which the node ends if `ends`.
+    /// Sets whether the failure is fatal to the node.
     pub(super) fn ending(self, ends: bool) -> Self {
         Self { ends, ..self }
     }
@@ -71,7 +71,7 @@ impl Failure {
         json!({"fails": self.code, "message": self.message})
     }
 
-    /// The request itself is none.
+    /// Creates the failure for a malformed request.
     pub(super) fn form(flaw: &Flaw) -> Self {
         Self::new("invalid_request", format!("{flaw}; nothing was changed"))
     }
@@ -183,7 +183,7 @@ pub(super) fn response(answer: Answer) -> Value {
     }
 }
 
-/// Operation and arguments of a request.
+/// Parses a request line into its operation and arguments.
 fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
     let mut request = match serde_json::from_slice(line) {
         Ok(Value::Object(request)) => request,
@@ -194,7 +194,7 @@ fn read(line: &[u8]) -> Result<(String, Map<String, Value>), Failure> {
         }
     };
     let Some(Value::String(op)) = request.remove("op") else {
-        return Err(Failure::form(&Flaw::of("op", "missing or no string")));
+        return Err(Failure::form(&Flaw::of("op", "missing or not a string")));
     };
     match request.remove("args") {
         Some(Value::Object(args)) => Ok((op, args)),
@@ -211,7 +211,7 @@ fn take<N>(running: &Mutex<Option<N>>) -> Option<N> {
     lock(running).take()
 }
 
-/// The main thread may wait for input, so the signal's own ends the process.
+/// Shuts the node down on a signal. The handler exits the process, since the main thread may be blocked on input.
 fn stop_on_signal(running: Arc<Mutex<Option<impl Running>>>) -> Result<()> {
     let stop = move || {
         let Some(node) = take(&running) else {
@@ -231,7 +231,7 @@ fn stop_on_signal(running: Arc<Mutex<Option<impl Running>>>) -> Result<()> {
 /// Returns the next line that is not blank. The rest of an oversized line is skipped, not buffered.
 fn next_line(input: &mut dyn BufRead) -> io::Result<Option<Result<Vec<u8>, Failure>>> {
     const TOO_LONG: &str =
-        "a request has at most 64 MiB, as a line of a trace has; nothing was changed";
+        "the request exceeds the maximum of 64 MiB; nothing was changed";
     loop {
         let mut line = Vec::new();
         // Leaves room for CRLF.

@@ -1,4 +1,4 @@
-//! Logs that are still being written: their readers wait for more, until the user interrupts them.
+//! Readers for logs that are still being written. They wait for more data until the user interrupts.
 
 use std::fs::File;
 use std::io::{self, Cursor, ErrorKind, Read, Seek};
@@ -8,14 +8,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-/// How long nobody looks for more, or for an interrupt.
+/// The interval between polls for new data or an interrupt.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// A file that grows.
+/// A reader that follows a growing file, like `tail -f`.
 pub(super) struct Growing {
     file: File,
     interrupt: Arc<AtomicBool>,
-    /// Something was read: without that, an interrupted file would count as an empty one.
+    /// Whether any data was read. Until then an interrupt is deferred, or the file would be reported as empty.
     was_read: bool,
 }
 
@@ -46,14 +46,14 @@ impl Read for Growing {
                 }
             }
             if self.file.metadata()?.len() < self.file.stream_position()? {
-                return Err(io::Error::other("it was cut while it was followed"));
+                return Err(io::Error::other("it was truncated while being followed"));
             }
             thread::sleep(PAUSE);
         }
     }
 }
 
-/// A pipe. A thread of its own reads it, since an interrupt does not end the wait for a pipe.
+/// An interruptible pipe reader. It reads on a separate thread, since an interrupt does not end a blocking read.
 pub(super) struct Piped {
     blocks: Receiver<io::Result<Vec<u8>>>,
     block: Cursor<Vec<u8>>,
@@ -72,7 +72,7 @@ impl Piped {
                     read => read.map(|read| block[..read].to_vec()),
                 };
                 let is_over = read.is_err();
-                // Whoever has seen a divergence reads no more.
+                // The receiver stops reading at a divergence.
                 if sender.send(read).is_err() || is_over {
                     return;
                 }

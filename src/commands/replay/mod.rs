@@ -1,4 +1,4 @@
-//! `concord replay`: traces recorded elsewhere, performed on the system itself.
+//! `concord replay`: replays recorded traces against a built-in system.
 
 mod follow;
 mod spool;
@@ -31,50 +31,51 @@ Examples:
   concord replay counter --follow trace.jsonl
   concord replay causal --together a.jsonl b.jsonl
 
-Traces may be in UTF-8 or UTF-16, with any line ends, and packed with gzip.
+Traces may be in UTF-8 or UTF-16, with any line ends, and compressed with gzip.
 
-Exit codes of one trace or several:
-  2  one cannot be used as a trace
-  1  else: one diverges
-  3  else: one is incomplete, as it ends within a line
-  0  else
+Exit codes (the first that applies):
+  2  a trace is unusable
+  1  a trace diverges
+  3  a trace is incomplete: it ends mid-line
+  0  all traces conform
 
 Limits:
   64 MiB      one line
-  127 levels  objects and lists within each other
+  127 levels  nesting of objects and lists
   16 GiB      standard input or a pipe, kept in the temporary folder (TMPDIR)
-              since a trace is read twice; with --follow nothing is kept";
+              because a trace is read twice; --follow keeps nothing";
 
-/// Replays traces of other implementations, and compares every result with concord's.
+/// Replay traces of other implementations, and compare every result with concord's.
 ///
-/// `counter`, `stats` and `broadcast` are judged by the system as upstream built it, known defects
-/// included, the others and nodes of concord by the correct one.
+/// Traces of `counter`, `stats` and `broadcast` are compared with upstream's behaviour, known defects included. Traces
+/// of other systems and of concord's own nodes are compared with the correct implementation.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Replay {
-    /// The system that the traces are of.
+    /// System that the traces were recorded from.
     #[arg(value_name = "SYSTEM")]
     system: String,
 
-    /// Traces `concord/1`, as JSON Lines; `-` is standard input.
+    /// Trace files in the `concord/1` format (JSON Lines); `-` is standard input.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
-    /// Judge one trace while it is written.
+    /// Check one trace while it is being written.
     ///
-    /// It ends at the first step that diverges or cannot be used, at the end of standard input or of a pipe, and when
-    /// it is interrupted (Ctrl-C). The exit code is that of the steps judged by then.
+    /// Stops at the first step that diverges or is unusable, at the end of standard input or a pipe, or on Ctrl-C. The
+    /// exit code reflects the steps checked so far.
     #[arg(long)]
     follow: bool,
 
-    /// Also judge across the traces, one for each node of a `causal` group.
+    /// Also check the traces against each other, one per node of a `causal` group.
     ///
-    /// Equal clocks must mean equal sets, what was received must have been submitted, and some interleaving must respect
-    /// all messages. The verdict on the whole comes last, in JSON as `concord.together/1`, and gives the exit code.
+    /// Equal clocks must imply equal sets, every received operation must have been submitted, and some interleaving
+    /// must respect all messages. The overall verdict comes last (`concord.together/1` in JSON) and determines the exit
+    /// code.
     #[arg(long, conflicts_with = "follow")]
     together: bool,
 
-    /// `json` prints one document `concord.replay/1` per file, each on a line.
+    /// Output format; `json` prints one `concord.replay/1` document per file, one per line.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 }
@@ -89,14 +90,14 @@ impl Replay {
         if self.follow {
             if self.files.len() > 1 {
                 bail!(
-                    "--follow judges one trace, and {} are given",
+                    "--follow takes one trace, got {}",
                     self.files.len()
                 );
             }
             console.catch_signals()?;
             let file = self.files[0].display();
             console.note(format_args!(
-                "judging {file} while it is written, until Ctrl-C"
+                "following {file}; press Ctrl-C to stop"
             ));
         }
         let together = self.together.then(|| Together::new(system, &self.files));
@@ -135,14 +136,14 @@ impl Replay {
         if self.format == Format::Human && judges.contains("upstream") {
             let name = system.name;
             console.print(format!(
-                "{name} is judged as upstream built it, known defects included\n"
+                "{name} is compared with upstream's behaviour, known defects included\n"
             ))?;
         }
         Ok(worst.exit())
     }
 }
 
-/// Verdicts, the worst last.
+/// The verdict on a trace, ordered from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Rank {
     Conforms,
@@ -175,7 +176,7 @@ fn is_input(file: &OsStr) -> bool {
     file == "-"
 }
 
-/// A verdict, and who judged.
+/// The name of the reference implementation, and the result of the replay.
 type Judged = (&'static str, Replayed);
 
 /// Replays a file.
@@ -199,7 +200,7 @@ fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, Unsp
     Ok(buffered(source))
 }
 
-/// Judges a log while it is written.
+/// Replays a log while it is being written.
 fn follow(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Judged, Unspooled> {
     let interrupt = &console.interrupt;
     let source: io::Result<Box<dyn Read>> = match is_input(file) {
@@ -217,7 +218,7 @@ fn follow(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Ju
     };
     let judged = source.and_then(|source| judge(system, &mut Live::new(buffered(source))?));
     let (judge, mut replayed) = judged.map_err(Unspooled::Input)?;
-    // The writer goes on with the line that it was in.
+    // After an interrupt, a partial last line is not an error: the writer is still writing it.
     if interrupt.load(Ordering::Relaxed) && replayed.is_incomplete() {
         replayed.outcome = Outcome::Conforms;
     }
@@ -242,14 +243,14 @@ fn reference(system: &System) -> &'static str {
 
 fn judge(system: &System, mut source: &mut dyn Source) -> io::Result<Judged> {
     let judge = match configured(&mut source, "profile")? {
-        // Running nodes are no upstream's.
+        // Traces of concord's own nodes do not have upstream's defects.
         Some(profile) if profile == "node" => "correct",
         _ => reference(system),
     };
     Ok((judge, (system.replay)(source)?))
 }
 
-/// Line 0: no line of it was read.
+/// Returns the result for an unreadable file. Line 0 means that no line was read.
 fn unreadable(error: &io::Error) -> Replayed {
     let flaw = Flaw::of_line(format!("the file cannot be read: {error}"));
     let outcome = Outcome::Unusable { line: 0, flaw };

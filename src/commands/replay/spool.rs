@@ -1,4 +1,4 @@
-//! Input that can be read only once, kept for its second reading.
+//! Spools a stream to a temporary file, so that it can be read twice.
 
 use std::env;
 use std::fs::File;
@@ -6,21 +6,21 @@ use std::io::{self, ErrorKind, Read, Seek, Write};
 
 use crate::systems::replay::LONGEST_LINE;
 
-/// Most bytes that are kept: 16 GiB.
+/// The maximum number of bytes to spool: 16 GiB.
 const MOST: u64 = 16 << 30;
 
-/// The input cannot be kept, which is no fault of its own.
+/// A failure to write the temporary file. The input itself may be valid.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot keep the trace in the temporary folder {}: {source}; save the trace as a file, judge it \
-     while it comes (--follow), or set TMPDIR to a folder with more room",
+    "cannot keep the trace in the temporary folder {}: {source}; save the trace as a file, use \
+     --follow, or set TMPDIR to a folder with more room",
     env::temp_dir().display()
 )]
 pub(super) struct NoRoom {
     source: io::Error,
 }
 
-/// Why there is nothing to read again.
+/// The reason why an input could not be spooled.
 #[derive(Debug)]
 pub(super) enum Unspooled {
     /// The input cannot be read, or is too long.
@@ -28,7 +28,7 @@ pub(super) enum Unspooled {
     NoRoom(NoRoom),
 }
 
-/// What `source` gives, in a file that has no name and goes when it is closed.
+/// Copies `source` to an anonymous temporary file, which is deleted when it is closed.
 pub(super) fn spooled(source: &mut dyn Read) -> Result<File, Unspooled> {
     let no_room = |source| Unspooled::NoRoom(NoRoom { source });
     let mut file = tempfile::tempfile().map_err(no_room)?;
@@ -40,9 +40,9 @@ pub(super) fn spooled(source: &mut dyn Read) -> Result<File, Unspooled> {
 fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Unspooled> {
     let mut block = vec![0; 1 << 16];
     let mut length = 0;
-    // Bytes since the last line end but for zeros, of which killed writers leave any number.
+    // Bytes since the last line end, not counting zeros: a killed writer can leave any number of them.
     let mut line = 0;
-    // No encoding takes more bytes for a line that can be read; whoever reads it says that it is too long.
+    // A longer line exceeds the limit in every encoding; the parser reports the error.
     while line <= 2 * LONGEST_LINE {
         let read = match source.read(&mut block) {
             Ok(0) => break,
@@ -53,7 +53,7 @@ fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Un
         length += read as u64;
         if length > most {
             let message = format!(
-                "more than {} GiB come from a pipe: save the trace as a file, or judge it while it comes (--follow)",
+                "piped input exceeds {} GiB: save the trace as a file, or use --follow",
                 most >> 30
             );
             return Err(Unspooled::Input(io::Error::other(message)));

@@ -1,4 +1,4 @@
-//! `--together`: the logs of several nodes, judged as a whole.
+//! `--together`: checks the logs of several nodes against each other.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ impl<'a> Together<'a> {
     pub(super) fn new(system: &'a System, files: &'a [PathBuf]) -> Result<Self> {
         ensure!(
             system.name == "causal",
-            "--together judges logs of causal only; without it, each log of {} is judged by itself",
+            "--together supports only causal; omit it to check each log of {} separately",
             system.name
         );
         Ok(Self {
@@ -35,7 +35,7 @@ impl<'a> Together<'a> {
         })
     }
 
-    /// Judges one log by itself, and keeps its history.
+    /// Replays one log on its own, and keeps its history.
     pub(super) fn replay(
         &mut self,
         file: &OsStr,
@@ -47,7 +47,7 @@ impl<'a> Together<'a> {
         Ok((reference(self.system), replayed))
     }
 
-    /// Prints and gives the verdict on the whole. `apart` is the worst on a log by itself.
+    /// Prints and returns the overall verdict. `apart` is the worst verdict on an individual log.
     pub(super) fn conclude(
         self,
         apart: Rank,
@@ -84,7 +84,7 @@ impl<'a> Together<'a> {
                     (Some(finding), _) => format!(": {}", human(finding)),
                     (None, Rank::Conforms) => format!(", {}", counted(self.files.len(), "log")),
                     (None, Rank::Incomplete) => ", all whole lines conform".to_owned(),
-                    (None, _) => ", as a log by itself; the logs were not compared".to_owned(),
+                    (None, _) => ", in an individual log; the logs were not compared".to_owned(),
                 };
                 console.print(format!("together: {colour}{verdict}{colour:#}{why}\n"))?;
             }

@@ -1,8 +1,8 @@
-//! The first difference between a report that was kept and one that this build produces.
+//! Compares a stored report with the one that this build produces.
 
 use serde_json::Value;
 
-/// What differs first, if anything does.
+/// Describes the first difference, or returns `None` if the reports match.
 pub(super) fn first(kept: Option<&str>, built: &str) -> Option<String> {
     let Some(kept) = kept else {
         return Some("is missing".to_owned());

@@ -1,4 +1,4 @@
-//! `faults.md`: each fault, what catches it, and the shortest way to see it.
+//! `faults.md`: each variant, the properties that catch it, and its shortest counterexample.
 
 use std::fmt::{self, Write as _};
 
@@ -15,12 +15,11 @@ pub(super) fn render(systems: &[System], checked: &[Checked]) -> String {
 }
 
 fn write(out: &mut String, systems: &[System], checked: &[Checked]) -> fmt::Result {
-    writeln!(out, "# Faults\n")?;
+    writeln!(out, "# Variants\n")?;
     writeln!(
         out,
-        "Every known fault, as a variant of a model that is correct without it; the properties that\n\
-         catch it, and the shortest counterexample within quick bounds. `concord report` writes this\n\
-         file."
+        "Each variant is a correct model with one seeded bug. This file lists the properties that catch\n\
+         it and the shortest counterexample within quick bounds. `concord report` writes this file."
     )?;
     for system in systems {
         let models = checked
@@ -89,7 +88,7 @@ fn write_steps(out: &mut String, counterexample: &Counterexample) -> fmt::Result
         writeln!(out, "{}. `{text}`", index + 1)?;
     }
     match counterexample.cycle_start {
-        Some(start) => writeln!(out, "\nand again from step {}, for ever", start + 1),
+        Some(start) => writeln!(out, "\nthen repeats forever from step {}", start + 1),
         None if counterexample.kind.is_liveness() => writeln!(out, "\nwhere no action is enabled"),
         None => Ok(()),
     }

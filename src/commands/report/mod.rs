@@ -1,4 +1,4 @@
-//! `concord report`: the files under `reports/`, or whether they are what this build produces.
+//! `concord report`: writes the files under `reports/`, or checks that they are up to date.
 
 mod benchmarks;
 mod difference;
@@ -22,42 +22,42 @@ use benchmarks::Benchmarks;
 const EXAMPLES: &str = "\
 Examples:
   concord report            writes reports/state-space.json and reports/faults.md
-  concord report --check    writes nothing; 1 if they are not what this build produces
+  concord report --check    writes nothing; exits with 1 if they are out of date
   cargo bench && concord report
-  concord report --html page.html                     everything on one page, to look at
+  concord report --html page.html                     all results on one HTML page
   concord report --html page.html counter/replicated
 
-Both come from checking everything within quick bounds. benchmarks.md comes from what `cargo bench`
-left behind; if that lacks something that it has, it stays as it is. --check does not look at it.";
+Both reports come from checking all models within quick bounds. benchmarks.md comes from the results of
+`cargo bench`, and is left unchanged if they do not cover all of its rows. --check ignores it.";
 
-/// Writes the reports that are kept with the code, or checks them.
+/// Write the reports that are stored with the code, or check that they are up to date.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct Report {
     #[command(flatten)]
     page: Page,
 
-    /// Where the reports are.
+    /// Directory of the reports.
     #[arg(long, value_name = "DIR", default_value = "reports")]
     out: PathBuf,
 
-    /// Writes nothing, and names the first difference.
+    /// Write nothing, and print the first difference.
     #[arg(long, conflicts_with = "html")]
     check: bool,
 
-    /// Where `cargo bench` left its results; by default where criterion puts them: in CRITERION_HOME, or
-    /// `criterion` in Cargo's target directory. Goals are looked for in `goals` beside it.
+    /// Directory of the `cargo bench` results (default: CRITERION_HOME, or `criterion` in Cargo's target directory).
+    /// Goals are read from its sibling `goals`.
     #[arg(long, value_name = "DIR", conflicts_with = "html")]
     criterion: Option<PathBuf>,
 }
 
-/// A variant after its run.
+/// A variant and the outcome of checking it.
 struct VariantRun {
     fault: Variant,
     outcome: Outcome,
 }
 
-/// A model after all its runs.
+/// The outcomes of a correct model and all its variants.
 struct Checked {
     model: &'static str,
     correct: Outcome,
@@ -99,7 +99,7 @@ impl Report {
         Ok(report_failures(&registry.program, &checked, console))
     }
 
-    /// Keeps a page that has more: not every bench may have run.
+    /// Writes `benchmarks.md`, unless that would drop rows because not every benchmark was run.
     fn write_benchmarks(&self, found: &Benchmarks, console: &mut Console<'_>) -> Result<()> {
         const NAME: &str = "benchmarks.md";
         let text = &found.render();
@@ -113,7 +113,7 @@ impl Report {
         };
         console.note(format_args!(
             "`cargo bench` left no results for {} of {NAME}, the first is `{first}`: it stays as it is. Run all \
-             benches, or remove it to begin anew",
+             benches, or delete the file to start over",
             counted(lacking.len(), "row")
         ));
         Ok(())
@@ -143,7 +143,7 @@ impl Report {
     }
 }
 
-/// The text of a file; none if there is no such file.
+/// Returns the text of a file, or `None` if it does not exist.
 fn read(file: &Path) -> Result<Option<String>> {
     match fs::read_to_string(file) {
         Ok(text) => Ok(Some(text)),
@@ -152,7 +152,7 @@ fn read(file: &Path) -> Result<Option<String>> {
     }
 }
 
-/// Checks everything; none if the user wants no more.
+/// Checks all models and variants. Returns `None` if interrupted.
 fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Vec<Checked>>> {
     let selected = registry.select(&[], Which::All)?;
     let mut checked: Vec<Checked> = Vec::new();
@@ -175,7 +175,7 @@ fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Ve
     Ok(is_complete.then_some(checked))
 }
 
-/// Reports are written whatever they say, but a failure is not passed over.
+/// Prints each run that did not pass, and returns the exit code. The reports are written regardless.
 fn report_failures(program: &str, checked: &[Checked], console: &mut Console<'_>) -> u8 {
     let mut worst = exit::HOLDS;
     for model in checked {
@@ -191,7 +191,7 @@ fn report_failures(program: &str, checked: &[Checked], console: &mut Console<'_>
                 "{}: {word}; see `{program} check`",
                 outcome.run.name()
             ));
-            // A failure outranks a doubt.
+            // A failure outranks an inconclusive run.
             worst = if worst == exit::VIOLATED { worst } else { code };
         }
     }

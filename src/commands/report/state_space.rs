@@ -1,5 +1,4 @@
-//! `state-space.json`: how large the space of each correct model is. A change of these numbers is a
-//! change of what is modelled.
+//! `state-space.json`: the size of each correct model's state space. If these numbers change, the model has changed.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Runs of many replicas as a table, a plot and a document.
+//! Renders the results of `simulate --replicas` as a table, a plot or JSON.
 
 use std::fmt::{self, Display};
 
@@ -32,7 +32,7 @@ pub(super) struct Run {
     pub(super) scenario: Scenario,
     #[serde(flatten)]
     pub(super) outcome: Outcome,
-    /// Of the wall clock: the one figure that the seed does not decide.
+    /// Wall-clock time: the only figure that the seed does not determine.
     pub(super) seconds: f64,
 }
 
@@ -45,7 +45,7 @@ impl Run {
         self.outcome.storage_bytes as f64 / self.scenario.replicas as f64
     }
 
-    /// What is plotted, if it converged.
+    /// Returns the plotted values, if the run converged: seconds to convergence, and bytes sent and stored per replica.
     fn plotted(&self) -> Option<[f64; 3]> {
         let Verdict::Converged { convergence_ms } = self.outcome.verdict else {
             return None;
@@ -159,7 +159,7 @@ impl Display for Figures {
                 let deadline = DEADLINE_MS / 1_000;
                 writeln!(
                     f,
-                    "  wrong: not what was acknowledged, {deadline} simulated seconds later"
+                    "  wrong: replicas that still differ from the acknowledged writes after {deadline} simulated seconds"
                 )?;
                 (RED, "FAIL")
             }
@@ -175,7 +175,7 @@ impl Display for Figures {
     }
 }
 
-/// `0.1`, `100`, `10k`, `1M`.
+/// Formats an axis label: `0.1`, `100`, `10k`, `1M`.
 fn abbreviated(value: f64) -> String {
     match value {
         1e6.. => format!("{}M", value / 1e6),

@@ -22,10 +22,10 @@ Examples:
   concord simulate counter/replicated@latest_arrival_wins --bound calls=20 --out found
   concord simulate counter --replicas 10,100,1000,10000 --plot counter.svg
 
-1 means that a correct model is violated, 0 that a variant is caught. Otherwise it is 3: walks prove nothing.
-With --replicas, 0 means that all converged, 1 that some did not, and 3 that time ran out.";
+Exit codes: 1 if a correct model violates a property, 0 if a variant is caught, otherwise 3 (walks prove nothing).
+With --replicas: 0 if all runs converged, 1 if one did not, 3 on a timeout.";
 
-/// Walks through a model at random, and shrinks what violates its safety; or runs many replicas of a system.
+/// Run random walks through a model and shrink safety violations, or simulate many replicas of a system.
 #[derive(Args)]
 #[command(after_help = EXAMPLES, long_about = None, mut_args = extend_help)]
 pub(super) struct Simulate {
@@ -65,15 +65,15 @@ const FLAGS_OF_WALKS: [&str; 9] = [
 #[command(next_help_heading = "Many replicas")]
 #[group(requires = "replicas", conflicts_with_all = FLAGS_OF_WALKS)]
 struct Replicas {
-    /// Runs so many replicas of `counter`, `causal` or `pullsync` until they converge, once for each number.
+    /// Run N replicas of `counter`, `causal` or `pullsync` until they converge, once for each N.
     #[arg(long, value_name = "N,...", value_delimiter = ',')]
     replicas: Vec<usize>,
 
-    /// Writes of clients. The default depends on the system.
+    /// Number of client writes (the default depends on the system).
     #[arg(long, value_name = "N")]
     operations: Option<u64>,
 
-    /// Share of the packets that are lost.
+    /// Percentage of packets that are lost.
     #[arg(
         long,
         value_name = "PERCENT",
@@ -82,7 +82,7 @@ struct Replicas {
     )]
     loss: f64,
 
-    /// Share of the replicas that crash and restart.
+    /// Percentage of replicas that crash and restart.
     #[arg(
         long,
         value_name = "PERCENT",
@@ -91,11 +91,11 @@ struct Replicas {
     )]
     churn: f64,
 
-    /// How often the network splits into halves.
+    /// Number of times that the network splits in half.
     #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u64,
 
-    /// Also draws the figures into this SVG file.
+    /// Also plot the results to this SVG file.
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
 }
@@ -110,7 +110,7 @@ impl Replicas {
         let core = core(registry, &common.name)?;
         let scenarios = self.scenarios(core, common.seed)?;
         let mut figures = Figures::new(core.name());
-        // A file that cannot be written is refused before minutes are spent.
+        // Fail early if the plot file is not writable.
         self.draw(&figures)?;
         console.catch_signals()?;
         let deadline = common
@@ -134,7 +134,7 @@ impl Replicas {
         })
     }
 
-    /// Smallest first, so that a timeout leaves as many figures as it can.
+    /// Returns the validated scenarios, smallest first, so that as many as possible finish before a timeout.
     fn scenarios(&self, core: Core, seed: u64) -> Result<Vec<Scenario>> {
         let scenario = |&replicas| {
             let scenario = Scenario {
@@ -167,7 +167,7 @@ impl Replicas {
     }
 }
 
-/// A command over somebody's own models has none of the cores.
+/// Looks up the core called `name`. A command built over a user's own models has none.
 fn core(registry: &Registry, name: &str) -> Result<Core> {
     let is_known = registry.system(name).is_ok();
     let found = Core::CORRECT.into_iter().find(|core| core.name() == name);

@@ -101,7 +101,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Prunes, repairs and announces again, until the node stops.
+    /// Prunes, repairs and re-announces periodically, until the node stops.
     pub(super) fn run_timers(&self) -> Result<(), CallError> {
         let mut last_announcement = Instant::now();
         let period = self.limits.repair.min(self.limits.reannounce);

@@ -1,4 +1,4 @@
-//! Announcements as messages, and blocks as questions and answers.
+//! The wire format of announcements, and the requests and responses that fetch blocks.
 
 use std::collections::HashMap;
 
@@ -9,19 +9,19 @@ use crate::counter::exchange::Source;
 use crate::counter::network::Address;
 use crate::peers::Peers;
 
-/// Most blocks in one answer.
+/// The maximum number of blocks in one response.
 const MOST_BLOCKS: u16 = 512;
 
-/// Bytes from which no further block is added to an answer.
+/// The response size, in bytes, at which no more blocks are added.
 const MOST_BYTES: usize = 1 << 20;
 
-/// An announcement as it travels: who announces, in as many bytes as the first one says, and the addresses.
+/// Encodes an announcement: one length byte, the sender's name, then the addresses.
 pub(super) fn announcement(name: &str, blocks: &[Address]) -> Vec<u8> {
     let length = u8::try_from(name.len()).expect("a node has a name of up to 255 bytes");
     [&[length], name.as_bytes(), blocks.as_flattened()].concat()
 }
 
-/// Who announces which blocks; none if it is no announcement.
+/// Decodes an announcement into its sender and addresses. Returns `None` if it is malformed.
 pub(super) fn announced(message: &[u8]) -> Option<(&str, Vec<Address>)> {
     let (length, rest) = message.split_first()?;
     let (name, blocks) = rest.split_at_checked((*length).into())?;
@@ -31,8 +31,8 @@ pub(super) fn announced(message: &[u8]) -> Option<(&str, Vec<Address>)> {
 }
 
 impl Shared {
-    /// A question is the address of a block, and how many may come: that one and some below it. The answer has each
-    /// behind its length.
+    /// Answers a block request, which is an address and a maximum count. The response holds that block and some of its
+    /// ancestors, each prefixed by its length.
     pub(super) fn serve_blocks(&self, question: &[u8]) -> Option<Vec<u8>> {
         let (address, most) = question.split_first_chunk()?;
         let most = u16::from_be_bytes(most.try_into().ok()?).min(MOST_BLOCKS);
@@ -52,7 +52,7 @@ impl Shared {
     }
 }
 
-/// The blocks of an answer.
+/// Splits a response into its blocks.
 fn blocks(mut answer: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let (length, rest) = answer.split_first_chunk()?;
@@ -66,11 +66,11 @@ fn blocks(mut answer: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// Gets the blocks of one exchange from peers.
 pub(super) struct Fetcher<'a> {
     peers: &'a Peers,
-    /// Who announced, if that is known: asked first.
+    /// The peer that announced the blocks, if known. It is asked first.
     sender: &'a str,
-    /// Blocks that came along, by their addresses.
+    /// Prefetched blocks, by address.
     ahead: HashMap<Address, Vec<u8>>,
-    /// How many to ask for next: who lacks one gets one, who lacks thousands needs few answers.
+    /// The size of the next request. It grows, so a small gap fetches little and a large one needs few round trips.
     most: u16,
 }
 

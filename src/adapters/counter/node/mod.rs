@@ -48,25 +48,25 @@ use wire::Handshake;
 pub use posts::{PostError, Posts};
 pub use requests::{RequestError, Requests};
 
-/// How a node is set up.
+/// The configuration of a [`Node`].
 #[derive(Debug)]
 pub struct Config {
-    /// Its name, part of its keys: no other node may have it, now or ever.
+    /// The node's name, which is part of its keys. It must be unique and never reused for another node.
     pub name: String,
-    /// The file of its database; made if there is none.
+    /// The database file, which is created if it does not exist.
     pub store: PathBuf,
-    /// Where it is reached.
+    /// The socket on which peers connect.
     pub listener: TcpListener,
-    /// The others, by their names.
+    /// The other nodes, by name.
     pub peers: BTreeMap<String, Peer>,
-    /// Who it is, and whom it trusts. Without, it stays on this machine.
+    /// The node's TLS identity. Without one, only loopback addresses are allowed.
     pub identity: Option<Identity>,
-    /// What a crash may cost.
+    /// When counts become durable.
     pub durability: Durability,
     pub limits: Limits,
 }
 
-/// What a node may do beside what its [`Config`] says.
+/// Optional settings of a [`Node`], in addition to its [`Config`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
@@ -75,22 +75,22 @@ pub struct Options {
     /// Whether it writes a block for every change and never prunes. By default it does so only while a peer of release
     /// ce9eec1 is connected.
     pub keep_blocks: bool,
-    /// The file of its trace, if one is wanted. Only what is asked by [`Node::requests`] and [`Node::posts`] stands
-    /// in it.
+    /// The file to write a trace to, if any. It records only requests made through [`Node::requests`] and
+    /// [`Node::posts`].
     pub trace: Option<PathBuf>,
 }
 
-/// What a node bears, and how often it does what it does of itself.
+/// The resource limits and timer periods of a [`Node`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Of connections.
+    /// The limits and timeouts of peer connections.
     pub connections: peers::Limits,
-    /// Announcements that wait to be worked off; the oldest make room.
+    /// The maximum number of queued announcements. The oldest are dropped first.
     pub announcements: NonZeroU64,
-    /// How often heads are announced that nobody was heard to announce, and how long blocks are kept after the last
+    /// The interval for re-announcing heads that no peer has announced, and how long blocks are kept after the last
     /// peer that needs them has left.
     pub reannounce: Duration,
-    /// How often it is looked whether something is missing.
+    /// The interval between checks for missing blocks.
     pub repair: Duration,
 }
 
@@ -105,13 +105,13 @@ impl Default for Limits {
     }
 }
 
-/// What a node tells beside its answers. Nothing needs to be done about any of it but `Failed`.
+/// A diagnostic event of a node. Only `Failed` requires action.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// About connections.
+    /// An event on a peer connection.
     Peers(peers::Event<'a>),
-    /// The database failed: what is counted from now on is not kept.
+    /// The database failed: further counts are not persisted.
     Failed(&'a CallError),
     /// The node was asked to resume, but cannot prove that it owns the generation of its store.
     NewGeneration,
@@ -148,25 +148,25 @@ impl NodeCounter {
     }
 }
 
-/// Why a node cannot be started.
+/// An error starting a node.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum NodeError {
-    /// Its store cannot be used.
+    /// The store cannot be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// It cannot be connected.
+    /// The peer connections cannot be set up.
     #[error(transparent)]
     Peers(#[from] PeersError),
-    /// Its trace cannot be used.
-    #[error("{}: no trace of this node: {source}; nothing was counted", file.display())]
+    /// The trace file cannot be used.
+    #[error("{}: cannot be used as this node's trace: {source}; nothing was counted", file.display())]
     Trace { file: PathBuf, source: io::Error },
-    /// The system has no room for another thread.
+    /// A thread could not be spawned.
     #[error("no thread could be started: {0}; the store is as after a crash")]
     Thread(#[from] io::Error),
 }
 
-/// What a node said and heard in this life.
+/// A node's replication statistics since it started.
 #[derive(Debug, Default)]
 pub struct Traffic {
     announced: AtomicU64,
@@ -191,42 +191,42 @@ impl Traffic {
         self.entries_received.load(Relaxed)
     }
 
-    /// Announcements of this node.
+    /// Returns the number of announcements sent.
     pub fn announced(&self) -> u64 {
         self.announced.load(Relaxed)
     }
 
-    /// Announcements of others that were worked off.
+    /// Returns the number of received announcements that were processed.
     pub fn heard(&self) -> u64 {
         self.heard.load(Relaxed)
     }
 
-    /// Announcements of others that made room for newer ones.
+    /// Returns the number of received announcements that were dropped from the full queue.
     pub fn dropped(&self) -> u64 {
         self.dropped.load(Relaxed)
     }
 
-    /// Blocks of others that were merged.
+    /// Returns the number of remote blocks that were merged.
     pub fn merged(&self) -> u64 {
         self.merged.load(Relaxed)
     }
 
-    /// Times that a block was asked for in vain.
+    /// Returns the number of failed block fetches.
     pub fn unfetched(&self) -> u64 {
         self.unfetched.load(Relaxed)
     }
 
-    /// Announcements that wait to be worked off.
+    /// Returns the number of announcements waiting to be processed.
     pub fn queued(&self) -> u64 {
         self.queued.load(Relaxed)
     }
 
-    /// Blocks that are missing here of what each peer announced last.
+    /// Returns, for each peer, the number of blocks of its latest announcement that are missing locally.
     pub fn behind(&self) -> BTreeMap<String, u64> {
         locked(&self.behind).clone()
     }
 
-    /// What came of an announcement of `sender`, or of a repair if nobody is named.
+    /// Records the result of an announcement by `sender`, or of a repair if `sender` is empty.
     fn note(&self, sender: &str, exchanged: &Exchanged<Ids>) {
         self.merged
             .fetch_add(exchanged.merged.len() as u64, Relaxed);
@@ -242,19 +242,19 @@ impl Traffic {
     }
 }
 
-/// The way to the peers, for commits: announcements wait for nobody.
+/// The [`Network`] of a node's counter. It sends announcements without blocking.
 #[derive(Clone, Debug)]
 pub struct Announcer {
     peers: Arc<Peers>,
     traffic: Arc<Traffic>,
-    /// Told with every announcement: it has the blocks.
+    /// The node's name, sent with every announcement so that peers know whom to fetch from.
     name: Arc<str>,
 }
 
 /// The counter of a node.
 pub type NodeCounter = SharedCounter<Database<MerkleTables<Ids>>, Announcer>;
 
-/// A running node. [`Node::shutdown`] stops it in order; without, it runs until the process ends.
+/// A running node. [`Node::shutdown`] stops it gracefully; otherwise it runs until the process ends.
 pub struct Node {
     shared: Arc<Shared>,
     posts: OnceLock<Arc<Posts>>,
@@ -273,7 +273,7 @@ struct Shared {
     /// The time from which a block log may be pruned.
     prune_at: Mutex<Instant>,
     has_met_block_peer: AtomicBool,
-    /// Announced blocks that nobody had, by who announced them last: they are asked for again.
+    /// Announced blocks that no peer supplied, by their last announcer. They are requested again.
     late: Mutex<BTreeMap<String, Vec<Address>>>,
     limits: Limits,
     stop: Stop,
@@ -283,8 +283,7 @@ struct Shared {
 type Tell = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
-    /// Starts a node. `tell` hears of what happens beside its answers, on any thread; it must return soon and use
-    /// nothing of the node.
+    /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
     ///
     /// # Errors
     /// If its store or an address cannot be used.
@@ -295,7 +294,7 @@ impl Node {
         Self::start_with(config, Options::default(), tell)
     }
 
-    /// The same with options.
+    /// Like [`Node::start`], with additional options.
     ///
     /// # Errors
     /// As [`Node::start`].
@@ -390,17 +389,17 @@ impl Node {
         })
     }
 
-    /// Where it listens.
+    /// Returns the address that the node listens on.
     pub fn address(&self) -> SocketAddr {
         self.shared.announcer.peers.address()
     }
 
-    /// To count and to read. Its store is in use for as long as anybody holds it.
+    /// Returns the node's counter. The store stays open as long as any clone of it exists.
     pub fn counter(&self) -> &Arc<NodeCounter> {
         &self.shared.counter
     }
 
-    /// To count and to read, for one thread, with a line in the trace for each request if there is one.
+    /// Returns a handle for one thread to count and read. Its requests are recorded in the trace, if there is one.
     pub fn requests(&self) -> Requests {
         Requests {
             writer: self.shared.counter.writer(),
@@ -409,10 +408,10 @@ impl Node {
         }
     }
 
-    /// Posts, whose likes, retweets, replies and views it counts.
+    /// Returns the interface for counting likes, retweets, replies and views of posts.
     ///
     /// # Errors
-    /// If what its users did to posts cannot be read from its store.
+    /// If the users' past actions cannot be read from the store.
     pub fn posts(&self) -> Result<Arc<Posts>, Error> {
         if let Some(posts) = self.posts.get() {
             return Ok(Arc::clone(posts));
@@ -428,17 +427,17 @@ impl Node {
         }
     }
 
-    /// Its connections.
+    /// Returns the node's peer connections.
     pub fn peers(&self) -> &Arc<Peers> {
         &self.shared.announcer.peers
     }
 
-    /// What it said and heard.
+    /// Returns the node's replication statistics.
     pub fn traffic(&self) -> &Arc<Traffic> {
         &self.shared.announcer.traffic
     }
 
-    /// Stops in order: commits what was counted, ends all connections and lets go of the store.
+    /// Shuts down gracefully: commits pending counts, closes all connections and releases the store.
     ///
     /// # Errors
     /// If the last counts could not be committed.
@@ -446,7 +445,7 @@ impl Node {
         let Self {
             shared, threads, ..
         } = self;
-        // While the peers still hear of it.
+        // Commit while the peers are still connected.
         let committed = shared.counter.commit();
         shared.drain();
         shared.stop.set();
@@ -456,7 +455,7 @@ impl Node {
         shared.counter.signals.changed.notify_all();
         shared.announcer.peers.stop();
         for thread in threads {
-            // One that panicked has nothing left to be told.
+            // A panic in a thread does not interrupt shutdown.
             let _ = thread.join();
         }
         // A failure here loses nothing: the next start prunes.
@@ -572,7 +571,7 @@ impl Network for Announcer {
         Ok(())
     }
 
-    /// Nobody is asked here, where the counter would wait.
+    /// Never fetches, since that would block the counter.
     fn fetch(&mut self, _: &Address) -> Option<Vec<u8>> {
         None
     }

@@ -1,11 +1,10 @@
 //! Likes, retweets, replies and views of posts, on the counters of a node.
 //!
-//! Claim: who did what is remembered by the node where it was done, in the file of its counter, and counted there in
-//! the same transaction; so after a crash both agree, and no like is counted twice. A lost store forgets who liked
-//! (C-11), not how many.
+//! A node records its users' actions in its counter's file, and counts them in the same transaction. So both agree
+//! after a crash, and no like is counted twice. A lost store loses who liked a post (C-11), but not the count.
 //!
-//! Source: `docs/spec/stats.md` sections 2 to 4, whose core decides here; its own replicated store is not used, as it
-//! loses counts with a disk (section 6).
+//! The logic is the core of `docs/spec/stats.md`, sections 2 to 4. That system's own replicated store is not used,
+//! because it loses counts when a disk is lost (section 6).
 
 use std::sync::{Arc, Mutex};
 
@@ -24,19 +23,19 @@ use crate::error::Error;
 use crate::stats::{load_local, write_local};
 use crate::threads::locked;
 
-/// Why something done to a post was not counted.
+/// An error from an action on a post.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PostError {
-    /// It cannot be done.
+    /// The action is invalid.
     #[error(transparent)]
     Refused(#[from] Failure),
-    /// It can, and was not.
+    /// The action is valid, but the request failed.
     #[error(transparent)]
     Request(#[from] RequestError),
 }
 
-/// Posts, and what users of this node did to them.
+/// The statistics of posts, and the actions of this node's users on them.
 #[derive(Debug)]
 pub struct Posts {
     local: Mutex<State<Ids>>,
@@ -56,7 +55,7 @@ impl Posts {
         })
     }
 
-    /// Does what a user asks for, once it is durable.
+    /// Performs a user's action, and returns once it is durable.
     ///
     /// # Errors
     /// If it is refused, or the store fails.
@@ -66,7 +65,7 @@ impl Posts {
         Ok(returned)
     }
 
-    /// Does what a user asks for, and leaves it to the next commit.
+    /// Performs a user's action, and stages it for the next commit.
     pub(super) fn stage(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let liked = match &op {
             Op::Like { tweet, .. } | Op::Unlike { tweet, .. } => Some(Arc::clone(tweet)),
@@ -90,7 +89,7 @@ impl Posts {
         }
         drop(local);
         match (returned, liked) {
-            // Likes are told as all nodes together have them, also of a post that nobody liked here.
+            // Return the likes over all nodes, even for a post without local likes.
             (Ok(Returns::Count(_)) | Err(Failure::LikeNotFound), Some(tweet)) => {
                 Ok(Returns::Count(self.count(Stat::Likes, &tweet)?))
             }
@@ -98,7 +97,7 @@ impl Posts {
         }
     }
 
-    /// One of the four counts, over all nodes; if the store has failed, that of this node (STA-20).
+    /// Returns one of a post's four counts over all nodes, or the local count if the store has failed (STA-20).
     ///
     /// # Errors
     /// If the id is empty, or the store has failed and nothing was counted here.
@@ -112,7 +111,7 @@ impl Posts {
         Ok(self.recorded.read(key(stat, post).as_str())?)
     }
 
-    /// All four counts (STA-7).
+    /// Returns all four counts of a post (STA-7).
     ///
     /// # Errors
     /// If the id is empty.
@@ -155,7 +154,7 @@ impl Posts {
     }
 }
 
-/// The counter of a post. One below the other would be counted with it (C-6), so ids are escaped.
+/// Returns the key of a post's counter. Ids are escaped, since a read also sums the keys below its own (C-6).
 fn key(stat: Stat, post: &str) -> DataKey {
     DataKey::new(&format!("{}/{}", stat.path(), escape(post)))
 }

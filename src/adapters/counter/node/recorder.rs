@@ -1,8 +1,8 @@
-//! The trace of a node, across crashes (section 11 of the spec, profile `node`).
+//! Records a node's trace across crashes (spec section 11, profile `node`).
 //!
-//! Claim: whenever the process dies, the trace is, after the next start, one that [`concord_systems`] judges as it
-//! would have without the death. A request is written down before it begins and its result before anybody learns of
-//! it; one without a result was cut short. Assumed: what was written when the process dies is not lost.
+//! Wherever the process dies, the next start repairs the trace so that its replay verdict is unaffected. A request is
+//! recorded before it begins, and its result before it is returned; a request without a result was interrupted. This
+//! assumes that data written before the process dies is not lost.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -27,12 +27,12 @@ pub(super) struct Recorder {
 #[derive(Debug)]
 struct Writing {
     trace: File,
-    /// A write failed, so that what follows would be missing, or the life has ended.
+    /// Whether recording has ended, after a failed write or at shutdown.
     is_broken: bool,
 }
 
 impl Recorder {
-    /// Goes on with the trace of a node, or begins it; tells whether the store was lost meanwhile.
+    /// Opens or creates a node's trace, and records a loss of the store since the last run.
     pub(super) fn open(path: &Path, node: &str, has_store: bool) -> io::Result<Self> {
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
@@ -64,7 +64,7 @@ impl Recorder {
         Ok(recorder)
     }
 
-    /// Tells how the life before ended, if its trace does not.
+    /// Records how the previous incarnation ended, unless the trace already does.
     fn end_life(&mut self, end: u64, len: u64) -> io::Result<()> {
         let trace = &mut locked(&self.writing).trace;
         let mut begun = String::new();
@@ -93,7 +93,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// A life begins on these entries.
+    /// Records the start of an incarnation with these entries.
     pub(super) fn start(
         &self,
         generation: Generation,
@@ -108,7 +108,7 @@ impl Recorder {
         self.step("start", args)
     }
 
-    /// Runs a request that returns nothing, and writes it down before and after.
+    /// Runs a request that returns nothing, and records it before and after.
     pub(super) fn request<E>(
         &self,
         op: &str,
@@ -120,7 +120,7 @@ impl Recorder {
         let begun = begun.strip_suffix('}').expect("an object ends there");
         let mut writing = locked(&self.writing);
         writing.write(begun)?;
-        // What failed stays without a result: whether it was applied, the next life finds out.
+        // A failed request gets no result: the next incarnation finds out whether it was applied.
         let done = run();
         if done.is_ok() {
             writing.write("},\"returns\":null}\n")?;
@@ -130,7 +130,7 @@ impl Recorder {
         Ok(done)
     }
 
-    /// Reads, and writes down what was read.
+    /// Runs a read, and records its result.
     pub(super) fn read<E>(
         &self,
         key: &str,
@@ -161,12 +161,12 @@ impl Recorder {
         Ok(result)
     }
 
-    /// Runs the last commit, and ends the life with it. Later requests fail, since the trace could not hold them.
+    /// Runs the final commit, and records the shutdown. Later requests fail, since they could not be recorded.
     pub(super) fn close<E>(&self, commit: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
         let mut writing = locked(&self.writing);
         let committed = commit();
         if committed.is_ok() {
-            // Without this line, the next life begins as after a crash.
+            // Without this line, the next incarnation starts as after a crash.
             let _ = writing.write(&done("close", &json!({"node": self.node})));
         }
         writing.is_broken = true;
@@ -196,12 +196,12 @@ impl Writing {
     }
 }
 
-/// A step without its result, and without the end of its line.
+/// Returns the start of a step's line, without the result and the line end.
 fn line(op: &str, args: &Value) -> String {
     format!("{{\"op\":\"{op}\",\"args\":{args}")
 }
 
-/// A step that returned nothing.
+/// Returns the complete line of a step that returned nothing.
 fn done(op: &str, args: &Value) -> String {
     format!("{},\"returns\":null}}\n", line(op, args))
 }
@@ -213,7 +213,7 @@ fn to_json(entries: &Entries) -> Value {
     entries.collect()
 }
 
-/// Refuses what is no trace of this node. One whose first line was cut short is `new`.
+/// Checks that the file is a trace of this node. `is_new` means that its first line is incomplete.
 fn check_header(trace: &mut File, header: &str, is_new: bool) -> io::Result<()> {
     let mut found = Vec::new();
     trace.rewind()?;

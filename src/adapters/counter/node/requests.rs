@@ -1,4 +1,4 @@
-//! What users ask of a node, written down if it has a trace.
+//! Client requests to a node, recorded in its trace if it has one.
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::counter::failure::CallError;
 use crate::counter::shared::Durability;
 use crate::counter::writer::SharedWriter;
 
-/// Why a request failed.
+/// An error from a request to a node.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RequestError {
@@ -25,9 +25,9 @@ pub enum RequestError {
     Commit(#[from] CommitError),
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The trace cannot be written: whoever wants one would miss the request.
+    /// The request could not be recorded in the trace.
     #[error(
-        "the trace cannot be written: {0}; whether the request was applied, a read tells after the next start"
+        "the trace cannot be written: {0}; restart and read to find out whether the request was applied"
     )]
     Trace(#[from] io::Error),
     /// The amount is above [`MAX_AMOUNT`].
@@ -35,8 +35,8 @@ pub enum RequestError {
     Amount(u64),
 }
 
-/// Counts and reads, for one thread. With [`Durability::EachIncrement`](crate::Durability) counting waits until it is
-/// durable. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
+/// A handle for one thread to count and read. With [`Durability::EachIncrement`](crate::Durability), counting waits for
+/// a commit. To let several requests share one commit, [stage](Requests::stage) them and then [flush](Requests::flush).
 #[derive(Debug)]
 pub struct Requests {
     pub(super) writer: SharedWriter<Store>,
@@ -46,10 +46,10 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Raises a counter by one (CTR-8).
+    /// Increments a counter by one (CTR-8).
     ///
     /// # Errors
-    /// If it is counted and not known to be durable, or the trace cannot be written.
+    /// If the increment is counted but not known to be durable, or the trace cannot be written.
     pub fn increment(&mut self, key: &str) -> Result<(), RequestError> {
         self.recorded.request(
             "increment",
@@ -58,7 +58,7 @@ impl Requests {
         )
     }
 
-    /// Lowers a counter by one (CTR-8).
+    /// Decrements a counter by one (CTR-8).
     ///
     /// # Errors
     /// As [`Requests::increment`].
@@ -127,7 +127,7 @@ impl Requests {
         Ok(())
     }
 
-    /// The value of a counter (CTR-9).
+    /// Returns the value of a counter (CTR-9).
     ///
     /// # Errors
     /// If the database cannot be read, or the trace cannot be written.

@@ -1,4 +1,4 @@
-//! The bytes of state transfer. Numbers are big-endian, and each text follows its length in four bytes.
+//! The wire format of state transfer. Numbers are big-endian, and each string has a four-byte length prefix.
 
 use concord_systems::counter::transfer::{
     Entries, Incarnation, Message, RangeDigest, Reply, Version,
@@ -70,7 +70,7 @@ pub(super) fn encode(message: &Message) -> Vec<u8> {
     out
 }
 
-/// Returns the message that has exactly these bytes, if there is one.
+/// Decodes a message. Returns `None` if it is malformed.
 pub(super) fn decode(mut rest: &[u8]) -> Option<Message> {
     let rest = &mut rest;
     let depth = match take(rest)? {

@@ -1,22 +1,22 @@
-//! The records of a run, many to a record of redb.
+//! Chunks: many records of a run, packed into one redb record.
 //!
-//! A chunk stands under the number of its run and its last key, so the first one from a key on is the only one that can
-//! have it. In it, keys and values take turns, each behind its length in four bytes. Numbers are big-endian.
+//! A chunk's key is its run number and its last record key, so a record can only be in the first chunk at or after its
+//! key. Inside, keys and values alternate, each with a four-byte length prefix. Numbers are big-endian.
 
 use std::ops::Range;
 
 use super::{ReadableRuns, RunTable};
 
-/// Bytes of a chunk with its key that fill a page of redb, which takes a power of two.
+/// The capacity of a chunk with its key, chosen to fill a redb page, whose size is a power of two.
 const ROOM: usize = (16 << 10) - 32;
 
-/// Bytes of a length.
+/// The size of a length prefix, in bytes.
 const LENGTH: usize = 4;
 
-/// Chunks in the making.
+/// A builder that packs sorted records into chunks.
 #[derive(Default)]
 pub(super) struct Chunks {
-    /// Each with the place of its last key.
+    /// Each chunk, with the position of its last key.
     chunks: Vec<(Vec<u8>, Range<usize>)>,
     bytes: usize,
 }
@@ -26,13 +26,13 @@ impl Chunks {
         self.bytes
     }
 
-    /// Whether this record would not begin another chunk.
+    /// Returns whether this record fits into the current chunk.
     pub(super) fn has_room(&self, key: &[u8], value: &[u8]) -> bool {
         let last = self.chunks.last();
         last.is_some_and(|(chunk, _)| chunk.len() + size(key, value) + key.len() <= ROOM)
     }
 
-    /// Appends a record, whose key is above all before it.
+    /// Appends a record, whose key must be greater than all previous keys.
     pub(super) fn push(&mut self, key: &[u8], value: &[u8]) {
         if !self.has_room(key, value) {
             self.chunks.push((Vec::with_capacity(ROOM), 0..0));
@@ -44,7 +44,7 @@ impl Chunks {
         self.bytes += size(key, value);
     }
 
-    /// Appends them to a run.
+    /// Appends the chunks to a run.
     pub(super) fn store(&self, table: &mut RunTable<'_>, run: u64) -> Result<(), redb::Error> {
         for (chunk, last) in &self.chunks {
             table.insert(&*name(run, &chunk[last.clone()]), chunk.as_slice())?;
@@ -53,7 +53,7 @@ impl Chunks {
     }
 }
 
-/// A chunk of one record.
+/// Returns a chunk that holds one record.
 pub(super) fn of_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     let mut chunk = Vec::with_capacity(size(key, value));
     put(key, &mut chunk);
@@ -61,7 +61,7 @@ pub(super) fn of_record(key: &[u8], value: &[u8]) -> Vec<u8> {
     chunk
 }
 
-/// The chunks of a run that have keys from this one on.
+/// Returns the chunks of a run that hold keys at or after `first`.
 pub(super) fn of_run<'t, T: ReadableRuns>(
     table: &'t T,
     run: u64,
@@ -71,7 +71,7 @@ pub(super) fn of_run<'t, T: ReadableRuns>(
     Ok(chunks.map(|chunk| Ok(chunk?.1.value().to_vec())))
 }
 
-/// The value that a run has for a key.
+/// Looks up a key in a run.
 pub(super) fn find(
     table: &impl ReadableRuns,
     run: u64,
@@ -84,7 +84,7 @@ pub(super) fn find(
     Ok((chunk[found.key] == *key).then(|| chunk[found.value].to_vec()))
 }
 
-/// The least key above all of a run.
+/// Returns the smallest key that is greater than all keys of a run.
 pub(super) fn key_behind(table: &impl ReadableRuns, run: u64) -> Result<Vec<u8>, redb::Error> {
     let start = name(run, &[]);
     let last = table.range(&*start..&*end(run))?.next_back().transpose()?;
@@ -92,7 +92,7 @@ pub(super) fn key_behind(table: &impl ReadableRuns, run: u64) -> Result<Vec<u8>,
     Ok(behind.unwrap_or_default())
 }
 
-/// Removes the chunks of a run that end before this key; without one, all.
+/// Removes the chunks of a run that end before `key`, or all chunks if `key` is `None`.
 pub(super) fn remove_before(
     table: &mut RunTable<'_>,
     run: u64,
@@ -102,14 +102,14 @@ pub(super) fn remove_before(
     Ok(table.retain_in(&*name(run, &[])..&*end, |_, _| false)?)
 }
 
-/// Where a record is in its chunk.
+/// The position of a record in its chunk.
 pub(super) struct Place {
     pub(super) key: Range<usize>,
     pub(super) value: Range<usize>,
 }
 
 impl Place {
-    /// Of the record that begins here.
+    /// Locates the record that begins at offset `start`.
     pub(super) fn at(chunk: &[u8], start: usize) -> Result<Self, redb::Error> {
         let place = part(chunk, start).and_then(|key| {
             let value = part(chunk, key.end)?;
@@ -118,7 +118,7 @@ impl Place {
         place.ok_or_else(|| redb::Error::Corrupted("a chunk of a run ends too early".into()))
     }
 
-    /// Of the first record from this key on, which is not above the last one of the chunk.
+    /// Locates the first record at or after `first`, which must not exceed the chunk's last key.
     pub(super) fn seek(chunk: &[u8], first: &[u8]) -> Result<Self, redb::Error> {
         let mut place = Self::at(chunk, 0)?;
         while chunk[place.key.clone()] < *first {
@@ -132,7 +132,7 @@ fn name(run: u64, last: &[u8]) -> Vec<u8> {
     [&run.to_be_bytes(), last].concat()
 }
 
-/// Above the names of all chunks of a run.
+/// Returns an exclusive upper bound for the chunk keys of a run.
 fn end(run: u64) -> Vec<u8> {
     name(run.saturating_add(1), &[])
 }

@@ -1,12 +1,12 @@
-//! Which runs there are, and which of them are merged.
+//! The manifest: the list of a table's runs and of the merges in progress.
 
 use super::{ReadableRuns, RunTable};
 
-/// Its key among the chunks, none of which has so short a one.
+/// The manifest's key in the chunk table. No chunk has an empty key.
 const KEY: &[u8] = b"";
 
-/// A run is merged with all newer ones once these have so many times its size. So a byte is copied once each time
-/// that the table grows fourfold.
+/// A run is merged with all newer runs once their total size is this multiple of its own. So a byte is copied once each
+/// time the table grows fourfold.
 const OUTGROWN: u64 = 3;
 
 /// Stored numbers of runs are below this one, so that counting on cannot overflow.
@@ -18,13 +18,13 @@ pub(super) struct Manifest(Vec<Run>);
 struct Run {
     number: u64,
     bytes: u64,
-    /// How many of the runs right before it are being merged into it.
+    /// The number of directly preceding runs that are being merged into this one.
     inputs: usize,
 }
 
-/// A merge under way, by the numbers of its runs.
+/// A merge in progress, identified by its run numbers.
 pub(super) struct Merge {
-    /// Newest first.
+    /// The input runs, newest first.
     pub(super) inputs: Vec<u64>,
     pub(super) output: u64,
 }
@@ -68,12 +68,12 @@ impl Manifest {
         Ok(())
     }
 
-    /// The numbers of all runs. Each outranks those that follow.
+    /// Returns the numbers of all runs, newest first, which is their order of precedence.
     pub(super) fn newest_first(&self) -> impl Iterator<Item = u64> {
         newest_first(&self.0)
     }
 
-    /// Notes a run of this size and gives its number. Begins the merge that is due with it.
+    /// Adds a run of this size, starts a merge if one is due, and returns the run's number.
     pub(super) fn add(&mut self, bytes: usize) -> u64 {
         let number = self.push(bytes as u64, 0);
         let idle = self.0.iter().rev().take_while(|run| run.inputs == 0);
@@ -109,7 +109,7 @@ impl Manifest {
         merges.collect()
     }
 
-    /// Notes that the output of a merge has so many bytes more.
+    /// Records that a merge has written `bytes` more bytes, and whether it is done.
     pub(super) fn advance(&mut self, merge: &Merge, bytes: usize, is_done: bool) {
         let Some(output) = self.0.iter_mut().find(|run| run.number == merge.output) else {
             return;

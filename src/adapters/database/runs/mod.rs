@@ -1,10 +1,10 @@
-//! Tables whose large writes cost what is written, however much is there.
+//! Tables in which the cost of a large write depends on its size, not on the size of the table.
 //!
-//! A B-tree copies a page for each record of a scattered write. So many records at once are appended as a *run*
-//! instead: sorted, in full chunks. Runs are merged as those of a size-tiered LSM tree, each write doing its share, so
-//! they stay few and no write waits for a whole merge. Few records go into the B-tree, which outranks all runs.
+//! A B-tree copies a page for each record of a scattered write. Large batches are therefore appended as a *run*:
+//! sorted, in full chunks. Runs are merged incrementally, as in a size-tiered LSM tree, so they stay few and no write
+//! waits for a whole merge. Small batches go into the B-tree, which takes precedence over all runs.
 //!
-//! Everything is in redb and changes within the transaction of the write: there is nothing to recover after a crash.
+//! All data is in redb and changes within the write's transaction, so a crash needs no recovery.
 
 mod chunk;
 mod manifest;
@@ -25,13 +25,13 @@ pub(crate) use scan::Scan;
 /// A key and its value.
 pub(crate) type Record = (Vec<u8>, Vec<u8>);
 
-/// Records of one write from which on they make a run.
+/// The minimum number of records in a write that is stored as a run.
 const MANY: usize = 32;
 
-/// Bytes by which each merge advances for a byte that is written: it ends before its next inputs pile up.
+/// The bytes that each merge advances per byte written, so that it ends before its next inputs pile up.
 const PACE: usize = 4;
 
-/// Bytes of a merge that are in memory at once.
+/// The maximum number of bytes that a merge holds in memory.
 const SLICE: usize = 1 << 20;
 
 /// Chunks by run and last key, and the [`Manifest`].
@@ -41,14 +41,14 @@ type ReadOnlyRunTable = ReadOnlyTable<&'static [u8], &'static [u8]>;
 /// A table and its runs. Records are added or replaced, never removed.
 pub(crate) struct Tiered<V: Value + 'static> {
     tree: Table<V>,
-    /// Made by the first run.
+    /// The table of runs, created with the first run.
     runs: Table<&'static [u8]>,
     /// Whether a key has the same value whenever it is written.
     is_constant: bool,
 }
 
 impl<V: Value + 'static> Tiered<V> {
-    /// In the tables of these names.
+    /// Defines a tiered table that is stored in the redb tables with these names.
     pub(crate) const fn new(tree: &'static str, runs: &'static str) -> Self {
         Self {
             tree: TableDefinition::new(tree),
@@ -57,7 +57,7 @@ impl<V: Value + 'static> Tiered<V> {
         }
     }
 
-    /// For keys whose values never change: a run need not look for them in the tree.
+    /// Declares that values never change, so writing a run need not look up its keys in the tree.
     pub(crate) const fn constant(self) -> Self {
         Self {
             is_constant: true,
@@ -65,12 +65,12 @@ impl<V: Value + 'static> Tiered<V> {
         }
     }
 
-    /// What errors name.
+    /// Returns the handle that names the table in errors.
     pub(crate) fn handle(&self) -> impl TableHandle + use<V> {
         self.tree
     }
 
-    /// Makes it, or empties it.
+    /// Creates the table, or empties it.
     pub(crate) fn renew(&self, to: &WriteTransaction) -> Result<(), redb::Error> {
         to.delete_table(self.runs)?;
         renew(to, self.tree)
@@ -84,7 +84,7 @@ impl<V: Value + 'static> Tiered<V> {
         Ok(!has_runs && to.open_table(self.tree)?.first()?.is_none())
     }
 
-    /// Writes records; of two for one key the later one counts.
+    /// Writes records. If a key occurs twice, the later record wins.
     pub(crate) fn write(
         &self,
         to: &WriteTransaction,
@@ -114,7 +114,7 @@ impl<V: Value + 'static> Tiered<V> {
         append(&mut to.open_table(self.runs)?, &chunks)
     }
 
-    /// What a transaction sees of it.
+    /// Opens the table in a read transaction.
     pub(crate) fn open(&self, from: &ReadTransaction) -> Result<Reader<V>, redb::Error> {
         let runs = match from.open_table(self.runs) {
             Ok(runs) => Some((Manifest::read(&runs)?, runs)),
@@ -144,7 +144,7 @@ fn append(table: &mut RunTable<'_>, chunks: &Chunks) -> Result<(), redb::Error> 
     manifest.write(table)
 }
 
-/// Moves about so many bytes from the inputs of a merge to its output. Says how many, and whether they were the last.
+/// Moves about `share` bytes from a merge's inputs to its output. Returns the amount, and whether the merge is done.
 fn advance(
     table: &mut RunTable<'_>,
     merge: &Merge,
@@ -165,7 +165,7 @@ fn advance(
     let left = inputs.record().map(|(key, _)| key.to_vec());
     drop(inputs);
     merged.store(table, merge.output)?;
-    // A chunk that was merged in part stays whole: the output outranks it.
+    // A partly merged chunk stays whole: the output takes precedence over it.
     for run in &merge.inputs {
         chunk::remove_before(table, *run, left.as_deref())?;
     }
@@ -179,7 +179,7 @@ pub(crate) struct Reader<V: Value + 'static> {
 }
 
 impl<V: Value + 'static> Reader<V> {
-    /// The value of a key. Reads one chunk of each run at most.
+    /// Looks up a key. Reads at most one chunk per run.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, redb::Error> {
         if let Some(value) = self.tree.get(key)? {
             return Ok(Some(V::as_bytes(&value.value()).as_ref().to_vec()));
@@ -191,7 +191,7 @@ impl<V: Value + 'static> Reader<V> {
         manifest.newest_first().find_map(found).transpose()
     }
 
-    /// The records from this key on.
+    /// Returns a scan of the records at or after `first`.
     pub(crate) fn scan(&self, first: &[u8]) -> Result<Scan<'_>, redb::Error> {
         let mut scan = Scan::default();
         let records = self.tree.range(first..)?.map(|record| {

@@ -1,8 +1,8 @@
-//! The records of several runs as one sequence.
+//! Merges the records of several runs into one sorted sequence.
 
 use super::chunk::Place;
 
-/// Records in the order of their keys. Of those for one key it has that of the source that was added first.
+/// A cursor over records in key order. For duplicate keys, the source that was added first wins.
 #[derive(Default)]
 pub(crate) struct Scan<'a> {
     /// The sources that have not ended, by key and rank, descending.
@@ -17,7 +17,7 @@ struct Cursor<'a> {
 }
 
 impl<'a> Scan<'a> {
-    /// Before it advances: adds what these chunks have from the key `first` on.
+    /// Adds a source: the records of `chunks` at or after `first`. Call it before the first advance.
     pub(super) fn add(
         &mut self,
         mut chunks: impl Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a,
@@ -34,13 +34,13 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// The key and value at which it stands; none at the end.
+    /// Returns the current key and value, or `None` at the end.
     pub(crate) fn record(&self) -> Option<(&[u8], &[u8])> {
         let cursor = self.cursors.last()?;
         Some((cursor.key(), &cursor.chunk[cursor.place.value.clone()]))
     }
 
-    /// Goes on to the next key.
+    /// Advances to the next key.
     pub(crate) fn advance(&mut self) -> Result<(), redb::Error> {
         let Some(first) = self.cursors.pop() else {
             return Ok(());
@@ -65,7 +65,7 @@ impl<'a> Scan<'a> {
     }
 
     fn insert(&mut self, cursor: Cursor<'a>) {
-        // From the end: the largest run has most records, so it is mostly the next again.
+        // Search from the end: the largest run has the most records, so it is usually next again.
         let is_later = |other: &Cursor<'_>| (other.key(), other.rank) > (cursor.key(), cursor.rank);
         let later = self.cursors.iter().rposition(is_later);
         self.cursors.insert(later.map_or(0, |at| at + 1), cursor);

@@ -10,7 +10,7 @@ use super::requests::OPERATIONS;
 use crate::adapters::counter::Node;
 use crate::commands::nodes::metrics::{Metric, times};
 
-/// The number of answered requests of each operation, and the latency of those that change something.
+/// The number of answered requests per operation, and the latency of write requests.
 #[derive(Clone)]
 pub(super) struct Answered {
     counts: Arc<[AtomicU64; OPERATIONS.len()]>,
@@ -23,7 +23,7 @@ impl Answered {
             counts: Arc::default(),
             durable: times(
                 "concord_counter_durable_seconds",
-                "Time until a request was answered that changes something.",
+                "Latency of write requests.",
             ),
         }
     }
@@ -85,8 +85,8 @@ pub(super) fn gather(
             ),
             Metric::each(
                 "concord_counter_announcements_total",
-                "Announcements by what became of them: sent; worked off; dropped from the queue here, or from that of \
-                 a listener that did not read.",
+                "Announcements by outcome: sent, heard (processed), dropped from the local queue, or lost from the \
+                 queue of a slow listener.",
                 "outcome",
                 [
                     ("sent", traffic.announced()),
@@ -97,7 +97,7 @@ pub(super) fn gather(
             ),
             Metric::each(
                 "concord_counter_blocks_total",
-                "Blocks of others that were merged, and fetches in vain.",
+                "Remote blocks that were merged, and failed fetches.",
                 "outcome",
                 [
                     ("merged", traffic.merged()),
@@ -106,24 +106,24 @@ pub(super) fn gather(
             ),
             Metric::one(
                 "concord_counter_queued_announcements",
-                "Announcements of others that wait to be worked off.",
+                "Received announcements that are waiting to be processed.",
                 traffic.queued(),
             ),
             Metric::each(
                 "concord_counter_peer_lag_blocks",
-                "Blocks that are missing here of what a peer announced last.",
+                "Blocks of a peer's latest announcement that are missing locally.",
                 "peer",
                 traffic.behind(),
             ),
             Metric::each(
                 "concord_counter_peer_heard",
-                "1 for each peer that is listened to now.",
+                "1 for each peer that this node is subscribed to.",
                 "peer",
                 connected,
             ),
             Metric::one(
                 "concord_counter_listeners",
-                "Peers that listen to this node now.",
+                "Peers that are subscribed to this node.",
                 listeners as u64,
             ),
         ]

@@ -33,7 +33,7 @@ const REQUESTS: &str = "\
 Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\":\"/LIKES/INCR/t1\"}}
   increment, decrement  key, by (default 1)
   read                  key
-  commit                waits until all that was counted is durable
+  commit                waits until all counts are durable
   like, unlike          tweet, user
   retweet               tweet, author, by
   unretweet             tweet, by
@@ -41,44 +41,44 @@ Standard input has one request per line: {\"op\":\"increment\",\"args\":{\"key\"
   view, tweet_stats     tweet
   status
 Each request is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first
-line is {\"ready\":{\"name\":...,\"listen\":...}}. The node stops in order at the end of the input, and when
-it is interrupted or terminated; with exit code 70 when its disk is full.
+line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input
+and when it is interrupted or terminated. It exits with code 70 if its disk is full.
 
 Without --ca, --cert and --key peers are not authenticated, and only loopback addresses are allowed.
-`concord causal certificates` makes such files.";
+`concord causal certificates` generates these files.";
 
-/// Runs nodes of the counter.
+/// Run counter nodes.
 #[derive(Subcommand)]
 #[command(after_help = EXAMPLES)]
 pub(crate) enum Counter {
     Node(NodeArguments),
 }
 
-/// Runs one node.
+/// Run one node.
 ///
-/// Its counts survive the loss of its store, once a peer has heard of them.
+/// Its counts survive the loss of its store once a peer has received them.
 #[derive(Arguments)]
 #[command(after_help = REQUESTS)]
 pub(crate) struct NodeArguments {
-    /// Its name, which no other node may have, now or ever.
+    /// Node name; must be unique and never reused for another node.
     #[arg(long)]
     name: String,
 
-    /// Host and port where peers reach it; port 0 is any free one.
+    /// Host and port to listen on for peers; port 0 picks a free port.
     #[arg(long, value_name = "ADDRESS")]
     listen: String,
 
-    /// Another node, and the name in its certificate if that is not the host. Counts replicate both ways.
+    /// A peer, and the name in its certificate if that differs from the host. Counts replicate both ways.
     #[arg(long = "peer", value_name = "NAME=HOST:PORT[,SERVER_NAME]")]
     #[arg(value_parser = parse_peer)]
     peers: Vec<(String, Peer)>,
 
-    /// File of its database; made if there is none.
+    /// Database file; created if it does not exist.
     #[arg(long, value_name = "FILE")]
     store: PathBuf,
 
-    /// When counts are made durable: `each` before it is answered, `every=MS` milliseconds, or `on-demand`, by
-    /// `commit`.
+    /// When counts become durable: `each` (before the response), `every=MS` (periodically, in milliseconds) or
+    /// `on-demand` (on `commit`).
     #[arg(long, value_name = "WHEN", default_value = "each")]
     #[arg(value_parser = parse_durability)]
     durability: Durability,
@@ -94,7 +94,7 @@ pub(crate) struct NodeArguments {
     #[arg(long)]
     keep_blocks: bool,
 
-    /// File to which its trace is written, for `concord replay counter`.
+    /// Write a trace to this file, for `concord replay counter`.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
 
@@ -173,7 +173,7 @@ impl Running for Node {
     }
 }
 
-/// Diagnostics. A node that cannot use its store is of no use to anybody.
+/// Logs an event to standard error. Exits the process if the node cannot use its store.
 fn tell(event: &Event<'_>, owns_process: bool) {
     use peers::Event::{Accept, Incoming, Lost, Reached};
     match event {

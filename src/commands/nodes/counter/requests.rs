@@ -214,7 +214,7 @@ fn action(op: &str, args: &Args<'_>) -> Result<Op<Arc<str>>, Flaw> {
 impl From<RequestError> for Failure {
     fn from(error: RequestError) -> Self {
         match error {
-            // Nothing that follows would stand in the trace.
+            // Later requests would be missing from the trace.
             RequestError::Trace(_) => Self::new("trace_failed", error).ending(true),
             _ => Self::new("write_failed", error),
         }

@@ -1,5 +1,5 @@
-//! What operations cost as their data grows, from groups of criterion whose name ends in `/growth`: a
-//! function is an operation, and its parameter the size of the data.
+//! The cost of operations by data size, from criterion groups whose name ends in `/growth`. Each function is an
+//! operation, and its parameter is the data size.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -8,7 +8,7 @@ use super::{Group, Timing, nanoseconds, ratio};
 
 const SUFFIX: &str = "/growth";
 
-/// How many times the smallest size the others are.
+/// The reported data sizes, as multiples of the smallest.
 const TIMES: [u64; 4] = [1, 10, 100, 1_000];
 
 /// Costs of all operations.
@@ -20,12 +20,12 @@ pub(super) struct Growth {
 pub(super) struct Operation {
     pub(super) name: String,
     smallest: u64,
-    /// Nanoseconds at so many times the smallest size.
+    /// The cost in nanoseconds, by multiple of the smallest size.
     costs: BTreeMap<u64, f64>,
 }
 
 impl Growth {
-    /// Takes the groups that are about growth out of the others.
+    /// Removes the growth groups from `groups`, and collects their costs.
     pub(super) fn take(groups: &mut BTreeMap<Group, BTreeMap<String, Timing>>) -> Self {
         let mut growth = Self::default();
         let taken = groups.extract_if(.., |group, _| group.size().is_some());
@@ -63,8 +63,8 @@ impl Growth {
         writeln!(
             out,
             "\n## Growth\n\n\
-             What an operation costs with so many of what its name says, and with 10, 100 and 1000 times as\n\
-             many; `growth` is the last cost by the first. The dotted line grows as the data does.\n\n\
+             The cost of each operation at the smallest data size (in the unit that its name gives), and at 10, 100\n\
+             and 1000 times that size. `growth` is the last cost divided by the first. The dotted line is linear growth.\n\n\
              ![Cost by size of all operations, in a diagram for each system]({plot})\n"
         )?;
         let headings = TIMES.map(|times| format!(" × {times} |")).concat();
@@ -90,7 +90,7 @@ impl Growth {
 }
 
 impl Operation {
-    /// By size, how many times the cost of the smallest one it is.
+    /// Returns each size multiple with its cost relative to the cost at the smallest size.
     pub(super) fn growth(&self) -> impl Iterator<Item = (u64, f64)> {
         let smallest = self.costs.get(&1).copied().unwrap_or(f64::NAN);
         self.costs
@@ -100,7 +100,7 @@ impl Operation {
 }
 
 impl Group {
-    /// Area and size of the data, if this is about growth.
+    /// Returns the area and the data size, if this is a growth group.
     fn size(&self) -> Option<(&str, u64)> {
         let size = self.parameter.as_ref()?.parse().ok()?;
         Some((self.name.strip_suffix(SUFFIX)?, size))

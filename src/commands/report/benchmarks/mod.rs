@@ -1,5 +1,5 @@
-//! `benchmarks.md`: whether goals are met, how costs grow, and how much longer peers take than concord,
-//! from what benches left behind.
+//! Renders `benchmarks.md` from the results of `cargo bench`: performance goals, cost by data size, and comparisons
+//! with baselines.
 
 mod growth;
 mod plot;
@@ -17,15 +17,15 @@ use serde::Deserialize;
 use crate::goals::{self, Comparison, Goal, Run, median};
 use growth::Growth;
 
-/// The function of a group that others are compared with has a name that starts so.
+/// The name prefix of the function that the others in its group are compared with.
 const BASELINE: &str = "concord";
 
 const SUMMARY_HEADER: &str = "| operation | timed through | time | baseline | its time | ratio |";
 
-/// The picture beside the page.
+/// The file name of the growth chart.
 pub(super) const PLOT: &str = "growth.svg";
 
-/// Goals, and results of criterion by function, by group and parameter.
+/// The results of `cargo bench`: goals, and criterion's timings by group and function.
 pub(super) struct Benchmarks {
     goals: Vec<Goal>,
     comparisons: Vec<Comparison>,
@@ -33,22 +33,22 @@ pub(super) struct Benchmarks {
     groups: BTreeMap<Group, BTreeMap<String, Timing>>,
 }
 
-/// How long one iteration takes.
+/// The duration of one benchmark iteration.
 struct Timing {
-    /// In nanoseconds.
+    /// The median, in nanoseconds.
     median: f64,
-    /// How many elements an iteration handles, if the bench says so.
+    /// The number of elements per iteration, if the benchmark declares it.
     elements: Option<u64>,
 }
 
-/// Functions that do the same with the same parameter.
+/// A benchmark group at one parameter value; its functions are comparable.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Group {
     name: String,
     parameter: Option<String>,
 }
 
-/// Criterion's `benchmark.json`, as far as it is needed.
+/// The required fields of criterion's `benchmark.json`.
 #[derive(Deserialize)]
 struct Id {
     group_id: String,
@@ -57,14 +57,14 @@ struct Id {
     throughput: Option<Throughput>,
 }
 
-/// Of the units that criterion knows, the one that is reported.
+/// Criterion's throughput; only elements are reported.
 #[derive(Deserialize)]
 struct Throughput {
     #[serde(rename = "Elements")]
     elements: Option<u64>,
 }
 
-/// Criterion's `estimates.json`, as far as it is needed.
+/// The required fields of criterion's `estimates.json`.
 #[derive(Deserialize)]
 struct Estimates {
     median: Estimate,
@@ -75,7 +75,7 @@ struct Estimate {
     point_estimate: f64,
 }
 
-/// What a page has and another one lacks: goals with their peers, and groups.
+/// Returns the goal rows and groups of `page` that are missing from `other`.
 pub(super) fn lacking<'a>(page: &'a str, other: &str) -> Vec<&'a str> {
     let others = subjects(other);
     let mut lacking = subjects(page);
@@ -85,7 +85,7 @@ pub(super) fn lacking<'a>(page: &'a str, other: &str) -> Vec<&'a str> {
 
 fn subjects(page: &str) -> Vec<&str> {
     let (goals, groups) = page.split_once("\n## Groups").unwrap_or((page, ""));
-    // A row begins with the id of the goal, what is measured, and the peer. The counter's summary has a time there.
+    // A row begins with the goal's id, its description and the baseline. The counter's summary has a time there.
     let tables = goals
         .split("\n\n")
         .filter(|table| !table.starts_with(SUMMARY_HEADER));
@@ -102,8 +102,7 @@ fn subjects(page: &str) -> Vec<&str> {
 }
 
 impl Benchmarks {
-    /// Reads the latest results of criterion, and the goals from the folder beside it; none if there
-    /// are none.
+    /// Reads criterion's latest results, and the goals from the sibling directory. Returns `None` if both are empty.
     pub(super) fn read(directory: &Path) -> Result<Option<Self>> {
         let goals = goals::beside(directory);
         let context = || format!("cannot read the goals in {}", goals.display());
@@ -148,14 +147,14 @@ impl Benchmarks {
         Ok(())
     }
 
-    /// As Markdown.
+    /// Renders the report as Markdown.
     pub(super) fn render(&self) -> String {
         let mut text = String::new();
         self.write(&mut text).expect(WRITABLE);
         text
     }
 
-    /// The picture of growth, if anything about it was measured.
+    /// Returns the growth chart as SVG, if growth was measured.
     pub(super) fn plot(&self) -> Option<String> {
         (!self.growth.areas.is_empty()).then(|| plot::svg(&self.growth))
     }
@@ -165,10 +164,10 @@ impl Benchmarks {
         writeln!(
             out,
             "Measured on {}. `cargo bench && concord report` writes this file.\n\n\
-             Times are processor time of the thread, where two threads run at once time on the wall.\n\
-             A `limit` is no peer: it does less than is asked, and shows what remains to be gained.\n\
-             What else is not like for like stands in `benches/`. Only ratios within a table row are\n\
-             comparable: other work on the machine blurs all of it.",
+             Times are thread CPU time, or wall-clock time where two threads run at once.\n\
+             A `limit` is not a competitor: it does less than the task requires, and bounds the possible gain.\n\
+             Other differences are documented in `benches/`. Only ratios within a table row are\n\
+             comparable: other load on the machine affects all times.",
             machine()
         )?;
         let (counter, others): (Vec<&Goal>, _) =
@@ -231,8 +230,8 @@ impl Benchmarks {
             writeln!(
                 out,
                 "\n## Groups\n\n\
-                 Median time of an iteration and of each element that it handles, and how many times\n\
-                 concord's the median is: above 1 concord is faster."
+                 Median time per iteration and per element. The ratio is the median divided by concord's:\n\
+                 above 1, concord is faster."
             )?;
         }
         let mut last_name = None;
@@ -265,10 +264,10 @@ fn write_legend(out: &mut String) -> fmt::Result {
     writeln!(
         out,
         "\n## Goals\n\n\
-             `≥`: how many times concord's time the peer takes; `≤`: how many times the peer's time\n\
-             concord takes, or its memory where the row is about that. The median of the runs decides.\n\
-             Where two threads have to run at once, (kept/tries) are the samples in which they did; too\n\
-             few of them are not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
+             `≥`: the baseline's time divided by concord's; `≤`: concord's time (or memory, where the row\n\
+         says so) divided by the baseline's. The median of the runs decides.\n\
+             Where two threads have to run at once, (kept/tries) counts the samples in which they did; a run with\n\
+         too few is not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
     )
 }
 
@@ -293,7 +292,7 @@ fn write_goals(goals: &[&Goal], out: &mut String) -> fmt::Result {
 }
 
 impl Timing {
-    /// Nanoseconds of each element, or of the iteration if it does not say how many it handles.
+    /// Returns the nanoseconds per element, or per iteration if the number of elements is unknown.
     fn each(&self) -> f64 {
         self.median / self.elements.unwrap_or(1) as f64
     }
@@ -302,7 +301,7 @@ impl Timing {
 fn read<T: for<'a> Deserialize<'a>>(file: &Path) -> Result<T> {
     let bytes = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     serde_json::from_slice(&bytes)
-        .with_context(|| format!("{} is not what criterion writes", file.display()))
+        .with_context(|| format!("{} is not a valid criterion result", file.display()))
 }
 
 fn ratio(ratio: f64) -> String {
@@ -310,7 +309,7 @@ fn ratio(ratio: f64) -> String {
     format!("{ratio:.decimals$}")
 }
 
-/// Three significant digits.
+/// Formats a duration with three significant digits.
 fn nanoseconds(nanoseconds: f64) -> String {
     let units = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1.0)];
     let unit = units.into_iter().find(|(_, size)| nanoseconds >= *size);
@@ -330,7 +329,7 @@ fn machine() -> String {
         let (name, model) = line.split_once(':')?;
         (name.trim() == "model name").then(|| model.trim().to_owned())
     });
-    let model = model.unwrap_or_else(|| "a processor that does not tell its name".to_owned());
+    let model = model.unwrap_or_else(|| "an unknown processor".to_owned());
     let plural = if cores() == 1 { "" } else { "s" };
     format!(
         "{model}, {} core{plural}, {} {}",

@@ -1,9 +1,9 @@
-//! The growth of costs as a picture: a diagram for each system.
+//! The chart of cost by data size, with one diagram per system.
 
 use super::growth::{Growth, Operation};
 use crate::commands::plot::{self, Axis, Diagram, Line};
 
-const TITLE: &str = "How many times the smallest cost an operation takes, by size of its data";
+const TITLE: &str = "Cost of each operation by data size, relative to the smallest size";
 
 pub(super) fn svg(growth: &Growth) -> String {
     let diagrams = growth.areas.iter().map(|(area, operations)| Diagram {
@@ -17,7 +17,7 @@ pub(super) fn svg(growth: &Growth) -> String {
             decades: -1..=3,
             label: |cost| cost.to_string(),
         },
-        // What costs as many times as much as there is more.
+        // Linear growth.
         guide: Some([(1.0, 1.0), (1_000.0, 1_000.0)]),
         has_markers: false,
         lines: operations.iter().map(line).collect(),
