@@ -1,4 +1,4 @@
-//! Deltas between two versions of the table (13.2, 13.3).
+//! Deltas between two versions of the table (spec 13.2, 13.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,29 +7,30 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::route::Route;
 
-/// What makes one version of the table from the one before. Nothing says that it is valid.
+/// The changes that turn one version of the route table into the next. It is not necessarily valid.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Delta {
-    /// The version that it applies to.
+    /// The version that the delta applies to.
     pub previous: u64,
-    /// The version that it makes: the next one.
+    /// The resulting version, which must be `previous + 1`.
     pub version: u64,
-    /// In the order in which they apply; a route has at most one.
+    /// The changes in order of application, at most one per route.
     pub changes: Vec<Change>,
 }
 
-/// One change. `route` and `kind` are independent, since traces and foreign records may hold any combination.
+/// One change of a [`Delta`]. `route` and `kind` are independent, since traces and foreign records may hold any
+/// combination.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Change {
-    /// What is done.
+    /// The kind of change.
     pub kind: ChangeKind,
-    /// To which route; 0 is none.
+    /// The id of the affected route; 0 means no id.
     pub route_id: u64,
-    /// The descriptor; upserts have one.
+    /// The new route descriptor, for an upsert.
     pub route: Option<Route>,
 }
 
-/// What a change does.
+/// The kind of a [`Change`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
@@ -42,7 +43,7 @@ pub enum ChangeKind {
 }
 
 impl Change {
-    /// Any combination, sound or not.
+    /// Creates a change without validating it.
     pub const fn new(kind: ChangeKind, route_id: u64, route: Option<Route>) -> Self {
         Self {
             kind,
@@ -51,19 +52,19 @@ impl Change {
         }
     }
 
-    /// Of a whole route.
+    /// Creates a change that inserts or replaces `route`.
     pub const fn upsert(route: Route) -> Self {
         Self::new(ChangeKind::Upsert, route.id, Some(route))
     }
 
-    /// Of a route that goes.
+    /// Creates a change that deletes a route.
     pub const fn delete(route_id: u64) -> Self {
         Self::new(ChangeKind::Delete, route_id, None)
     }
 }
 
 impl Delta {
-    /// To the version after `previous`. After 2^64-1 there is none, and the delta is not valid.
+    /// Creates the delta from version `previous` to the next. It is invalid if `previous` is 2^64-1.
     pub const fn new(previous: u64, changes: Vec<Change>) -> Self {
         Self {
             previous,
@@ -72,8 +73,8 @@ impl Delta {
         }
     }
 
-    /// Deletes and upserts of changed routes, ascending by route id (13.3). Ids are unique within each
-    /// table, and `previous` is below 2^64-1: of anything else comes a delta that is not valid.
+    /// Returns the delta from `existing` to `desired`: deletes and upserts in ascending order of route id (spec 13.3).
+    /// It is valid only if ids are unique within each table and `previous` is below 2^64-1.
     pub fn between(previous: u64, existing: &[Route], desired: &[Route]) -> Self {
         let before = by_id(existing);
         let after = by_id(desired);
@@ -88,8 +89,8 @@ impl Delta {
         Self::new(previous, changes)
     }
 
-    /// Versions, then each change in order, first failure wins (13.2): `DeltaVersionGap`,
-    /// `InvalidDeltaMutation`, or what [`Route::validate`] finds.
+    /// Validates the versions, then each change in order (spec 13.2). Returns the first error: `DeltaVersionGap`,
+    /// `InvalidDeltaMutation`, or an error of [`Route::validate`].
     pub fn validate(&self) -> Result<(), Error> {
         let version = self.version;
         if version.checked_sub(1) != Some(self.previous) {

@@ -1,8 +1,8 @@
-//! What follows from the rest of a value and is kept beside it to save work.
+//! Cached data that is derived from the rest of a value.
 
 use std::hash::{Hash, Hasher};
 
-/// No part of the value that it stands in: equality and hash pass over it.
+/// A cache field that equality and hashing ignore.
 #[derive(Clone, Debug)]
 pub(super) struct Derived<T>(pub(super) Option<Box<T>>);
 

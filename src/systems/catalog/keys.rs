@@ -1,4 +1,4 @@
-//! Reserved keys (2, 13.2).
+//! The store keys that the catalog reserves (spec 2, 13.2).
 
 use bytes::Bytes;
 
@@ -8,50 +8,50 @@ pub const VERSION: &[u8] = b"!dist|meta|version";
 /// Key of the record of the next route id.
 pub const NEXT_ROUTE_ID: &[u8] = b"!dist|meta|next_route_id";
 
-/// What every route key begins with.
+/// The prefix of every route key.
 pub const ROUTE_PREFIX: &[u8] = b"!dist|route|";
 
 /// The smallest key above all route keys: the end of their scan.
 pub const ROUTE_END: &[u8] = b"!dist|route}";
 
-/// What every delta key begins with (13.2).
+/// The prefix of every delta key (spec 13.2).
 pub const DELTA_PREFIX: &[u8] = b"!dist|delta|";
 
-/// Key of the record of the oldest delta retained (13.2).
+/// Key of the record of the oldest delta retained (spec 13.2).
 pub const DELTA_FLOOR: &[u8] = b"!dist|meta|delta_floor";
 
-/// Key of a route's record. Keys are in the order of ids.
+/// Returns the key of a route's record. Keys sort by id.
 pub fn route(id: u64) -> Bytes {
     numbered(ROUTE_PREFIX, id)
 }
 
-/// Whether a key begins with the prefix of routes, whatever follows, if anything (2).
+/// Returns whether a key begins with the route prefix, whatever follows (spec 2).
 pub fn is_route(key: &[u8]) -> bool {
     key.starts_with(ROUTE_PREFIX)
 }
 
-/// The id in a route key, 0 included; none if the prefix is missing or what follows is not 8 bytes.
+/// Returns the id in a route key, even 0. Returns `None` unless the key is the prefix followed by 8 bytes.
 pub fn route_id(key: &[u8]) -> Option<u64> {
     number_after(ROUTE_PREFIX, key)
 }
 
-/// Key of the delta that makes a version. Keys are in the order of versions.
+/// Returns the key of the delta that creates `version`. Keys sort by version.
 pub fn delta(version: u64) -> Bytes {
     numbered(DELTA_PREFIX, version)
 }
 
-/// Whether a key begins with the prefix of deltas, whatever follows, if anything (13.2).
+/// Returns whether a key begins with the delta prefix, whatever follows (spec 13.2).
 pub fn is_delta(key: &[u8]) -> bool {
     key.starts_with(DELTA_PREFIX)
 }
 
-/// The version in a delta key; none if the prefix is missing, what follows is not 8 bytes, or it is 0 (13.2).
+/// Returns the version in a delta key. Returns `None` unless the key is the prefix followed by 8 bytes, not all 0
+/// (spec 13.2).
 pub fn delta_version(key: &[u8]) -> Option<u64> {
     number_after(DELTA_PREFIX, key).filter(|version| *version != 0)
 }
 
-/// The smallest key above all that begin with `prefix`; none if there is none: of an empty prefix, and
-/// of one whose bytes are all `ff` (2).
+/// Returns the smallest key above all keys with this prefix, or `None` if the prefix is empty or all `ff` (spec 2).
 pub fn successor(prefix: &[u8]) -> Option<Bytes> {
     let last = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
     let mut successor = prefix[..=last].to_vec();

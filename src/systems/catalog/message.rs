@@ -1,4 +1,4 @@
-//! Inputs and outputs of a store with its nodes.
+//! The inputs and outputs of a store with its nodes.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,97 +7,97 @@ use super::error::Error;
 use super::store::Mutation;
 use super::task::{Call, Returned};
 
-/// What happens. Nodes and tasks are named by small numbers, which are their driver's.
+/// An input to a store with its nodes. The driver chooses the numbers that identify nodes and tasks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Input {
-    /// A node starts with a new engine. Ignored if it runs, or if there is no such node.
+    /// A node starts with a new engine. Ignored if it is already running or does not exist.
     Start {
         node: u8,
-        /// Whether the engine begins with the default route (8).
+        /// Whether the engine begins with the default route (spec 8).
         default_route: bool,
-        /// From which load on a route is split; 0: never. Of level 1.
+        /// The load at which a route is split; 0 means never. Level 1 only.
         threshold: u64,
     },
     /// A node loses its engine and its tasks. Ignored if it is down.
     Crash { node: u8 },
-    /// An operation begins; no step of it is taken yet. Ignored if the node is down or the name taken.
+    /// An operation begins, without taking a step. Ignored if the node is down or the task number is in use.
     Begin {
-        /// On this node.
+        /// The node that runs the operation.
         node: u8,
-        /// Its name there, free again once it is over.
+        /// The task number on that node, which is free again once the operation ends.
         task: u8,
-        /// What is to be done.
+        /// The operation to perform.
         call: Call,
     },
     /// One atomic step of an operation. Ignored if there is none.
     Advance {
-        /// On this node.
+        /// The node that runs the operation.
         node: u8,
-        /// Its name there.
+        /// The task number on that node.
         task: u8,
     },
-    /// Somebody else writes to the store.
+    /// An external client writes to the store.
     Store(StoreCall),
-    /// A range is registered with one engine only (8). Ignored if the node is down.
+    /// A range is registered with one engine only (spec 8). Ignored if the node is down.
     UpdateRoute {
         node: u8,
         /// The first key.
         start: Bytes,
-        /// The first key past it; none if unbounded.
+        /// The exclusive end of the range; `None` if unbounded.
         end: Option<Bytes>,
         group: u64,
     },
 }
 
-/// A call on the store that is no operation of a node.
+/// A direct call on the store, outside any node's operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoreCall {
-    /// Put at (5.3).
+    /// Writes a value at a timestamp (spec 5.3).
     Put {
         key: Bytes,
         value: Bytes,
         commit_ts: u64,
-        /// From when on it is absent again; 0: never.
+        /// The timestamp at which the value expires; 0 means never.
         expire_at: u64,
     },
-    /// Delete at (5.3).
+    /// Writes a tombstone at a timestamp (spec 5.3).
     Delete { key: Bytes, commit_ts: u64 },
-    /// Apply mutations (5.3).
+    /// Applies a batch of mutations atomically (spec 5.3).
     Apply {
         mutations: Vec<Mutation>,
         /// A key with a version after this timestamp is a conflict.
         start_ts: u64,
         commit_ts: u64,
     },
-    /// Compact (5.3).
+    /// Drops old versions (spec 5.3).
     Compact {
         /// The oldest timestamp that can be read from now on.
         min_ts: u64,
     },
     /// Saves the state of the store; one is kept.
     Checkpoint,
-    /// Goes back to it. Ignored if there is none.
+    /// Restores the checkpoint. Ignored if there is none.
     Rollback,
-    /// The last commit timestamp falls back (C4). Of variants only.
+    /// The last commit timestamp falls back (C4). Used only by variants.
     #[doc(hidden)]
     LoseWatermark {
-        /// To this one, if it is larger.
+        /// The new timestamp, if it is below the current one.
         to: u64,
     },
 }
 
-/// What followed.
+/// An output of a store with its nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Output {
     /// An operation ended.
     Done {
-        /// On this node.
+        /// The node that ran the operation.
         node: u8,
-        /// Its name there.
+        /// The task number on that node.
         task: u8,
-        /// What came of it.
+        /// The result of the operation.
         result: Result<Returned, Error>,
     },
     /// A call on the store ended.

@@ -1,12 +1,11 @@
 //! A versioned route catalog: a durable table on a multi-version store, the engines that route by it,
 //! and the watchers that keep them up to date.
 //!
-//! Claim: no save or split is lost, every snapshot stems from one commit, ids are never reused, and once
-//! saves stop every engine that is synced reaches the durable version (section 12 of the spec).
-//! Assumed: each operation of the store is atomic and what it acknowledged survives; only saves and splits
-//! write the reserved keys.
+//! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
+//! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is
+//! atomic, that acknowledged writes survive, and that only saves and splits write the reserved keys.
 //!
-//! Source: `docs/spec/catalog.md`, whose sections are cited by number. Models: `catalog/*`.
+//! The spec is `docs/spec/catalog.md`; ids such as D1, C4 and H10 refer to its entries. Models: `catalog/*`.
 
 pub mod codec;
 pub mod delta;

@@ -1,4 +1,4 @@
-//! Route descriptors: validation, catalog order, id floor (1.1, 4).
+//! Route descriptors: validation, catalog order, id floor (spec 1.1, 4).
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -9,29 +9,29 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::limits::LAST_STATE;
 
-/// A durable route descriptor (1.1). Nothing says that it is valid. Its own order is that of its fields;
-/// tables are in [`catalog_order`].
+/// A durable route descriptor (spec 1.1), not necessarily valid. `Ord` compares its fields; tables use
+/// [`catalog_order`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Route {
-    /// Unique within a table, and over time; 0 is no id.
+    /// The id, unique within a table and over time; 0 means no id.
     pub id: u64,
     /// The first key of the half-open range.
     pub start: Bytes,
-    /// The first key past it; none if unbounded. An empty one is below every key.
+    /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
     /// The replication group that owns the range; 0 is none.
     pub group: u64,
-    /// At most [`LAST_STATE`].
+    /// The route's state, at most [`LAST_STATE`].
     pub state: u8,
-    /// The route that it was split from. Never checked.
+    /// The id of the route that this one was split from. Never checked.
     pub parent: u64,
-    /// Level 2 (13.1): timestamp of the split that made it, 0 if none did.
+    /// The timestamp of the split that created the route, or 0. Level 2 only (spec 13.1).
     pub split_at: u64,
 }
 
 impl Route {
-    /// An active route that no split made. What else there is to say follows as in
-    /// `Route { state: 1, ..Route::new(id, start, end, group) }`.
+    /// Creates an active route without a parent. Set other fields as in `Route { state: 1, ..Route::new(id, start, end,
+    /// group) }`.
     pub const fn new(id: u64, start: Bytes, end: Option<Bytes>, group: u64) -> Self {
         Self {
             id,
@@ -44,7 +44,7 @@ impl Route {
         }
     }
 
-    /// Id, group, state and range (4). Fails with the first of `RouteIdRequired`, `GroupIdRequired`,
+    /// Validates the id, group, state and range (spec 4). Fails with the first of `RouteIdRequired`, `GroupIdRequired`,
     /// `InvalidRouteState` and `InvalidRouteRange` that applies.
     pub fn validate(&self) -> Result<(), Error> {
         let route_id = self.id;
@@ -65,8 +65,8 @@ impl Route {
     }
 }
 
-/// Validates each route in the order given, then that its id has not occurred before; the first failing
-/// route decides (4, 8). An id that has occurred fails with what `duplicate` makes of it.
+/// Validates each route in order, and checks that its id is new (spec 4, 8). Returns the first error; `duplicate`
+/// builds the error for a repeated id.
 pub fn validate_each<'a>(
     routes: impl IntoIterator<Item = &'a Route>,
     duplicate: impl Fn(u64) -> Error,
@@ -81,7 +81,7 @@ pub fn validate_each<'a>(
     Ok(())
 }
 
-/// By start, then by end with unbounded last, then by id (4): a total order of routes with unique ids.
+/// Compares routes by start, then end (unbounded last), then id (spec 4). The order is total if ids are unique.
 pub fn catalog_order(left: &Route, right: &Route) -> Ordering {
     let starts = left.start.cmp(&right.start);
     starts
@@ -92,23 +92,23 @@ pub fn catalog_order(left: &Route, right: &Route) -> Ordering {
         .then_with(|| left.id.cmp(&right.id))
 }
 
-/// The routes in catalog order (4). Fails as [`validate_each`] does, for an id that occurred before with
-/// `DuplicateRouteId`.
+/// Validates routes and sorts them into catalog order (spec 4). Fails like [`validate_each`], with `DuplicateRouteId`
+/// for a repeated id.
 pub fn normalise(mut routes: Vec<Route>) -> Result<Vec<Route>, Error> {
     validate_each(&routes, |route_id| Error::DuplicateRouteId { route_id })?;
     routes.sort_unstable_by(catalog_order);
     Ok(routes)
 }
 
-/// The first pair of neighbours of a table in catalog order of which the left one reaches beyond the
-/// start of the right one (6.2 step 2). Gaps are no overlap.
+/// Returns the first pair of adjacent routes that overlap, in a table in catalog order (spec 6.2 step 2). Gaps are
+/// allowed.
 pub fn overlap(routes: &[Route]) -> Option<(&Route, &Route)> {
     let mut neighbours = routes.windows(2).map(|pair| (&pair[0], &pair[1]));
     neighbours.find(|(left, right)| left.end.as_ref().is_none_or(|end| *end > right.start))
 }
 
-/// The largest id plus one, 1 of no routes (4). Fails with `RouteIdOverflow` if the largest id is 2^64-1.
-/// Nothing is validated.
+/// Returns the largest id plus one, or 1 without routes (spec 4). Fails with `RouteIdOverflow` if the largest id is
+/// 2^64-1. Does not validate the routes.
 pub fn floor(routes: &[Route]) -> Result<u64, Error> {
     let largest = routes.iter().map(|route| route.id).max().unwrap_or(0);
     largest.checked_add(1).ok_or(Error::RouteIdOverflow)

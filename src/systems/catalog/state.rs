@@ -13,28 +13,28 @@ use super::task::Task;
 use crate::machine::Machine;
 use crate::map::SortedMap;
 
-/// A store in memory, nodes, and what they are doing. What a step leaves alone is shared with the state
-/// before it.
+/// An in-memory store, its nodes and their operations in progress. A step shares unchanged parts with the previous
+/// state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct State {
     settings: Settings,
     store: Arc<Memory>,
     checkpoint: Option<Arc<Memory>>,
-    /// None is down.
+    /// The nodes; `None` while a node is down.
     nodes: Vec<Option<Arc<Node>>>,
 }
 
 /// A running node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Node {
-    /// What it routes by.
+    /// The node's routing table.
     pub engine: Arc<Engine>,
-    /// What it is doing, by the name that the driver gave.
+    /// The node's operations in progress, by the driver's task number.
     pub tasks: SortedMap<u8, Task>,
 }
 
 impl State {
-    /// An empty store, and so many nodes that are down.
+    /// Creates an empty store and `nodes` nodes, all down.
     pub fn new(settings: Settings, nodes: u8) -> Self {
         Self {
             settings,
@@ -44,22 +44,22 @@ impl State {
         }
     }
 
-    /// The store.
+    /// Returns the store.
     pub fn store(&self) -> &Memory {
         &self.store
     }
 
-    /// What a rollback goes back to.
+    /// Returns the checkpoint that a rollback restores.
     pub fn checkpoint(&self) -> Option<&Memory> {
         self.checkpoint.as_deref()
     }
 
-    /// What store and nodes are set to.
+    /// Returns the settings of the store and the nodes.
     pub const fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// A node; none if it is down.
+    /// Returns a node, or `None` if it is down.
     pub fn node(&self, node: u8) -> Option<&Node> {
         self.nodes.get(usize::from(node))?.as_deref()
     }

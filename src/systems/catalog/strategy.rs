@@ -1,29 +1,29 @@
-//! Where the correct code and upstream differ: one choice for each known defect (section 14), and for each
-//! defect of our own.
+//! The choices in which the correct code and its variants differ: one for each of upstream's known defects (spec 14),
+//! and one for each seeded bug.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// What one catalog, its nodes and its store are set to. [`Settings::strict`] is what users run.
+/// The settings of a catalog, its nodes and its store. Use [`Settings::strict`] in production.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Settings {
-    /// Which sections apply.
+    /// The feature level of the spec.
     pub level: Level,
-    /// Which tables are admitted.
+    /// The validation of saved tables.
     pub admission: Admission,
-    /// Its defects, if any.
+    /// The enabled defects, if any.
     pub strategies: Strategies,
 }
 
 impl Settings {
-    /// Without any defect, with strict admission.
+    /// Returns settings without defects, with strict admission.
     pub const fn strict(level: Level) -> Self {
         let admission = Admission::Strict;
         Self::correct(level, admission)
     }
 
-    /// Without any defect.
+    /// Returns settings without defects.
     pub const fn correct(level: Level, admission: Admission) -> Self {
         Self {
             level,
@@ -33,203 +33,203 @@ impl Settings {
     }
 }
 
-/// The choices of one catalog. [`Strategies::CORRECT`] is what the spec demands and what users run.
+/// The choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] follows the spec.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// D1.
+    /// The error for a truncated route record (D1).
     pub truncation: Truncation,
-    /// D2.
+    /// When a save chooses its commit timestamp (D2).
     pub timestamp: Timestamp,
-    /// D3.
+    /// How a bootstrap handles losing the race to seed the catalog (D3).
     pub late_bootstrap: LateBootstrap,
-    /// D4.
+    /// Whether a save rejects overlapping routes (D4).
     pub neighbours: Neighbours,
-    /// D5.
+    /// Whether a save rejects retired route ids (D5).
     pub retired: Retired,
-    /// D6.
+    /// Whether a batch with an unknown mutation is written in part (D6).
     pub batch: Batch,
-    /// D7.
+    /// Whether a forward scan includes its end key (D7).
     pub scan_end: ScanEnd,
-    /// D8.
+    /// The state of the halves of a hotspot split (D8).
     pub halves: Halves,
-    /// D9.
+    /// Whether a split fails if the engine is already ahead of it (D9).
     pub stale_after_split: StaleAfterSplit,
-    /// D10.
+    /// The order of routes with the same start (D10).
     pub equal_starts: EqualStarts,
-    /// D11.
+    /// The number of deltas that one save deletes (D11).
     pub clean_up: CleanUp,
-    /// C3.
+    /// When a save checks for conflicts (C3).
     pub conflict_check: ConflictCheck,
-    /// C4.
+    /// When the last commit timestamp is raised (C4).
     pub watermark: Watermark,
-    /// What engines do with older snapshots. A defect of our own.
+    /// Whether an engine rejects older snapshots (seeded bug).
     pub stale: Stale,
-    /// What becomes of the next id. A defect of our own.
+    /// The next route id that a save writes (seeded bug).
     pub counter: Counter,
-    /// Whether splits write deltas. A defect of our own.
+    /// Whether splits write complete deltas (seeded bug).
     pub split_delta: SplitDelta,
-    /// Whether a delta must follow the engine's version. A defect of our own.
+    /// Whether a delta must follow the engine's version (seeded bug).
     pub delta_base: DeltaBase,
-    /// State of the children of a split. A defect of our own.
+    /// The state of the children of a split (seeded bug).
     pub children: Children,
-    /// When a sync reads the routes. A defect of our own.
+    /// The timestamp at which a sync reads the routes (seeded bug).
     pub sync_read: SyncRead,
-    /// Which deltas a reader of the log gets. A defect of our own.
+    /// The deltas that a reader of the log gets (seeded bug).
     pub log_read: LogRead,
-    /// What the ring remembers. A defect of our own.
+    /// The table that the history ring records (seeded bug).
     pub ring: Ring,
-    /// What the commit guard judges by. A defect of our own.
+    /// The versions that the commit guard checks (seeded bug).
     pub guard: Guard,
-    /// Whether the second phase of an access looks again. A defect of our own.
+    /// Whether phase 2 of an access checks the load again (seeded bug).
     pub second_look: SecondLook,
-    /// What route records without end decode to. A defect of our own.
+    /// The decoding of a route record without an end (seeded bug).
     pub open_end: OpenEnd,
-    /// What follows a route record. A defect of our own.
+    /// Whether bytes after a route record are rejected (seeded bug).
     pub surplus: Surplus,
-    /// Whether routes and deltas are validated before they are written. A defect of our own.
+    /// Whether routes and deltas are validated before they are written (seeded bug).
     pub validation: Validation,
-    /// Loads of the halves of a hotspot split. A defect of our own.
+    /// The loads of the halves of a hotspot split (seeded bug).
     pub half_loads: HalfLoads,
-    /// What engines do with snapshots whose routes overlap. A defect of our own.
+    /// Whether an engine rejects snapshots with overlapping routes (seeded bug).
     pub overlapping: Overlapping,
-    /// Whether installing a snapshot looks at the version again. A defect of our own.
+    /// Whether installing a snapshot checks the version again (seeded bug).
     pub recheck: Recheck,
-    /// What compaction drops. A defect of our own.
+    /// The versions that compaction drops (seeded bug).
     pub compaction: Compaction,
-    /// Which versions conflict with a batch. A defect of our own.
+    /// The versions that conflict with a batch (seeded bug).
     pub conflicts: Conflicts,
-    /// Whether reads below the retained versions are refused. A defect of our own.
+    /// Whether reads below the retained versions are rejected (seeded bug).
     pub read_guard: ReadGuard,
-    /// What an expired version does to older ones. A defect of our own.
+    /// Whether an expired version hides older ones (seeded bug).
     pub expiry: Expiry,
-    /// What a put or deletion does to the last commit timestamp. A defect of our own.
+    /// The last commit timestamp after a put or a deletion (seeded bug).
     pub last_commit: LastCommit,
-    /// What a rollback restores. A defect of our own.
+    /// The state that a rollback restores (seeded bug).
     pub rollback: Rollback,
 }
 
 choices! {
-    /// Which sections apply.
+    /// The feature level of the spec.
     Level {
-        /// Sections 2 to 12.
+        /// The base catalog (spec sections 2 to 12).
         One,
-        /// As changed by section 13.
+        /// Adds deltas, the history and the commit guard (spec section 13).
         Two,
     }
-    /// Which tables saves admit (6).
+    /// The validation of saved tables (spec 6).
     Admission {
-        /// Those without overlap and without retired ids.
+        /// Saves reject overlapping routes and retired ids.
         Strict,
-        /// What upstream admits.
+        /// Saves accept every table that upstream accepts.
         Permissive,
     }
-    /// A route record cut within a field.
+    /// The error for a route record that ends within a field.
     Truncation {
-        /// An invalid record (3.2).
+        /// The record is reported as invalid (spec 3.2).
         InvalidRecord,
-        /// The end of the input (D1).
+        /// The error is "end of input" (D1).
         EndOfInput,
     }
     /// When a save chooses its commit timestamp.
     Timestamp {
-        /// With the write (6.2 step 13).
+        /// Atomically with the write (spec 6.2 step 13).
         WithWrite,
-        /// In a step of its own before (D2).
+        /// In a separate step before the write (D2).
         BeforeWrite,
     }
-    /// A bootstrap that lost the race.
+    /// How a bootstrap handles losing the race to seed the catalog.
     LateBootstrap {
-        /// It adopts what the other saved (9).
+        /// The bootstrap adopts the other node's table (spec 9).
         Adopts,
-        /// It fails (D3).
+        /// The bootstrap fails (D3).
         Fails,
     }
-    /// Neighbours that overlap, under strict admission.
+    /// Whether a save rejects overlapping routes under strict admission.
     Neighbours {
-        /// Refused (6.2 step 2).
+        /// Overlapping routes are rejected (spec 6.2 step 2).
         Checked,
-        /// Saved (D4).
+        /// Overlapping routes are saved (D4).
         Unchecked,
     }
-    /// New ids below the counter, under strict admission.
+    /// Whether a save rejects new routes with retired ids under strict admission.
     Retired {
-        /// Refused (6.2 step 10).
+        /// Retired ids are rejected (spec 6.2 step 10).
         Refused,
-        /// Saved (D5).
+        /// Retired ids are saved (D5).
         Accepted,
     }
-    /// A batch with a mutation of unknown kind.
+    /// How a store handles a batch with a mutation of unknown kind.
     Batch {
-        /// Nothing of it is written (5.3).
+        /// No mutation of the batch is written (spec 5.3).
         Whole,
-        /// What stands before it is written (D6).
+        /// The mutations before the unknown one are written (D6).
         Half,
     }
-    /// The end of a forward scan.
+    /// Whether a forward scan includes its end key.
     ScanEnd {
-        /// Excluded (5.2).
+        /// The end key is excluded (spec 5.2).
         Excluded,
-        /// Included (D7).
+        /// The end key is included (D7).
         Included,
     }
     /// State of the halves of a hotspot split.
     Halves {
-        /// That of the route (8).
+        /// The halves inherit the route's state (spec 8).
         Inherit,
-        /// Active (D8).
+        /// The halves are always active (D8).
         Active,
     }
-    /// An engine that is ahead of a split that just committed.
+    /// How a split handles an engine that is already ahead of it.
     StaleAfterSplit {
-        /// That is no failure (7).
+        /// The split succeeds (spec 7).
         Ignored,
         /// The split is reported as failed (D9).
         Reported,
     }
-    /// Order of routes that begin together.
+    /// The order of routes with the same start.
     EqualStarts {
-        /// That of registration (8).
+        /// The order of registration (spec 8).
         Stable,
-        /// The opposite, one of those that upstream may give (D10).
+        /// The reverse order of registration, which upstream can produce (D10).
         Reversed,
     }
-    /// Deltas that one save deletes.
+    /// The number of old deltas that one save deletes.
     CleanUp {
-        /// A fixed number at most (13.3).
+        /// At most a fixed number (spec 13.3).
         Bounded,
         /// One for each version that leaves the window (D11).
         Unbounded,
     }
     /// When a save looks for conflicts.
     ConflictCheck {
-        /// With the write (11).
+        /// Atomically with the write (spec 11).
         WithWrite,
-        /// In a step of its own before (C3).
+        /// In a separate step before the write (C3).
         BeforeWrite,
     }
     /// When the last commit timestamp is raised.
     Watermark {
-        /// With the write (5.1).
+        /// Atomically with the write (spec 5.1).
         WithWrite,
-        /// In a step of its own before, and not durably (C4).
+        /// In a separate step before the write, and not durably (C4).
         BeforeWrite,
     }
-    /// A snapshot older than the engine's table.
+    /// How an engine handles a snapshot older than its table.
     Stale {
-        /// Refused (8).
+        /// The older snapshot is rejected (spec 8).
         Refused,
         Installed,
     }
     /// The next id that a save writes.
     Counter {
-        /// Never below the former one (6.2).
+        /// The next id never decreases (spec 6.2).
         Raised,
-        /// The floor of the saved table.
+        /// The next id is the saved table's largest id plus one.
         Recomputed,
     }
-    /// The delta of a split.
+    /// Whether a split writes its delta.
     SplitDelta {
-        /// Written (13.8).
+        /// The complete delta is written (spec 13.8).
         Written,
         Omitted,
         /// Written without the deletion of the parent.
@@ -237,139 +237,139 @@ choices! {
     }
     /// State of the children of a split.
     Children {
-        /// That of the parent (7).
+        /// The children inherit the parent's state (spec 7).
         Inherit,
         Active,
     }
-    /// The deltas after a cursor.
+    /// The deltas that a reader of the log gets.
     LogRead {
-        /// All, up to the limit (13.4).
+        /// All deltas after the cursor, up to the limit (spec 13.4).
         All,
-        /// The newest one.
+        /// Only the newest delta.
         Newest,
     }
     /// The timestamp at which a sync reads the routes.
     SyncRead {
-        /// That of the version (10).
+        /// The timestamp at which it read the version (spec 10).
         OneTimestamp,
-        /// The newest one.
+        /// The newest timestamp.
         Newest,
     }
-    /// A delta that does not follow the engine's version.
+    /// How an engine handles a delta that does not follow its version.
     DeltaBase {
-        /// Refused (13.5).
+        /// The delta is rejected (spec 13.5).
         Checked,
         Unchecked,
     }
-    /// What the history ring holds for a version.
+    /// The table that the history ring records for a version.
     Ring {
-        /// The table that was installed (13.6).
+        /// The table that was installed (spec 13.6).
         Installed,
-        /// The table before it.
+        /// The table that was replaced.
         Replaced,
     }
-    /// By which versions the commit guard judges.
+    /// The versions that the commit guard checks.
     Guard {
-        /// The observed and the current one (13.7).
+        /// The observed and the current version (spec 13.7).
         Both,
-        /// The observed one only.
+        /// Only the observed version.
         Observed,
-        /// The current one only.
+        /// Only the current version.
         Current,
     }
     /// Versions that compaction drops.
     Compaction {
-        /// Those older than the newest one at or below the bound (5.3).
+        /// The versions older than the newest one at or below the bound (spec 5.3).
         Shadowed,
-        /// All at or below the bound.
+        /// All versions at or below the bound.
         Older,
     }
     /// Versions that conflict with a batch.
     Conflicts {
-        /// The newest of a key, whatever it is (5.3).
+        /// A key's newest version, even a tombstone (spec 5.3).
         Any,
-        /// The newest that is no tombstone.
+        /// A key's newest version that is not a tombstone.
         Values,
     }
-    /// Reads below the retained versions.
+    /// How a store handles reads below the retained versions.
     ReadGuard {
-        /// Refused (5.2).
+        /// The read is rejected (spec 5.2).
         Refuses,
-        /// Answered from what is left.
+        /// The read is answered from the remaining versions.
         Answers,
     }
-    /// A version that has expired.
+    /// The effect of an expired version on older ones.
     Expiry {
-        /// It hides older ones (5.2).
+        /// An expired version hides older ones (spec 5.2).
         Hides,
-        /// The newest one that has not expired is visible.
+        /// The newest unexpired version is visible.
         Uncovers,
     }
     /// The last commit timestamp after a put or deletion.
     LastCommit {
-        /// The larger of itself and that of the write (5.3).
+        /// The maximum of its old value and the write's timestamp (spec 5.3).
         Raised,
-        /// That of the write.
+        /// The write's timestamp, even if it is lower.
         Replaced,
     }
-    /// What a rollback restores.
+    /// The state that a rollback restores.
     Rollback {
-        /// Versions and both numbers (5.3).
+        /// The versions and both global timestamps (spec 5.3).
         Whole,
         Versions,
     }
-    /// Phase 2 of an access.
+    /// Whether phase 2 of an access checks the load again.
     SecondLook {
-        /// It splits only what is hot now (8).
+        /// The route is split only if it is still hot (spec 8).
         Taken,
-        /// It splits whatever is there.
+        /// The route is split regardless of its load.
         Skipped,
     }
     /// The end that a route record without one decodes to.
     OpenEnd {
-        /// None: infinity (3.2).
+        /// No end: the route is unbounded (spec 3.2).
         Unbounded,
-        /// An empty one: below every key.
+        /// An empty end, which is below every key.
         Empty,
     }
-    /// Bytes after a route record.
+    /// How decoding handles bytes after a route record.
     Surplus {
-        /// The record is invalid (3.2).
+        /// The record is invalid (spec 3.2).
         Refused,
-        /// They are ignored, as only later codec versions allow (13.1).
+        /// Extra bytes are ignored, which only later codec versions allow (spec 13.1).
         Ignored,
     }
     /// When routes and deltas are validated.
     Validation {
-        /// Before they are written and after they were read (3.2, 13.2).
+        /// Before they are written and after they were read (spec 3.2, 13.2).
         Both,
-        /// After they were read only.
+        /// Only after they are read.
         OnReading,
     }
     /// Loads of the halves of a hotspot split.
     HalfLoads {
-        /// None (8).
+        /// Both halves start at 0 (spec 8).
         Zero,
-        /// That of the route.
+        /// Both halves keep the route's load.
         Kept,
     }
-    /// Neighbours that overlap, in a snapshot.
+    /// How an engine handles a snapshot with overlapping routes.
     Overlapping {
-        /// Refused (8).
+        /// The snapshot is rejected (spec 8).
         Refused,
         Installed,
     }
-    /// The version of the engine when a snapshot is installed.
+    /// Whether installing a snapshot checks the engine's version again.
     Recheck {
-        /// It is looked at again (8).
+        /// The version is checked again (spec 8).
         Taken,
-        /// It is taken for what it was before.
+        /// The version is assumed to be unchanged.
         Skipped,
     }
 }
 
 impl Strategies {
-    /// What the spec demands.
+    /// The behaviour that the spec requires.
     pub const CORRECT: Self = Self {
         truncation: Truncation::InvalidRecord,
         timestamp: Timestamp::WithWrite,
@@ -408,7 +408,7 @@ impl Strategies {
         rollback: Rollback::Whole,
     };
 
-    /// As upstream, with every known defect.
+    /// Upstream's behaviour, with every known defect.
     pub const UPSTREAM: Self = Self {
         truncation: Truncation::EndOfInput,
         timestamp: Timestamp::BeforeWrite,

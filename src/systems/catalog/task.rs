@@ -1,7 +1,7 @@
-//! Operations of a node as sequences of atomic steps (11).
+//! Operations of a node as sequences of atomic steps (spec 11).
 //!
-//! What is atomic in reality is one step here, so a driver may put anything between two steps. The mutex
-//! that keeps the splits of one node apart is the driver's: nothing here depends on it.
+//! Each really atomic action is one step, so a driver can interleave anything between steps. The mutex that serializes
+//! a node's splits belongs to the driver; nothing here depends on it.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,48 +15,47 @@ use super::route::Route;
 use super::store::Store;
 use super::strategy::Settings;
 
-/// What a node is asked to do.
+/// An operation that a node is asked to perform.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Read the catalog (6.1).
+    /// Read the catalog (spec 6.1).
     Snapshot,
-    /// Replace the table (6.2).
+    /// Replace the table (spec 6.2).
     Save {
-        /// The version that it replaces.
+        /// The catalog version that the save replaces.
         expected: u64,
         /// The new table, in any order.
         routes: Vec<Route>,
     },
-    /// Split a route durably (7).
+    /// Split a route durably (spec 7).
     Split {
-        /// The version that it changes.
+        /// The catalog version that the split changes.
         expected: u64,
         route_id: u64,
-        /// Where the right child begins.
+        /// The first key of the right child.
         key: Bytes,
     },
-    /// Bring a node that starts and the catalog together (9).
+    /// Load the catalog into a starting node, and seed it first if it is empty (spec 9).
     Bootstrap,
-    /// Load what is newer (10, 13.5).
+    /// Update the engine to the catalog's newer version, if any (spec 10, 13.5).
     Sync {
-        /// Of level 2: the deltas that it takes at most; a non-positive one is ignored and the default
-        /// taken.
+        /// The maximum number of deltas, at level 2. Zero or less selects the default.
         batch: i64,
     },
-    /// Count an access (8). Of level 1.
+    /// Count an access (spec 8). Level 1 only.
     Access {
-        /// To this key.
+        /// The accessed key.
         key: Bytes,
     },
 }
 
-/// An operation under way.
+/// An operation in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Task {
-    /// Nothing was done yet.
+    /// An operation that has taken no step yet.
     Begun(Call),
-    /// A snapshot, of which the version is read.
+    /// A snapshot read that has the version, but not yet the routes.
     Reading(Reading),
     /// A save that is prepared.
     Saving(SavePlan),
@@ -68,41 +67,41 @@ pub enum Task {
     Syncing(Syncing),
     /// An access whose first phase found the route hot.
     Accessing {
-        /// To this key.
+        /// The accessed key.
         key: Bytes,
     },
 }
 
-/// Where an operation is after a step.
+/// The state of an operation after a step.
 pub type Progress = Step<Task, Returned>;
 
-/// What an operation returned.
+/// The result of an operation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Returned {
-    /// What was read.
+    /// The snapshot that was read.
     Snapshot(Snapshot),
-    /// What was saved.
+    /// The committed save.
     Saved(Saved),
-    /// What a split made.
+    /// The committed split.
     Split(Box<Split>),
-    /// What the node ended up with.
+    /// The node's table after the bootstrap.
     Bootstrapped(Snapshot),
-    /// The engine is as new as what was read.
+    /// The engine has reached the version that was read.
     Synced,
     /// The access is counted, if there was a route.
     Accessed,
 }
 
 impl Task {
-    /// An operation that has done nothing yet.
+    /// Starts an operation.
     pub const fn new(call: Call) -> Self {
         Self::Begun(call)
     }
 
-    /// One atomic step. `settings` are those of the engine.
+    /// Takes one atomic step. `settings` must be the engine's.
     ///
     /// # Errors
-    /// Within the step: those of the operation, which is then over.
+    /// The step can end the operation with its error.
     pub fn advance<S: Store>(
         self,
         store: &mut S,
@@ -141,10 +140,10 @@ impl Task {
         }
     }
 
-    /// All steps at once: what a user calls.
+    /// Runs a whole operation.
     ///
     /// # Errors
-    /// Those of the operation.
+    /// The errors of the operation.
     pub fn run<S: Store>(
         call: Call,
         store: &mut S,

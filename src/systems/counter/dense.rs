@@ -1,4 +1,4 @@
-//! A grow-only counter as structure of arrays.
+//! A grow-only counter, stored as a structure of arrays.
 
 use std::ops::Range;
 
@@ -6,25 +6,24 @@ use multiversion::multiversion;
 
 use crate::simd::raise;
 
-/// The totals of sub-counters: for each id the largest that was met. What an id stands for, a node
-/// and a generation, is the caller's affair, who numbers these in any order. 32 bits are enough: so
-/// many sub-counters of a single data key would take 48 GiB.
+/// A grow-only counter: the largest total seen for each sub-counter id. The caller maps each node and generation to an
+/// id, in any order. 32 bits suffice, since 2^32 sub-counters of one data key would take 48 GiB.
 ///
 /// Nodes do not use this type: they merge [`Entries`](super::transfer::Entries).
 ///
-/// Ids and totals stand in arrays of their own, so sums and merges of equal sets of ids run through
-/// memory in order, many at a time. Ids are half as long as totals, as what large merges take is the
-/// time to fetch their bytes: two replicas of up to 87 000 sub-counters fit into a cache of 2 MiB.
+/// Ids and totals are in separate arrays, so sums and merges of equal id sets are sequential and vectorized. Large
+/// merges are limited by memory bandwidth, so ids are half the size of totals: two replicas of up to 87,000
+/// sub-counters fit into a 2 MiB cache.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Totals {
-    /// Strictly ascending.
+    /// The ids, strictly ascending.
     ids: Vec<u32>,
-    /// As many as ids.
+    /// The total of each id.
     totals: Vec<u64>,
 }
 
 impl Totals {
-    /// No sub-counter; allocates nothing.
+    /// Creates an empty counter, without allocating.
     pub const fn new() -> Self {
         Self {
             ids: Vec::new(),
@@ -32,7 +31,7 @@ impl Totals {
         }
     }
 
-    /// The sub-counters of `entries`, each an id and a total. O(n).
+    /// Creates a counter from pairs of id and total. O(n).
     ///
     /// # Panics
     /// If ids do not strictly ascend.
@@ -43,34 +42,33 @@ impl Totals {
         Self { ids, totals }
     }
 
-    /// Number of sub-counters.
+    /// Returns the number of sub-counters.
     pub fn len(&self) -> usize {
         self.ids.len()
     }
 
-    /// Whether there is no sub-counter.
+    /// Returns whether there are no sub-counters.
     pub fn is_empty(&self) -> bool {
         self.ids.is_empty()
     }
 
-    /// The total of `id`; absent is 0. O(log n).
+    /// Returns the total of `id`, or 0 if it is absent. O(log n).
     pub fn get(&self, id: u32) -> u64 {
         let at = self.ids.binary_search(&id);
         at.map_or(0, |at| self.totals[at])
     }
 
-    /// All ids with their totals, ids ascending.
+    /// Returns all ids with their totals, in ascending order of id.
     pub fn iter(&self) -> impl Iterator<Item = (u32, u64)> {
         self.ids.iter().copied().zip(self.totals.iter().copied())
     }
 
-    /// The sum, modulo 2^64 (CTR-7). O(n).
+    /// Returns the sum of all totals, modulo 2^64 (CTR-7). O(n).
     pub fn sum(&self) -> u64 {
         sum(&self.totals)
     }
 
-    /// Raises the total of `id` to `total`, unless it is as large already, and returns by how much
-    /// that raised the sum. O(log n) for a known id, else O(n).
+    /// Raises the total of `id` to at least `total`, and returns the increase. O(log n) for a known id, otherwise O(n).
     pub fn apply(&mut self, id: u32, total: u64) -> u64 {
         match self.ids.binary_search(&id) {
             Ok(at) => {
@@ -86,8 +84,8 @@ impl Totals {
         }
     }
 
-    /// Takes from every sub-counter the larger total: the join of both (commutative, associative,
-    /// idempotent). O(n) without allocation if `other` has the same ids, else O(n + m).
+    /// Joins `other` into this counter, keeping the larger total of each sub-counter. The join is commutative,
+    /// associative and idempotent. O(n) without allocation if `other` has the same ids, otherwise O(n + m).
     pub fn merge(&mut self, other: &Self) {
         if self.ids == other.ids {
             raise(&mut self.totals, &other.totals);
@@ -96,8 +94,8 @@ impl Totals {
         }
     }
 
-    /// Each step waits for the comparison of the step before, so two halves that share no id are
-    /// joined side by side.
+    /// Returns the join of two counters. Each step depends on the previous comparison, so two disjoint halves are
+    /// joined in an interleaved loop.
     fn joined(&self, other: &Self) -> Self {
         let [mine, theirs] = [self, other].map(|totals| Part {
             ids: &totals.ids,
@@ -128,10 +126,10 @@ impl Totals {
     }
 }
 
-// Wider vectors than the build assumes, if the processor has them: half the time in the caches.
+// Uses wider vectors if the processor has them, which halves the time for cached data.
 #[multiversion(targets("x86_64+avx2"))]
 fn sum(totals: &[u64]) -> u64 {
-    // Additions that do not wait for each other.
+    // Independent accumulators.
     let (chunks, rest) = totals.as_chunks::<16>();
     let mut sums = [0_u64; 16];
     for chunk in chunks {
@@ -142,14 +140,14 @@ fn sum(totals: &[u64]) -> u64 {
     sums.copied().fold(0, u64::wrapping_add)
 }
 
-/// Moves what is at `high` behind the first `low` and drops the rest.
+/// Moves the elements in `high` directly after the first `low` elements, and drops the rest.
 fn close_gap<T: Copy>(numbers: &mut Vec<T>, low: usize, high: Range<usize>) {
     let len = low + high.len();
     numbers.copy_within(high, low);
     numbers.truncate(len);
 }
 
-/// Some sub-counters of [`Totals`].
+/// A slice of the sub-counters of [`Totals`].
 #[derive(Clone, Copy)]
 struct Part<'a> {
     ids: &'a [u32],
@@ -168,17 +166,16 @@ impl Part<'_> {
 struct Join<'a> {
     mine: Part<'a>,
     theirs: Part<'a>,
-    /// How much of each is done.
+    /// The number of consumed sub-counters of each part.
     my_done: usize,
     their_done: usize,
-    /// Where they go, with room for both.
+    /// The output, with room for both parts.
     ids: &'a mut [u32],
     totals: &'a mut [u64],
     len: usize,
 }
 
-// Steps that are called instead of inlined keep their places in memory and wait for them: 1.4 times
-// as long.
+// Without inlining, the positions stay in memory and a join takes 1.4 times as long.
 impl<'a> Join<'a> {
     fn new(mine: Part<'a>, theirs: Part<'a>, ids: &'a mut [u32], totals: &'a mut [u64]) -> Self {
         Self {
@@ -197,7 +194,7 @@ impl<'a> Join<'a> {
         self.my_done < self.mine.ids.len() && self.their_done < self.theirs.ids.len()
     }
 
-    /// Which id comes first cannot be foreseen, so nothing branches on it.
+    /// Joins the next id, without branching, since the order of ids is unpredictable.
     #[inline(always)]
     fn step(&mut self) {
         let (mine, theirs) = (
@@ -215,7 +212,7 @@ impl<'a> Join<'a> {
         self.their_done += usize::from(takes_theirs);
     }
 
-    /// How many there are in the end.
+    /// Joins the rest, and returns the length of the result.
     fn finish(mut self) -> usize {
         while self.has_both() {
             self.step();

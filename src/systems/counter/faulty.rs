@@ -1,4 +1,4 @@
-//! What only a faulty counter does, kept out of the correct one's way.
+//! The code paths of defective counters, kept separate from the correct code.
 
 use crate::merkle;
 
@@ -8,7 +8,7 @@ use super::state::{Pending, Read, State, Writer};
 use super::step::returned;
 use super::strategy::{FlushedTotal, Fold, Lock, PublishFailure, Snapshot, TotalSource};
 
-/// The total on which a bump builds that does not remember it (C-H1, C-H4).
+/// Returns the total that a bump builds on if totals are not cached (C-H1, C-H4).
 pub(super) fn base<S: Space>(
     state: &State<S>,
     (direction, key): (Direction, &S::DataKey),
@@ -23,7 +23,7 @@ pub(super) fn base<S: Space>(
     }
 }
 
-/// The writes of a bump that folds the sub-counters of earlier lives into the own one.
+/// Returns the writes of a bump that folds the sub-counters of earlier incarnations into its own.
 pub(super) fn fold<S: Space>(
     state: &State<S>,
     fold: Fold,
@@ -51,7 +51,7 @@ pub(super) fn fold<S: Space>(
     merkle::Input::PutAll(writes)
 }
 
-/// The full key of the next bump, which no other bump writes (C-H4).
+/// Returns a full key for the next bump that no other bump writes (C-H4).
 pub(super) fn event_key<S: Space>(
     state: &State<S>,
     direction: Direction,
@@ -61,7 +61,7 @@ pub(super) fn event_key<S: Space>(
     S::full(direction, key, &state.node, &event)
 }
 
-/// The mutex stays with a call whose publication begins (C-9).
+/// Lets a call keep the mutex during its publication (C-9).
 pub(super) fn keep_mutex<S: Space>(state: &mut State<S>, call: CallId, write: &Pending<S>) {
     if state.strategies.lock == Lock::AcrossPublication {
         let write = write.clone();
@@ -69,7 +69,7 @@ pub(super) fn keep_mutex<S: Space>(state: &mut State<S>, call: CallId, write: &P
     }
 }
 
-/// A publication ended before which the total was not remembered (C-1), or the mutex not given back (C-9).
+/// Ends a publication that delayed caching the total (C-1) or releasing the mutex (C-9).
 pub(super) fn published<S: Space>(state: &mut State<S>, write: &Pending<S>, ok: bool) {
     if ok && state.strategies.publish_failure == PublishFailure::ForgetsTotal {
         state.remember(write);
@@ -79,7 +79,7 @@ pub(super) fn published<S: Space>(state: &mut State<S>, write: &Pending<S>, ok: 
     }
 }
 
-/// A read sums what its query gave: one direction of two (C-3), or what came before the end (C-8).
+/// Sums the result of a read's query: only one of the two directions (C-3), or a truncated result (C-8).
 pub(super) fn queried<S: Space>(
     state: &mut State<S>,
     call: CallId,
@@ -102,7 +102,7 @@ pub(super) fn queried<S: Space>(
     outputs.push(returned(call, result.map(Some)));
 }
 
-/// Whether a counter has entries, without which some reads fail (C-H6).
+/// Returns whether a counter has entries; without any, reads fail under C-H6.
 pub(super) fn has_entries<S: Space>(state: &State<S>, key: &S::DataKey) -> bool {
     [Direction::Incr, Direction::Decr].iter().any(|direction| {
         let view = S::view(*direction, key);
@@ -113,7 +113,7 @@ pub(super) fn has_entries<S: Space>(state: &State<S>, key: &S::DataKey) -> bool 
     })
 }
 
-/// A bump returns with the flush under way, which does not write it.
+/// Lets a bump return with the flush in progress, which does not write it.
 pub(super) fn join_any_flush<S: Space>(state: &mut State<S>, call: CallId) {
     let under_way = state.holder.as_mut().map(|writer| &mut writer.write);
     match under_way {
@@ -122,7 +122,7 @@ pub(super) fn join_any_flush<S: Space>(state: &mut State<S>, call: CallId) {
     }
 }
 
-/// What a flush writes of a sub-counter in place of the total `counted`.
+/// Returns the value that a defective flush writes instead of the total `counted`.
 pub(super) fn flushed<S: Space>(
     state: &State<S>,
     direction: Direction,

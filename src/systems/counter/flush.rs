@@ -1,10 +1,9 @@
 //! Grouped commits: bumps raise totals in memory, a flush makes all of them durable together.
 //!
-//! Claim: what a completed flush covers survives a crash, entries are those that writing each bump
-//! would have left, and a flush that fails or is interrupted loses nothing but what was counted in
-//! memory. A flush writes absolute totals, as one group of puts with one sync; only then is it
-//! announced, and only then do the calls that wait for it return. When to flush is the driver's
-//! choice. Models: `counter/grouped`, `counter/deferred`.
+//! Bumps that a completed flush covers survive a crash, and the entries equal those of writing each bump separately. A
+//! failed or interrupted flush loses only in-memory counts. A flush writes absolute totals as one group of puts with
+//! one sync. Only then is it announced, and only then do the waiting calls return. The driver decides when to flush.
+//! Models: `counter/grouped`, `counter/deferred`.
 
 use super::faulty;
 use super::message::{CallId, Direction, Failure, Output};
@@ -17,36 +16,36 @@ use super::strategy::{Acknowledged, Commit, FlushedTotal};
 type Own<S> = (Direction, <S as Space>::DataKey);
 
 impl<S: Space> State<S> {
-    /// This generation's total of a counter, flushed or not. O(log n).
+    /// Returns this generation's total of a counter, flushed or not. O(log n).
     pub fn counted(&self, direction: Direction, key: &S::DataKey) -> u64 {
         let counted = self.counted.get(&(direction, key.clone())).copied();
         counted.unwrap_or_else(|| self.total(direction, key))
     }
 
-    /// This generation's total of a counter as the last completed flush left it: durable. O(log n).
+    /// Returns this generation's durable total of a counter, as of the last completed flush. O(log n).
     pub fn flushed(&self, direction: Direction, key: &S::DataKey) -> u64 {
         self.total(direction, key)
     }
 
-    /// Whether anything is counted that no completed flush covers.
+    /// Returns whether any count is not yet covered by a completed flush.
     pub fn has_unflushed(&self) -> bool {
         !self.counted.is_empty()
     }
 
-    /// Whether a flush holds the mutex. What is counted now is left to the next.
+    /// Returns whether a flush holds the mutex. New counts are then left to the next flush.
     pub fn is_flushing(&self) -> bool {
         self.flush_under_way().is_some()
     }
 
-    /// Calls that the flush under way will let return, and calls that the next one will.
+    /// Returns the calls that wait for the flush in progress, and those that wait for the next one.
     pub fn flush_callers(&self) -> [&[CallId]; 2] {
         let flush = self.flush_under_way();
         let now = flush.map_or(&[][..], |flush| &flush.callers);
         [now, &self.callers]
     }
 
-    /// The value of a counter with what is counted and not flushed: as [`State::value`], the own
-    /// entry replaced by the counted total. The same as [`State::value`] unless commits are grouped.
+    /// Returns the value of a counter, including unflushed counts. It equals [`State::value`] unless commits are
+    /// grouped.
     ///
     /// # Errors
     /// As [`State::value`].
@@ -58,7 +57,7 @@ impl<S: Space> State<S> {
         self.difference(key, incr, decr)
     }
 
-    /// By how much the counted total is ahead of the own entry. Modulo 2^64.
+    /// Returns the counted total minus this generation's stored entry, modulo 2^64.
     fn unwritten(&self, direction: Direction, key: &S::DataKey) -> u64 {
         if self.strategies.commit == Commit::EachBump {
             return 0;
@@ -126,8 +125,8 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// What a flush that has just been given the mutex writes, if anything: all that is counted now,
-    /// for every call that waits now.
+    /// Begins a flush that has just acquired the mutex, covering all current counts and waiting calls. Returns its
+    /// writes, if any.
     pub(super) fn begin(&mut self, flush: &mut Flush<S>) -> Option<Vec<(S::Key, S::Value)>> {
         flush.callers = std::mem::take(&mut self.callers);
         let counted = self.counted.iter();
@@ -144,7 +143,7 @@ impl<S: Space> State<S> {
         (!writes.is_empty()).then_some(writes)
     }
 
-    /// A flush is durable. What was counted during it stays counted.
+    /// Records that a flush is durable. Counts made during it remain unflushed.
     pub(super) fn flushed_now(&mut self, flush: &Flush<S>) {
         for (own, total) in &flush.totals {
             if self.counted.get(own) == Some(total) {
@@ -156,7 +155,7 @@ impl<S: Space> State<S> {
 }
 
 impl<S: Space> Pending<S> {
-    /// Lets the calls of this write return: those that its flush covers, else `call`.
+    /// Returns `result` to all calls that the write's flush covers, or to `call` if it is not a flush.
     pub(super) fn end(
         &self,
         call: CallId,

@@ -7,25 +7,25 @@ use crate::merkle;
 
 use super::space::Space;
 
-/// Names a call until it returns; chosen by the caller, unique among the calls of a process life.
+/// The id of a call in progress. The caller chooses it, unique within an incarnation.
 pub type CallId = u32;
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
 /// (CTR-7).
 pub const MAX_AMOUNT: u64 = 1 << 40;
 
-/// Which of the two sums a bump raises.
+/// The direction of a bump (an increment or a decrement), which selects one of a counter's two sums.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
-    /// Namespace `incr`.
+    /// An increment; key segment `incr`.
     Incr,
-    /// Namespace `decr`.
+    /// A decrement; key segment `decr`.
     Decr,
 }
 
 impl Direction {
-    /// The segment of the full key (CTR-3).
+    /// Returns the direction's segment in a full key (CTR-3).
     pub const fn segment(self) -> &'static str {
         match self {
             Self::Incr => "incr",
@@ -34,34 +34,31 @@ impl Direction {
     }
 }
 
-/// What happened to a replica.
+/// An input to a counter replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// A caller increments or decrements (CTR-8). With grouped commits it is counted, and
-    /// [`super::Acknowledged`] says when the call returns.
+    /// A caller increments or decrements (CTR-8). With grouped commits it is counted in memory, and
+    /// [`super::Acknowledged`] determines when the call returns.
     Bump {
         call: CallId,
-        /// Up or down.
+        /// Whether to increment or decrement.
         direction: Direction,
         key: S::DataKey,
-        /// Whether reading the own total back would fail. Only [`super::TotalSource::ReadBack`]
-        /// reads it.
+        /// Whether reading this generation's total back would fail. Used only by [`super::TotalSource::ReadBack`].
         unreadable: bool,
     },
-    /// The total of this generation is now `total`, counted outside by a driver. One that is not
-    /// ahead of the known total is ignored, as a hand-over may come late; so is any after closing.
-    /// Asked only of grouped commits.
+    /// A driver that counts externally reports this generation's total. Ignored after closing, or if it is not ahead of
+    /// the known total, since reports may arrive late. For grouped commits only.
     Count {
-        /// Up or down.
+        /// The sum that the total belongs to.
         direction: Direction,
         key: S::DataKey,
-        /// All that this generation counted. Modulo 2^64 (CTR-7): up to 2^63 - 1 more than the known
-        /// total is ahead of it.
+        /// This generation's total, modulo 2^64 (CTR-7). It is ahead if it exceeds the known total by at most 2^63 - 1.
         total: u64,
     },
-    /// Make everything counted so far durable. The call returns when it is, whoever wrote it; flushes
-    /// that wait for the same mutex are one.
+    /// Make all counts so far durable. The call returns once they are, whichever flush wrote them. Flushes that wait
+    /// for the mutex together are coalesced.
     Flush { call: CallId },
     /// A caller writes any value under any full key: a foreign writer (C-12).
     RawPut {
@@ -72,7 +69,7 @@ pub enum Input<S: Space> {
     },
     /// A caller reads (CTR-9).
     Read { call: CallId, key: S::DataKey },
-    /// The query of a read ran.
+    /// A read's query has run.
     Queried {
         call: CallId,
         /// How its result stream ended.
@@ -81,13 +78,13 @@ pub enum Input<S: Space> {
     /// The publication of a write ended (CTR-17 step 6).
     Published {
         call: CallId,
-        /// Whether the network took it; that is not yet delivery.
+        /// Whether the network accepted the announcement, which does not imply delivery.
         ok: bool,
     },
-    /// Something for the replicated store.
+    /// An input to the replicated store.
     Store(merkle::Input<S>),
-    /// Orderly stop (CTR-15). A flush under way goes on; what it does not cover is never written, and
-    /// the calls that wait for it fail. To keep it, flush first.
+    /// A graceful shutdown (CTR-15). A flush in progress continues. Counts that it does not cover are never written,
+    /// and their calls fail; flush first to keep them.
     Close,
 }
 
@@ -95,43 +92,43 @@ pub enum Input<S: Space> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum QueryEnd {
-    /// After the last entry.
+    /// The stream ended after the last entry.
     Complete,
-    /// After so many entries, because the store was closed.
+    /// The stream ended after this many entries, because the store was closed.
     Cut(usize),
-    /// With an error.
+    /// The stream ended with an error.
     Failed,
 }
 
-/// What a replica wants done, in order.
+/// An effect that a counter replica requests. Effects must be performed in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<S: Space> {
-    /// Something from the replicated store.
+    /// An output of the replicated store.
     Store(merkle::Output<S>),
     /// Announce this block and answer with [`Input::Published`].
     Publish {
-        /// The call that waits for it; of a flush, the one that asked for it.
+        /// The waiting call; for a flush, the call that requested it.
         call: CallId,
-        /// The block; of a flush the last, the descendant of the others.
+        /// The block to announce; for a flush, the last one, which descends from the others.
         block: S::Address,
     },
     /// Run a query now and answer with [`Input::Queried`].
     Query {
-        /// The call that waits for it.
+        /// The read call that waits for the query.
         call: CallId,
     },
     /// A call returns.
     Returned {
         call: CallId,
-        /// Its result: the sum of a read, nothing for a write.
+        /// The counter's value for a read, or `None` for a write.
         result: Result<Option<u64>, Failure>,
     },
 }
 
 impl<S: Space> Output<S> {
-    /// The answer of a network that does or does not take a publication, and of a store whose queries
-    /// run to their end. None if nothing of the counter's own is asked.
+    /// Returns the input that answers this output, assuming that queries complete and that `published` says whether the
+    /// network accepts announcements. Returns `None` for other outputs.
     pub fn answer(self, published: bool) -> Option<Input<S>> {
         match self {
             Self::Publish { call, .. } => Some(Input::Published {
@@ -153,17 +150,17 @@ impl<S: Space> From<merkle::Output<S>> for Output<S> {
     }
 }
 
-/// Why a call failed, and whether it changed anything.
+/// The reason why a call failed, which also says whether it changed anything.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Failure {
-    /// Step 2 of CTR-17 failed.
+    /// The block could not be stored (CTR-17 step 2).
     #[error("the block could not be stored; nothing was applied, the call may be repeated")]
     WriteFailed,
-    /// Step 6 of CTR-17 failed.
+    /// The block could not be announced (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement, do not repeat")]
     PublishFailed,
-    /// Step 2 of CTR-17 failed for a block of the flush that this call waited for.
+    /// A block of the flush that this call waited for could not be stored (CTR-17 step 2).
     #[error(
         "counted but not stored: a block of the flush could not be stored; the count is kept and the next flush writes it, do not repeat"
     )]

@@ -1,10 +1,10 @@
 //! A PN-counter with per-process generations on a Merkle-CRDT key-value store.
 //!
-//! Claim: with the remedies of [`Strategies::CORRECT`] and honest writers no acknowledged bump is
-//! lost but by losing the only disk that holds it, and replicas converge (CTR-S1 to S15, CTR-L1 to
-//! L4); with grouped commits ([`Commit::Grouped`]) none that a completed flush covers. Assumed:
-//! generations are never drawn twice, addresses are collision-free, a block that some running replica
-//! holds can be fetched in the end. Source: `docs/spec/counter.md`. Models: `counter/*`.
+//! With [`Strategies::CORRECT`] and honest writers, replicas converge, and an acknowledged bump (increment or
+//! decrement) is lost only with the last disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits
+//! ([`Commit::Grouped`]), this holds for bumps that a completed flush covers. It assumes that generations are never
+//! reused, that addresses are collision-free, and that a block held by a running replica can eventually be fetched.
+//! Spec: `docs/spec/counter.md`. Models: `counter/*`.
 //!
 //! [`State`] writes one block per change, as upstream does. [`transfer`] replicates the same entries without history.
 

@@ -1,4 +1,4 @@
-//! Keys of sub-counters: as the text of the spec, or as small integers.
+//! The keys of sub-counters: text as in the spec, or small integers for models.
 
 use std::borrow::Borrow;
 use std::fmt::Debug;
@@ -16,18 +16,18 @@ use crate::merkle::{Block, Ids};
 
 use super::message::Direction;
 
-/// How full keys are made from their parts and found again (CTR-2 to CTR-4), and values as bytes.
+/// A key space: how full keys are built and parsed (CTR-2 to CTR-4), and how totals are encoded.
 pub trait Space: Ids {
-    /// Names a counter; always in normal form.
+    /// The name of a counter, always in normal form.
     type DataKey: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// Names a node.
+    /// The name of a node.
     type Node: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// A prefix, made once per query.
+    /// The key prefix of a counter, built once per query.
     type View;
-    /// Names a process life (CTR-5).
+    /// The identity under which an incarnation writes (CTR-5).
     type Generation: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
 
-    /// The full key of a sub-counter (CTR-3).
+    /// Returns the full key of a sub-counter (CTR-3).
     fn full(
         direction: Direction,
         key: &Self::DataKey,
@@ -35,48 +35,47 @@ pub trait Space: Ids {
         generation: &Self::Generation,
     ) -> Self::Key;
 
-    /// The prefix below which the sub-counters of a counter stand (CTR-3).
+    /// Returns the prefix of a counter's sub-counters (CTR-3).
     fn view(direction: Direction, key: &Self::DataKey) -> Self::View;
 
-    /// The least key that can lie below a prefix. All that do follow it in the order of keys without
-    /// a gap.
+    /// Returns the smallest possible key under a prefix. All keys under the prefix follow it contiguously.
     fn floor(view: &Self::View) -> Self::Key;
 
-    /// Where `full` lies as seen from a prefix.
+    /// Classifies the key `full` relative to a prefix.
     fn place(view: &Self::View, full: &Self::Key) -> Place;
 
-    /// A value that holds `total` (CTR-6).
+    /// Encodes a total as a value (CTR-6).
     fn encode(total: u64) -> Self::Value;
 
-    /// The total that a value holds (CTR-6).
+    /// Decodes the total in a value (CTR-6).
     fn decode(value: &Self::Value) -> u64;
 
-    /// The counter whose sub-counter has this full key, if that can be told.
+    /// Returns the direction and the counter of a full key, if they can be determined.
     fn counter(_: &Self::Key) -> Option<(Direction, Self::DataKey)> {
         None
     }
 
-    /// Whether a sub-counter is one of this node, as far as that can be told.
+    /// Returns whether a sub-counter is known to belong to this node.
     fn is_of(_: &Self::Key, _: &Self::Node) -> bool {
         false
     }
 
-    /// A name that one write of one process life has for itself ([`super::TotalSource::Events`]).
+    /// Returns a unique pseudo-generation for an incarnation's `nth` write ([`super::TotalSource::Events`]).
     fn event(generation: &Self::Generation, nth: u64) -> Self::Generation;
 }
 
-/// Where a full key lies as seen from the prefix of a counter.
+/// The position of a full key relative to a counter's prefix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
-    /// Not below it.
+    /// The key is not under the prefix.
     Outside,
-    /// Exactly two segments below it: a sub-counter of this very counter.
+    /// The key is exactly two segments under the prefix: a sub-counter of this counter.
     Own,
-    /// At another depth: a sub-counter of some other counter (C-6).
+    /// The key is under the prefix at another depth: a sub-counter of another counter (C-6).
     Nested,
 }
 
-/// Keys as in the spec, over any block address.
+/// The key space of text keys as in the spec, with block addresses of type `A`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Text<A>(PhantomData<A>);
@@ -86,18 +85,18 @@ pub struct Text<A>(PhantomData<A>);
 pub struct DataKey(Arc<str>);
 
 impl DataKey {
-    /// Brings `key` to normal form. O(length).
+    /// Normalizes `key`. O(length).
     pub fn new(key: &str) -> Self {
         Self(norm(key).into())
     }
 
-    /// The normal form.
+    /// Returns the key in normal form.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// Equal, ordered and hashed as its normal form is.
+/// A key compares and hashes like its string.
 impl Borrow<str> for DataKey {
     fn borrow(&self) -> &str {
         &self.0
@@ -135,7 +134,7 @@ impl Serialize for Generation {
 }
 
 impl<A> Text<A> {
-    /// The counter and direction whose sub-counter has this full key, if one has. O(length).
+    /// Returns the direction and the counter of a full key, if it is the key of a sub-counter. O(length).
     pub fn counter_of(full: &str) -> Option<(Direction, DataKey)> {
         let below = full.strip_prefix(STATS)?;
         let directions = [Direction::Incr, Direction::Decr];
@@ -159,7 +158,7 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Ids for T
 impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for Text<A> {
     type DataKey = DataKey;
     type Node = Arc<str>;
-    /// The floor itself: what begins with it and goes on lies below the prefix.
+    /// The prefix with a trailing slash, which is also its floor.
     type View = Arc<str>;
     type Generation = Generation;
 
@@ -219,11 +218,11 @@ pub(super) fn place(view: &str, full: &str) -> Place {
     }
 }
 
-/// Below which all sub-counters stand (CTR-3).
+/// The prefix of all sub-counters (CTR-3).
 const STATS: &str = "/STATS/";
 
-/// The prefix of a counter and a slash, with room for `more`. Only the data key can be "/", every
-/// other part is one segment.
+/// Returns a counter's prefix and a slash, with capacity for `more` bytes. Only the data key can be "/"; every other
+/// part is one segment.
 fn below_stats(direction: Direction, key: &DataKey, more: usize) -> String {
     let parts = match key.as_str() {
         "/" => [STATS, direction.segment(), "", "/"],
@@ -235,25 +234,25 @@ fn below_stats(direction: Direction, key: &DataKey, more: usize) -> String {
     below
 }
 
-/// Counted in bytes, of which a register holds many: reads spend their time here.
+/// Counts the slashes in `text`. Byte-sized sums vectorize well, and reads spend their time here.
 fn slashes(text: &str) -> usize {
     let chunks = text.as_bytes().chunks(usize::from(u8::MAX));
     let in_chunk = |chunk: &[u8]| chunk.iter().map(|byte| u8::from(*byte == b'/')).sum::<u8>();
     chunks.map(|chunk| usize::from(in_chunk(chunk))).sum()
 }
 
-/// Keys as small integers, for models. Data keys do not nest.
+/// The key space of small integers, for models. Its data keys do not nest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Small;
 
 /// The full key of a sub-counter over [`Small`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct SmallKey {
-    /// Up or down.
+    /// The sum that the sub-counter belongs to.
     pub direction: Direction,
     pub key: u8,
     pub node: u8,
-    /// The process life.
+    /// The incarnation that writes the sub-counter.
     pub generation: u8,
 }
 
@@ -311,7 +310,7 @@ impl Space for Small {
     }
 
     fn event(generation: &u8, nth: u64) -> u8 {
-        // Lives are few in a model; the upper half of the range is left to events.
+        // A model has few incarnations, so events use the upper half of the range.
         let nth = u8::try_from(nth).unwrap_or(u8::MAX);
         0x80_u8
             .wrapping_add(generation.wrapping_mul(16))
@@ -319,16 +318,15 @@ impl Space for Small {
     }
 }
 
-/// The address of a block over [`Small`] says what the block holds, so that paths can be read; what
-/// does not fit is hashed.
+/// A block address over [`Small`]. It encodes the block's contents, to make counterexamples readable, and hashes the
+/// parts that do not fit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SmallAddress(u64);
 
 impl SmallAddress {
-    /// The address of `block`. Equal content gives equal addresses; in one model, where heights,
-    /// values and lives are small, different content different ones but for a hash of 32 bits over
-    /// the parents.
+    /// Returns the address of `block`. Equal blocks have equal addresses. While heights, values and generations are
+    /// small, different blocks have different addresses, barring a collision of the 32-bit hash of their parents.
     pub fn of(block: &Block<Small>) -> Self {
         let parents = block.parents.iter().map(|parent| parent.0);
         let words = [block.height, block.value].into_iter().chain(parents);
@@ -349,7 +347,7 @@ impl SmallAddress {
     }
 }
 
-/// For example `a0+k1`: how far node a in life 0 raised counter 1.
+/// For example `a0+k1`: the increments of counter 1 by node a in generation 0.
 impl Debug for SmallKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let node = char::from(b'a' + self.node);
@@ -361,7 +359,7 @@ impl Debug for SmallKey {
     }
 }
 
-/// For example `a0+k1=2@3`: node a in life 0 raised counter 1 to 2 at height 3.
+/// For example `a0+k1=2@3`: node a in generation 0 raised counter 1 to 2 at height 3.
 impl Debug for SmallAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let field = |from: u32, bits: u32| self.0 >> from & ((1 << bits) - 1);

@@ -1,4 +1,4 @@
-//! The data of a counter replica.
+//! The state of a counter replica.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use super::message::{CallId, Direction, Failure, Input, Output};
 use super::space::{Place, Space};
 use super::strategy::{Difference, EmptyRead, Isolation, Strategies, TotalSource};
 
-/// One open replica (section 3): everything but its disk image is gone after a crash (CTR-13).
+/// An open counter replica (spec section 3). Only its disk image survives a crash (CTR-13).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct State<S: Space> {
@@ -20,9 +20,9 @@ pub struct State<S: Space> {
     pub(super) generation: S::Generation,
     pub(super) strategies: Strategies,
     pub(super) store: Store<S>,
-    /// This generation's running totals as far as they are written; absent is 0.
+    /// This generation's written totals; absent means 0.
     pub(super) totals: SortedMap<(Direction, S::DataKey), u64>,
-    /// Totals counted in memory that are ahead of those written; absent is as written.
+    /// The in-memory totals that are ahead of the written ones.
     pub(super) counted: SortedMap<(Direction, S::DataKey), u64>,
     /// Calls that return with the next flush to begin, oldest first.
     pub(super) callers: Vec<CallId>,
@@ -32,9 +32,9 @@ pub struct State<S: Space> {
     pub(super) waiting: VecDeque<Writer<S>>,
     /// Calls whose write is done here and whose publication has not ended.
     pub(super) publishing: SortedMap<CallId, Publication<S>>,
-    /// Reads under way; the sum of increments once it is known.
+    /// Reads in progress, each with its sum of increments once that is known.
     pub(super) reads: SortedMap<CallId, Read<S>>,
-    /// Writes of this life, for [`super::TotalSource::Events`].
+    /// The number of writes in this incarnation, for [`super::TotalSource::Events`].
     pub(super) events: u64,
     pub(super) closed: bool,
 }
@@ -47,7 +47,7 @@ pub(super) struct Writer<S: Space> {
     pub(super) write: Pending<S>,
 }
 
-/// What a call writes.
+/// The pending write of a call.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) enum Pending<S: Space> {
@@ -65,13 +65,13 @@ pub(super) enum Pending<S: Space> {
     Flush(Flush<S>),
 }
 
-/// What a flush covers; nothing until the mutex is held.
+/// The totals and calls that a flush covers; empty until it holds the mutex.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Flush<S: Space> {
     /// The counted totals that it makes durable, ascending.
     pub(super) totals: Vec<((Direction, S::DataKey), u64)>,
-    /// Calls that return with it.
+    /// The calls that return when the flush ends.
     pub(super) callers: Vec<CallId>,
 }
 
@@ -83,7 +83,7 @@ pub(super) struct Publication<S: Space> {
     pub(super) write: Pending<S>,
 }
 
-/// A read under way.
+/// A read in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Read<S: Space> {
@@ -97,7 +97,7 @@ impl<S: Space> State<S> {
         Self::open(node, generation, disk, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects and of when bumps become durable.
+    /// Like [`State::new`], with a choice of defects and of when bumps become durable.
     pub fn open(
         node: S::Node,
         generation: S::Generation,
@@ -121,28 +121,28 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The replicated store.
+    /// Returns the replicated store.
     pub fn store(&self) -> &Store<S> {
         &self.store
     }
 
-    /// The node.
+    /// Returns the node's name.
     pub fn node(&self) -> &S::Node {
         &self.node
     }
 
-    /// Gives another name to a node that has written nothing, so that models can compare such nodes.
+    /// Renames a node that has written nothing, so that models can compare such nodes.
     #[doc(hidden)]
     pub fn rename(&mut self, node: S::Node) {
         self.node = node;
     }
 
-    /// The generation of this process life.
+    /// Returns the generation of this incarnation.
     pub fn generation(&self) -> S::Generation {
         self.generation
     }
 
-    /// This generation's total of a counter, as remembered.
+    /// Returns this generation's cached total of a counter.
     pub fn total(&self, direction: Direction, key: &S::DataKey) -> u64 {
         let total = self.totals.get(&(direction, key.clone())).copied();
         total.unwrap_or_else(|| match self.strategies.total {
@@ -151,20 +151,20 @@ impl<S: Space> State<S> {
         })
     }
 
-    /// What the own entry of a counter holds.
+    /// Returns the total in this generation's stored entry of a counter.
     pub(super) fn written(&self, direction: Direction, key: &S::DataKey) -> u64 {
         let entries = &self.store.disk().entries;
         let entry = entries.get(&self.own_key(direction, key));
         entry.map_or(0, |entry| S::decode(&entry.value))
     }
 
-    /// Whether this generation writes under a full key.
+    /// Returns whether `full` is a key that this generation writes.
     pub fn writes(&self, full: &S::Key) -> bool {
         let counter = S::counter(full);
         counter.is_some_and(|(direction, key)| self.own_key(direction, &key) == *full)
     }
 
-    /// Whether it goes on with totals of earlier lives ([`Strategies::resuming`]).
+    /// Returns whether the replica continues the totals of earlier incarnations ([`Strategies::resuming`]).
     pub fn resumes(&self) -> bool {
         self.strategies.total == TotalSource::Seeded
     }
@@ -188,7 +188,7 @@ impl<S: Space> State<S> {
             }
             _ => return Lookups::default(),
         };
-        // Where it goes on with the totals of earlier lives, the first of this one is read.
+        // A resumed replica reads its stored total before the first bump of a counter.
         let is_read = self.resumes() && self.totals.get(&own).is_none();
         let keys = is_read.then(|| self.own_key(own.0, &own.1));
         Lookups {
@@ -202,35 +202,35 @@ impl<S: Space> State<S> {
         self.store.supply(records);
     }
 
-    /// Whether a call waits for the mutex.
+    /// Returns whether any call waits for the mutex.
     pub fn has_waiting_writers(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Publications whose end is awaited.
+    /// Returns the publications in progress, each as its call and block.
     pub fn publications(&self) -> impl Iterator<Item = (CallId, S::Address)> {
         let publishing = self.publishing.iter();
         publishing.map(|(call, publication)| (*call, publication.block))
     }
 
-    /// Reads whose query has not run, and whether the first of two has.
+    /// Returns the reads that wait for a query, each with whether the first of its two queries has run.
     pub fn reads(&self) -> impl Iterator<Item = (CallId, bool)> {
         let reads = self.reads.iter();
         reads.map(|(call, read)| (*call, read.incr.is_some()))
     }
 
-    /// Whether the store was closed in an orderly way.
+    /// Returns whether the store was closed gracefully.
     pub fn is_closed(&self) -> bool {
         self.closed
     }
 
-    /// One sum of a read, over the entries as they are now (CTR-9). Linear in the entries below the
-    /// prefix; allocates nothing per entry.
+    /// Returns the sum of one direction of a counter over the current entries (CTR-9). Linear in the entries under the
+    /// prefix, without allocation per entry.
     pub fn sum(&self, direction: Direction, key: &S::DataKey) -> u64 {
         self.sum_of_first(direction, key, usize::MAX)
     }
 
-    /// The value of a counter, as a read returns it. Linear in the entries below its prefixes.
+    /// Returns the value of a counter, as a read does. Linear in the entries under its prefixes.
     ///
     /// # Errors
     /// [`Failure::NotFound`] for a key without entries, with [`EmptyRead::Error`] only.

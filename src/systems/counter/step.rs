@@ -1,4 +1,4 @@
-//! What a counter replica does with each input.
+//! How a counter replica handles each input.
 
 use crate::machine::Machine;
 use crate::merkle;
@@ -133,7 +133,7 @@ impl<S: Space> State<S> {
         S::full(direction, key, &self.node, &self.generation)
     }
 
-    /// Hands an input to the store and goes on with what comes back.
+    /// Steps the store with an input, and handles its outputs.
     fn store_step(&mut self, input: merkle::Input<S>, outputs: &mut Vec<Output<S>>) {
         let mut stored = Vec::new();
         self.store.step(input, &mut stored);
@@ -145,7 +145,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The local steps of CTR-17 are done, or step 2 failed.
+    /// Handles the end of a put (CTR-17). `block` is `None` if it could not be stored.
     fn put_done(&mut self, block: Option<S::Address>, outputs: &mut Vec<Output<S>>) {
         let holder = self.holder.take();
         let Writer { call, write } = holder.expect("a put is made by the holder of the mutex");
@@ -168,7 +168,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// CTR-8 step 3.
+    /// Caches the total that a bump wrote (CTR-8 step 3).
     pub(super) fn remember(&mut self, write: &Pending<S>) {
         if let Pending::Bump {
             direction,
@@ -181,7 +181,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// A publication ended. One that is not awaited is ignored.
+    /// Handles the end of a publication. An unexpected one is ignored.
     fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<S>>) {
         let Some(publication) = self.publishing.remove(&call) else {
             return;
@@ -192,7 +192,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// A query of a read ran (CTR-9). One that was not asked for is ignored.
+    /// Handles the result of a read's query (CTR-9). An unexpected one is ignored.
     fn queried(&mut self, call: CallId, end: QueryEnd, outputs: &mut Vec<Output<S>>) {
         let Some(read) = self.reads.remove(&call) else {
             return;

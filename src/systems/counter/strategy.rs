@@ -1,47 +1,47 @@
-//! Where the counter as it was built upstream, its remedies and its history differ.
+//! The choices in which the correct counter differs from upstream's current and former versions, and from seeded bugs.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 use crate::merkle;
 
-/// The choices of one replica. [`Strategies::UPSTREAM`] is upstream, [`Strategies::CORRECT`] what
-/// users should run.
+/// A replica's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
+/// production; [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// C-1.
+    /// The effect of a failed publication on the cached total (C-1).
     pub publish_failure: PublishFailure,
-    /// C-3.
+    /// Whether both sums of a read come from one snapshot (C-3).
     pub snapshot: Snapshot,
-    /// C-6.
+    /// Whether a read also sums nested counters (C-6).
     pub isolation: Isolation,
-    /// C-8.
+    /// The result of a read that closing interrupts (C-8).
     pub closed_reads: ClosedReads,
-    /// C-9.
+    /// Whether the mutex is held during publication (C-9).
     pub lock: Lock,
-    /// C-H6.
+    /// The result of reading a key without entries (C-H6).
     pub empty_read: EmptyRead,
-    /// C-H1, C-H3, C-H4. Grouped commits use it for the key only.
+    /// The source of a bump's total, and the key that it writes (C-H1, C-H3, C-H4). Grouped commits use only the key.
     pub total: TotalSource,
     /// When a bump is durable, and when its call returns.
     pub commit: Commit,
-    /// What a flush writes of a sub-counter.
+    /// The value that a flush writes for a sub-counter.
     pub flushed: FlushedTotal,
     /// Whether a sum wraps (CTR-7) and is clamped (CTR-10).
     pub difference: Difference,
-    /// Those of the replicated store.
+    /// The strategies of the replicated store.
     pub store: merkle::Strategies,
 }
 
 choices! {
-    /// What a failed publication does to the cached total.
+    /// The effect of a failed publication on the cached total.
     PublishFailure {
         /// The cache keeps the old total, so the next bump writes the same one again (C-1).
         ForgetsTotal,
         /// The cache is raised as soon as the entry is.
         KeepsTotal,
     }
-    /// What the two sums of a read are taken from.
+    /// Whether both sums of a read come from one snapshot.
     Snapshot {
         /// One query each, at different times (C-3).
         PerQuery,
@@ -50,95 +50,93 @@ choices! {
     }
     /// Which entries below the prefix a read sums.
     Isolation {
-        /// Those at any depth, other counters' included (C-6).
+        /// Entries at any depth, including those of other counters (C-6).
         AnyDepth,
-        /// Those exactly two segments below.
+        /// Only entries exactly two segments below the prefix.
         OwnSubCounters,
     }
-    /// What a read makes of a query that closing cut short.
+    /// The result of a read whose query is interrupted by closing.
     ClosedReads {
-        /// The sum of what had come by then (C-8).
+        /// The read returns the partial sum (C-8).
         Truncated,
-        /// An error.
+        /// The read fails.
         Refused,
     }
     /// How long the mutex of CTR-8 is held.
     Lock {
         /// Until the publication has ended: every other bump waits for the network (C-9).
         AcrossPublication,
-        /// Until the write is done here.
+        /// Until the local write is done.
         LocalWrite,
     }
-    /// What a read of a key without entries returns.
+    /// The result of reading a key without entries.
     EmptyRead {
-        /// 0.
+        /// The read returns 0.
         Zero,
-        /// An error (C-H6).
+        /// The read fails (C-H6).
         Error,
     }
     /// Where a bump takes the total from, and under which key it writes.
     TotalSource {
-        /// Remembered, one key per process life.
+        /// The total is cached in memory, with one key per incarnation.
         Remembered,
-        /// The own entry read back on every bump, any failure taken for 0 (C-H1).
+        /// The stored entry is read back on every bump, and a failed read counts as 0 (C-H1).
         ReadBack,
-        /// The own entry read once per process life. Right where a generation belongs to a store and is lost with it;
-        /// with one generation for all time it is C-H3.
+        /// The stored entry is read once per incarnation. This is correct if a generation belongs to a store and is
+        /// lost with it. With one permanent generation it is defect C-H3.
         Seeded,
-        /// None: every bump writes 1 under a key of its own (C-H4).
+        /// There is no total: every bump writes 1 under a new key (C-H4).
         Events,
-        /// Remembered; a first bump also takes over what earlier lives of the node counted, whose sub-counters it sets to
-        /// zero. A defect of our own: these are blocks of their own, and a peer may see one without the other.
+        /// The total is cached, and the first bump also takes over the counts of the node's earlier incarnations and
+        /// zeroes their sub-counters. A seeded bug: these are separate blocks, and a peer may see one without the
+        /// other.
         Folded(Fold),
     }
-    /// In which order sub-counters are folded. A peer merges the last block first.
+    /// The order of the writes that fold sub-counters. A peer merges the last block first.
     Fold {
-        /// The own one is raised, then the others are set to zero.
+        /// The current sub-counter is raised, then the old ones are zeroed.
         RaisedFirst,
-        /// The others are set to zero, then the own one is raised.
+        /// The old sub-counters are zeroed, then the current one is raised.
         RaisedLast,
     }
     /// When a bump is durable, and when its call returns.
     Commit {
-        /// Every bump is a write of its own, durable before its call returns (CTR-8).
+        /// Every bump is a separate write, durable before its call returns (CTR-8).
         EachBump,
-        /// Bumps count in memory. A flush ([`super::Input::Flush`]) writes the totals of all that were
-        /// counted, with one sync, and every call that waits for it returns.
+        /// Bumps count in memory. A flush ([`super::Input::Flush`]) writes all changed totals with one sync, and then
+        /// the waiting calls return.
         Grouped(Acknowledged),
     }
     /// When the call of a bump returns if commits are grouped.
     Acknowledged {
-        /// Once a flush that began after the bump is durable, for a flush at each increment: a bump that
-        /// returned without error survives a crash.
+        /// Once a flush that began after the bump is durable, so a bump that returned without error survives a crash.
         Flushed,
-        /// At once, for flushes each so many milliseconds or on demand: a crash loses at most what was
-        /// counted since the last completed flush began.
+        /// Immediately, for periodic or on-demand flushes. A crash loses at most the counts since the start of the last
+        /// completed flush.
         Counted,
-        /// Once any flush is durable, also one that began before the bump and does not write it. A
-        /// defect of our own.
+        /// Once any flush is durable, even one that began before the bump and does not write it. A seeded bug.
         AnyFlush,
     }
-    /// What a flush writes of a sub-counter.
+    /// The value that a flush writes for a sub-counter.
     FlushedTotal {
-        /// The total counted when the flush begins. Absolute, so it does no harm to write it again.
+        /// The total when the flush begins. It is absolute, so writing it again is harmless.
         Counted,
-        /// The total that the flush before it should have written. A defect of our own: what came since is
-        /// missing.
+        /// The total as of the previous flush, without later counts. A seeded bug.
         Stale,
-        /// What was counted since the flush before it. A defect of our own: an entry holds a total (CTR-8).
+        /// The increase since the previous flush. A seeded bug, since an entry must hold a total (CTR-8).
         Difference,
     }
-    /// How a read subtracts.
+    /// How a read subtracts decrements from increments.
     Difference {
-        /// Clamped at 0 (CTR-9).
+        /// The difference is clamped at 0 (CTR-9).
         Clamped,
-        /// Modulo 2^64. A defect of our own.
+        /// The difference wraps modulo 2^64. A seeded bug.
         Wrapping,
     }
 }
 
 impl Strategies {
-    /// With every remedy, each bump a write of its own.
+    /// The correct behaviour, with a separate write for each bump.
     pub const CORRECT: Self = Self {
         publish_failure: PublishFailure::KeepsTotal,
         snapshot: Snapshot::Shared,
@@ -153,7 +151,7 @@ impl Strategies {
         store: merkle::Strategies::CORRECT,
     };
 
-    /// As upstream.
+    /// Upstream's behaviour, with its known defects.
     pub const UPSTREAM: Self = Self {
         publish_failure: PublishFailure::ForgetsTotal,
         snapshot: Snapshot::PerQuery,
@@ -168,7 +166,8 @@ impl Strategies {
         store: merkle::Strategies::UPSTREAM,
     };
 
-    /// These, for a process that goes on with the generation of its store: its totals begin where the entries are.
+    /// Returns these strategies for a process that resumes its store's generation: totals start from the stored
+    /// entries.
     #[must_use]
     pub const fn resuming(self) -> Self {
         Self {
@@ -177,7 +176,7 @@ impl Strategies {
         }
     }
 
-    /// With every remedy, commits grouped.
+    /// Returns the correct strategies with grouped commits.
     pub const fn grouped(acknowledged: Acknowledged) -> Self {
         Self {
             commit: Commit::Grouped(acknowledged),

@@ -1,4 +1,4 @@
-//! Blocks, and what a replica keeps on disk.
+//! Blocks, and a replica's durable state.
 
 use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use crate::map::{SortedMap, SortedSet};
 
-/// Identifiers of a replicated store. The store compares and copies them and reads nothing else out
-/// of them, so a model may use small integers where a user has strings and hashes.
+/// The identifier types of a replicated store. The store only compares and copies them, so a model can use small
+/// integers instead of strings and hashes.
 pub trait Ids: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {
     /// Full key of an entry.
     type Key: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
@@ -19,7 +19,7 @@ pub trait Ids: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {
     type Address: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
 }
 
-/// A block of the DAG (5.1): one write, and what its writer had seen.
+/// A block of the Merkle-DAG (spec 5.1): one write, with the heads that its writer had seen.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Block<I: Ids> {
@@ -42,7 +42,7 @@ pub struct Entry<I: Ids> {
     pub value: I::Value,
 }
 
-/// What survives a crash (CTR-13) and goes with a total loss (CTR-14).
+/// A replica's durable state. It survives a crash (CTR-13), but not the loss of the disk (CTR-14).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Disk<I: Ids> {
@@ -62,35 +62,34 @@ pub struct Disk<I: Ids> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Write<I: Ids> {
-    /// Keep a block.
+    /// Store a block.
     Block(I::Address, Arc<Block<I>>),
     /// Replace the entry of a key.
     Entry(I::Key, Entry<I>),
     /// Mark a block as merged.
     Processed(I::Address),
-    /// Take heads out and put one in.
+    /// Remove some heads and add one.
     Heads {
-        /// Heads that go.
+        /// The heads to remove.
         remove: Vec<I::Address>,
-        /// The head that comes, with its height.
+        /// The head to add, with its height.
         add: (I::Address, u64),
     },
     /// Set or clear the dirty flag.
     Dirty(bool),
-    /// All or none of these.
+    /// Apply these writes atomically.
     Batch(Vec<Write<I>>),
 }
 
 impl<I: Ids> Block<I> {
-    /// Whether this block would replace `entry` (CTR-16): the higher wins, and at equal height the
-    /// greater value.
+    /// Returns whether this block would replace `entry` (CTR-16): the greater height wins, then the greater value.
     pub fn outranks(&self, entry: Option<&Entry<I>>) -> bool {
         entry.is_none_or(|old| (self.height, &self.value) > (old.priority, &old.value))
     }
 }
 
 impl<I: Ids> Disk<I> {
-    /// Carries out one write.
+    /// Applies one write.
     pub fn apply(&mut self, write: &Write<I>) {
         match write {
             Write::Block(address, block) => {

@@ -5,7 +5,7 @@ use super::state::Store;
 use crate::map::SortedSet;
 
 impl<I: Ids> Disk<I> {
-    /// CTR-S12: every processed block is a head or an ancestor of a head. O(blocks).
+    /// Returns whether every processed block is a head or an ancestor of a head (CTR-S12). O(blocks).
     pub fn heads_cover_processed(&self) -> bool {
         let mut covered = SortedSet::new();
         let mut todo: Vec<I::Address> = self.heads.keys().copied().collect();
@@ -19,7 +19,7 @@ impl<I: Ids> Disk<I> {
         self.processed.keys().all(|block| covered.contains(block))
     }
 
-    /// Whether every parent of a processed block is processed. O(blocks).
+    /// Returns whether every parent of a processed block is processed. O(blocks).
     pub fn processed_is_closed(&self) -> bool {
         self.processed.keys().all(|address| {
             let block = self.blocks.get(address);
@@ -32,8 +32,8 @@ impl<I: Ids> Disk<I> {
 }
 
 impl<I: Ids> Store<I> {
-    /// CTR-S13: every parent of a processed block is processed, or dirty is set, or a walk is
-    /// running.
+    /// Returns whether every parent of a processed block is processed, unless the store is dirty or a walk is running
+    /// (CTR-S13).
     pub fn holes_are_known(&self) -> bool {
         self.disk.dirty || self.exchange.is_some() || self.disk.processed_is_closed()
     }

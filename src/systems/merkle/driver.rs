@@ -1,4 +1,4 @@
-//! Carries out what a store asks for, one call at a time, against any backend.
+//! Drivers that perform a store's effects against any backend, one call at a time.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,24 +9,24 @@ use super::block::{Block, Ids, Write};
 use super::message::{Exchanged, Fetched, Input, Output, Patience};
 use super::state::Store;
 
-/// Where a replica's durable state is kept: `D` is its image, `W` one atomic write.
+/// The storage for a replica's durable state: `D` is its image, and `W` one atomic write.
 pub trait Backend<D, W> {
-    /// Why it failed.
+    /// A storage error.
     type Error: std::error::Error + Send + Sync + 'static;
 
-    /// The image as it is on disk now, as a process that starts finds it.
+    /// Loads the current image from the disk, as a starting process would.
     ///
     /// # Errors
     /// If it cannot be read.
     fn load(&mut self) -> Result<D, Self::Error>;
 
-    /// Carries out one write. It may be lost by a crash of the machine until [`Backend::sync`].
+    /// Applies one write. A machine crash may lose it until [`Backend::sync`].
     ///
     /// # Errors
     /// If it cannot be written; nothing of it is then visible.
     fn write(&mut self, write: &W) -> Result<(), Self::Error>;
 
-    /// As [`Backend::write`], where [`Backend::sync`] comes next: both may then be one.
+    /// Like [`Backend::write`], for a write that [`Backend::sync`] follows directly. The backend may combine the two.
     ///
     /// # Errors
     /// As [`Backend::write`].
@@ -37,10 +37,10 @@ pub trait Backend<D, W> {
     /// Makes all writes so far durable.
     ///
     /// # Errors
-    /// If that cannot be told.
+    /// If their durability cannot be confirmed.
     fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Loses everything (CTR-14).
+    /// Erases all data, as the loss of a disk does (CTR-14).
     ///
     /// # Errors
     /// If the old state may still be there.
@@ -55,36 +55,36 @@ pub trait Backend<D, W> {
         Ok(false)
     }
 
-    /// Gets the image of a process that stopped between two calls, after its last write: what [`Backend::load`]
-    /// would read again. Whether that will give back this very image, and read nothing.
+    /// Offers the backend the image of a process that stopped between two calls, after its last write. Returns whether
+    /// the next [`Backend::load`] will return this image without reading the disk.
     fn stopped(&mut self, image: D) -> bool {
         drop(image);
         false
     }
 }
 
-/// A machine with a replicated store in it.
+/// A state machine that contains a replicated store.
 pub trait Host: Machine {
-    /// Identifiers of the store.
+    /// The identifier types of the store.
     type Ids: Ids;
 
-    /// The store, if the machine has one.
+    /// Returns the store, if the machine has one.
     fn store(&self) -> Option<&Store<Self::Ids>>;
 
-    /// Makes an input for the store one for the machine.
+    /// Wraps an input of the store as an input of the machine.
     fn wrap(input: Input<Self::Ids>) -> Self::Input;
 
-    /// An output of the store, or one of the machine itself.
+    /// Unwraps an output of the store, or returns the machine's own output as the error.
     fn unwrap(output: Self::Output) -> Result<Output<Self::Ids>, Self::Output>;
 }
 
-/// Runs `input`, a call say, and carries out whatever the machine asks for until it asks for nothing.
+/// Steps `machine` with `input`, and performs its effects until none remain.
 ///
-/// `address` says where a new block goes, or that it cannot be stored. `carry` does the rest, in
-/// order: it writes the block too, as [`Write::Block`], and returns the answer if there is one by now.
+/// `address` returns the address of a new block, or `None` if it cannot be stored. `carry` performs all other effects
+/// in order, including the block's [`Write::Block`], and returns the answer if one is available.
 ///
 /// # Errors
-/// The first of `carry`; the machine is then of no further use.
+/// The first error of `carry`. The machine must not be used afterwards.
 pub fn drive<M: Host, E>(
     machine: &mut M,
     input: M::Input,
@@ -107,12 +107,12 @@ where
     })
 }
 
-/// Runs one announcement or repair to its end and says what it achieved.
+/// Runs one announcement or repair to its end, and returns its result.
 ///
-/// `fetch` answers a fetch at once; `carry` makes durable what the store wants durable.
+/// `fetch` answers each fetch immediately, and `carry` performs the store's writes and syncs.
 ///
 /// # Errors
-/// The first of `carry`; the machine is then of no further use.
+/// The first error of `carry`. The machine must not be used afterwards.
 pub fn exchange<M: Host, E>(
     machine: &mut M,
     input: Input<M::Ids>,
@@ -126,7 +126,7 @@ pub fn exchange<M: Host, E>(
             Ok(Output::Sync) => carry(Durable::Sync)?,
             Ok(Output::Fetch {
                 address,
-                // Whoever answers at once has no one to wait for.
+                // Fetches are answered immediately, so timeouts do not matter.
                 patience: Patience::Limited | Patience::Endless,
             }) => {
                 let found = fetch(&address);
@@ -141,7 +141,7 @@ pub fn exchange<M: Host, E>(
     Ok(achieved)
 }
 
-/// Steps a machine with `input`, then with each answer to what it puts out.
+/// Steps a machine with `input`, then with the answer to each of its outputs.
 fn answer_each<M: Machine, E>(
     machine: &mut M,
     input: M::Input,
@@ -159,16 +159,16 @@ fn answer_each<M: Machine, E>(
     Ok(())
 }
 
-/// What [`exchange`] wants made durable.
+/// A disk operation that [`exchange`] requests.
 #[derive(Debug)]
 pub enum Durable<'a, I: Ids> {
     /// One atomic write.
     Write(&'a Write<I>),
-    /// All writes so far.
+    /// Make all writes so far durable.
     Sync,
 }
 
-/// An address for models: 64 bits mixed from the content of a block, word by word.
+/// Hashes the words of a block to 64 bits, as an address for models.
 pub fn mixed(words: impl IntoIterator<Item = u64>) -> u64 {
     let words = words.into_iter();
     let hash = words.fold(0xcbf2_9ce4_8422_2325_u64, |hash, word| {
@@ -178,20 +178,20 @@ pub fn mixed(words: impl IntoIterator<Item = u64>) -> u64 {
     hash ^ (hash >> 32)
 }
 
-/// Numbers blocks by content in order of first appearance: addresses without hashing.
+/// Assigns addresses to blocks without hashing, by numbering distinct blocks in order of first appearance.
 #[derive(Clone, Debug)]
 pub struct Interner<I: Ids<Address = u32>> {
     numbers: BTreeMap<Arc<Block<I>>, u32>,
 }
 
 impl<I: Ids<Address = u32>> Interner<I> {
-    /// No block yet.
+    /// Creates an empty interner.
     pub const fn new() -> Self {
         let numbers = BTreeMap::new();
         Self { numbers }
     }
 
-    /// The number of `block`, and whether it is new. O(log n).
+    /// Returns the number of `block`, and whether it is new. O(log n).
     pub fn address(&mut self, block: &Arc<Block<I>>) -> (u32, bool) {
         if let Some(number) = self.numbers.get(block) {
             return (*number, false);

@@ -1,4 +1,4 @@
-//! What only a faulty store does (C-2, C-14, C-15), kept out of the correct one's way.
+//! The code paths of defective stores (C-2, C-14, C-15), kept separate from the correct code.
 
 use super::block::{Ids, Write};
 use super::message::Patience;
@@ -6,7 +6,7 @@ use super::state::{Exchange, Stage, Store};
 use super::step::Effects;
 use super::strategy::FirstFetch;
 
-/// Writes one step of a local write after the other, so that a crash may come between them (C-2).
+/// Performs the steps of a local write separately, so that a crash can come between them (C-2).
 pub(super) fn write_stepwise<I: Ids>(
     store: &mut Store<I>,
     steps: Vec<Write<I>>,
@@ -17,7 +17,7 @@ pub(super) fn write_stepwise<I: Ids>(
     }
 }
 
-/// Whether a fetch of this exchange may be given up: not while the replica has no heads (C-14).
+/// Returns whether a fetch of this exchange can time out. Under C-14 it cannot while the replica has no heads.
 pub(super) fn patience<I: Ids>(store: &Store<I>, exchange: &Exchange<I>) -> Patience {
     let is_first = matches!(exchange.stage, Stage::Seed { .. });
     if is_first && store.strategies.first_fetch == FirstFetch::Endless {
@@ -27,7 +27,7 @@ pub(super) fn patience<I: Ids>(store: &Store<I>, exchange: &Exchange<I>) -> Pati
     }
 }
 
-/// Goes on without an unreadable block. A parent stays reserved and counts as nothing missing (C-15).
+/// Skips an unreadable block. A parent stays reserved, and is not recorded as missing (C-15).
 pub(super) fn keep_reserved<I: Ids>(
     store: &mut Store<I>,
     address: I::Address,
@@ -41,7 +41,7 @@ pub(super) fn keep_reserved<I: Ids>(
 }
 
 impl<I: Ids> Store<I> {
-    /// Whether the outstanding fetch may be given up, as it always may but for [`FirstFetch::Endless`].
+    /// Returns whether the outstanding fetch can time out. It always can, except with [`FirstFetch::Endless`].
     #[doc(hidden)]
     pub fn patience(&self) -> Patience {
         let exchange = self.exchange.as_ref();

@@ -1,6 +1,6 @@
 //! Keys as paths (CTR-1, CTR-4).
 
-/// The normal form of a key (CTR-1): one leading slash, no empty or dot segments, `..` resolved.
+/// Returns the normal form of a key (CTR-1): one leading slash, no empty or dot segments, `..` resolved.
 ///
 /// ```
 /// use concord_systems::merkle::key::norm;
@@ -30,8 +30,8 @@ pub fn norm(key: &str) -> String {
     normal
 }
 
-/// What of `key` lies below `prefix`, both in normal form: a query for `prefix` matches `key` if
-/// there is anything (CTR-4).
+/// Returns the part of `key` below `prefix`, both in normal form. A query for `prefix` matches `key` if the result is
+/// `Some` (CTR-4).
 ///
 /// ```
 /// use concord_systems::merkle::key::below;
@@ -48,7 +48,7 @@ pub fn below<'a>(prefix: &str, key: &'a str) -> Option<&'a str> {
     (!rest.is_empty()).then_some(rest)
 }
 
-/// The least string that a key below `prefix` can be; every key below it follows without a gap.
+/// Returns a lower bound for the keys below `prefix`. All such keys follow it contiguously.
 pub fn floor(prefix: &str) -> String {
     match prefix {
         "/" => String::from("/"),
@@ -56,8 +56,8 @@ pub fn floor(prefix: &str) -> String {
     }
 }
 
-/// Escapes an id so that it is one segment of a path: slash, percent sign and the dot segments
-/// (remedy of C-6). Injective; ids without them stay as they are.
+/// Escapes slashes, percent signs and dot segments, so that an id is one path segment (the fix for C-6). Injective;
+/// other ids are unchanged.
 ///
 /// ```
 /// use concord_systems::merkle::key::escape;

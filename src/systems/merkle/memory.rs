@@ -1,13 +1,13 @@
-//! A backend that is a value in memory.
+//! An in-memory backend.
 
 use std::convert::Infallible;
 
 use super::block::{Disk, Ids, Write};
 use super::driver::Backend;
 
-/// Something that writes can be applied to.
+/// A disk image that writes can be applied to.
 pub trait Image<W>: Clone + Default {
-    /// Carries out one write.
+    /// Applies one write.
     fn apply(&mut self, write: &W);
 }
 
@@ -17,11 +17,11 @@ impl<I: Ids> Image<Write<I>> for Disk<I> {
     }
 }
 
-/// Keeps an image in memory; survives the crash of a replica, not that of the process.
+/// A backend that keeps its image in memory. It survives a simulated crash of a replica, but not of the process.
 #[derive(Clone, Debug, Default)]
 pub struct Memory<D> {
     image: D,
-    /// The same, from a process that stopped: the next one takes it, so that restarts copy nothing.
+    /// The image handed over by a stopped replica. The next load takes it, so that restarts copy nothing.
     left: Option<D>,
 }
 

@@ -6,16 +6,15 @@ use serde::Serialize;
 
 use super::block::{Block, Ids, Write};
 
-/// What happened to a replica's store.
+/// An input to a replica's store.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<I: Ids> {
-    /// Write `value` under `key` (CTR-17). Refused while another write is under way.
+    /// Write `value` under `key` (CTR-17). Refused while another write is in progress.
     Put { key: I::Key, value: I::Value },
-    /// Write all of these, at least one, in their order and as one group: each block is the parent
-    /// of the next, and steps 3 to 5 of CTR-17 follow for all of them once the last block is stored,
-    /// with one [`Output::Sync`]. If a block cannot be stored nothing of the group is applied.
-    /// Refused while another write is under way.
+    /// Write a non-empty group of pairs in order, each block the parent of the next. Once the last block is stored, all
+    /// are merged (CTR-17 steps 3 to 5) with one [`Output::Sync`]. If a block cannot be stored, none is applied.
+    /// Refused while another write is in progress.
     PutAll(Vec<(I::Key, I::Value)>),
     /// The block of [`Output::Store`] is on disk under this address, or could not be stored.
     Stored(Option<I::Address>),
@@ -25,27 +24,27 @@ pub enum Input<I: Ids> {
     Fetched {
         /// The block asked for.
         address: I::Address,
-        /// How it ended.
+        /// The result of the fetch.
         outcome: Fetched<I>,
     },
-    /// Repair now (CTR-20), whether dirty or not; when to do so is the driver's choice.
+    /// Start a repair (CTR-20), even if the store is not dirty. The driver decides when.
     Repair,
-    /// The re-announcement timer fired (section 6).
+    /// The re-announcement timer fired (spec section 6).
     Reannounce,
 }
 
-/// How a fetch ended.
+/// The result of fetching a block.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Fetched<I: Ids> {
     Block(Arc<Block<I>>),
-    /// Nobody had it in time.
+    /// No peer supplied the block in time.
     Unavailable,
-    /// Something came that cannot be decoded.
+    /// The response could not be decoded.
     Unreadable,
 }
 
-/// What a replica's store wants done, in order.
+/// An effect that a replica's store requests. Effects must be performed in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<I: Ids> {
@@ -58,28 +57,28 @@ pub enum Output<I: Ids> {
     /// Fetch this block from the peers and answer with [`Input::Fetched`].
     Fetch {
         address: I::Address,
-        /// Whether the fetch may be given up.
+        /// Whether the fetch can time out.
         patience: Patience,
     },
-    /// A put ended: the new block, which is to be announced, or nothing was applied. Of a group it is
-    /// the last block, from which all the others are reached.
+    /// A put ended. Holds the new block to announce, or `None` if nothing was applied. For a group it is the last
+    /// block, which descends from all the others.
     Put(Option<I::Address>),
-    /// Tell the peers of these blocks.
+    /// Announce these blocks to the peers.
     Announce(Vec<I::Address>),
-    /// An announcement or repair has been worked off.
+    /// An announcement or a repair has been processed.
     Exchanged(Exchanged<I>),
 }
 
 /// Whether a fetch ever times out.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Patience {
-    /// It ends as [`Fetched::Unavailable`] after a while.
+    /// The fetch eventually times out as [`Fetched::Unavailable`].
     Limited,
-    /// It waits for as long as it takes ([`super::FirstFetch::Endless`] only).
+    /// The fetch waits forever ([`super::FirstFetch::Endless`] only).
     Endless,
 }
 
-/// What an announcement or a repair achieved.
+/// The result of an exchange: the processing of an announcement, or a repair.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Exchanged<I: Ids> {

@@ -1,10 +1,9 @@
 //! The replicated store under `counter` and `stats`: a key-value store on a Merkle-DAG.
 //!
-//! Claim: replicas that merged the same blocks have equal entries (CTR-S1), and with the remedies of
-//! [`Strategies::CORRECT`] every replica comes to merge every block that a running peer holds
-//! (CTR-L1, CTR-L2). Assumed: addresses are collision-free, and a block that some running replica
-//! holds can be fetched in the end. Source: `docs/spec/counter.md` section 5. Judged by the models of
-//! the systems that use it.
+//! Replicas that merged the same blocks have equal entries (CTR-S1). With [`Strategies::CORRECT`], every replica
+//! eventually merges every block that a running peer holds (CTR-L1, CTR-L2). This assumes that addresses are
+//! collision-free, and that a block held by a running replica can eventually be fetched. Spec: `docs/spec/counter.md`,
+//! section 5. The models of the systems that use the store check it.
 
 mod block;
 mod check;

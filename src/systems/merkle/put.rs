@@ -11,7 +11,7 @@ use super::step::Effects;
 use super::strategy::{Height, LocalWrite};
 
 impl<I: Ids> Store<I> {
-    /// Begins a put with the first block of its group, which stands on all heads.
+    /// Begins a put with the first block of its group, whose parents are all current heads.
     pub(super) fn put(
         &mut self,
         key: I::Key,
@@ -33,9 +33,8 @@ impl<I: Ids> Store<I> {
         });
     }
 
-    /// Step 2 of CTR-17 is done for a block. Nothing is merged before the last block of its group is
-    /// stored: a block that is stored and not merged is not visible, and a crash that leaves some of
-    /// a group leaves nothing that counts.
+    /// Continues a put after one of its blocks was stored (CTR-17 step 2). Nothing is merged until the last block of
+    /// the group is stored. Unmerged blocks are invisible, so a crash within a group has no effect.
     pub(super) fn stored(
         &mut self,
         address: I::Address,
@@ -59,8 +58,8 @@ impl<I: Ids> Store<I> {
         self.put = Some(put);
     }
 
-    /// Steps 3 to 5 of CTR-17 for a group of blocks that are on disk already. Only the last becomes a
-    /// head: it is the descendant of the others.
+    /// Merges a group of stored blocks (CTR-17 steps 3 to 5). Only the last becomes a head, since it descends from the
+    /// others.
     fn attach(
         &mut self,
         earlier: &[(I::Address, Arc<Block<I>>)],
@@ -86,7 +85,7 @@ impl<I: Ids> Store<I> {
         self.write(Write::Batch(steps), out);
     }
 
-    /// The block that a write of `value` under `key` makes now (CTR-17, step 1). O(heads).
+    /// Builds the block for a write of `value` under `key` (CTR-17 step 1). O(heads).
     fn draft(&self, key: I::Key, value: I::Value) -> Block<I> {
         let heights = self.disk.heads.values().copied();
         let base = match self.strategies.height {

@@ -1,4 +1,4 @@
-//! The data of a replica's store.
+//! The state of a replica's store.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -9,23 +9,22 @@ use super::block::{Block, Disk, Ids, Write};
 use super::strategy::Strategies;
 use crate::map::SortedSet;
 
-/// One replica of the Merkle-CRDT store: its disk image and what it is doing.
+/// One replica of the Merkle-CRDT store: its disk image and its operations in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Store<I: Ids> {
-    /// The image that results when every write so far is carried out.
+    /// The disk image with all writes so far applied.
     pub(super) disk: Disk<I>,
     pub(super) strategies: Strategies,
-    /// The write under way, between steps 1 and 2 of CTR-17.
+    /// The local write in progress, between steps 1 and 2 of CTR-17.
     pub(super) put: Option<Put<I>>,
     /// Announcements and repairs not yet begun, oldest first.
     pub(super) queue: VecDeque<Task<I>>,
-    /// The exchange under way; at most one (5.4).
+    /// The announcement or repair in progress; there is at most one (spec 5.4).
     pub(super) exchange: Option<Exchange<I>>,
-    /// Blocks heard announced since the last re-announcement.
+    /// The blocks that peers have announced since the last re-announcement.
     pub(super) seen: SortedSet<I::Address>,
-    /// Blocks that came unreadable and stay reserved until restart. For faulty code (C-15): otherwise
-    /// empty.
+    /// Blocks that arrived unreadable and stay reserved until restart. Empty except under defect C-15.
     pub(super) stuck: SortedSet<I::Address>,
 }
 
@@ -33,42 +32,42 @@ pub struct Store<I: Ids> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Put<I: Ids> {
-    /// The block whose storing is awaited.
+    /// The block that is being stored.
     pub(super) block: Arc<Block<I>>,
     /// Blocks of the group that are on disk, none of them merged; each is the parent of the next.
     pub(super) stored: Vec<(I::Address, Arc<Block<I>>)>,
-    /// What remains to be made a block of.
+    /// The pairs for which no block has been built yet.
     pub(super) rest: VecDeque<(I::Key, I::Value)>,
 }
 
-/// Something that makes the replica fetch and merge.
+/// A queued job that fetches and merges blocks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) enum Task<I: Ids> {
-    /// CTR-18.
+    /// Merge these announced blocks (CTR-18).
     Announcement(Vec<I::Address>),
-    /// CTR-20.
+    /// Fetch the missing ancestors of the heads (CTR-20).
     Repair,
 }
 
-/// A task under way.
+/// An announcement or a repair in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Exchange<I: Ids> {
     pub(super) stage: Stage<I>,
-    /// The walk under way; the stage goes on when it ends.
+    /// The walk in progress; the stage continues when it ends.
     pub(super) walk: Option<Walk<I>>,
     /// The fetch that was asked for and not answered.
     pub(super) fetching: Option<I::Address>,
     pub(super) merged: SortedSet<I::Address>,
     pub(super) missing: SortedSet<I::Address>,
-    /// Whether dirty was set by this exchange only to outlive a crash in its middle.
+    /// Whether this exchange set the dirty flag only to guard against a crash before its end.
     pub(super) marked: bool,
     /// Whether a walk of this exchange left a hole.
     pub(super) hole: bool,
 }
 
-/// How far an exchange has come.
+/// The progress of an exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) enum Stage<I: Ids> {
@@ -77,7 +76,7 @@ pub(super) enum Stage<I: Ids> {
         blocks: Vec<I::Address>,
         next: usize,
     },
-    /// CTR-18 step 2: every announced block is walked from.
+    /// CTR-18 step 2: a walk starts from each announced block.
     Walk {
         blocks: Vec<I::Address>,
         next: usize,
@@ -89,7 +88,7 @@ pub(super) enum Stage<I: Ids> {
     },
 }
 
-/// A walk (CTR-19).
+/// A traversal that fetches and merges a block's unprocessed ancestors (CTR-19).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Walk<I: Ids> {
@@ -98,20 +97,19 @@ pub(super) struct Walk<I: Ids> {
     pub(super) list: VecDeque<I::Address>,
     /// Blocks this walk has asked for; never holds the start.
     pub(super) reserved: SortedSet<I::Address>,
-    /// The block whose parents are being looked at, and the index of the next one.
+    /// The block whose parents are being visited, and the index of the next parent.
     pub(super) current: Option<(I::Address, usize)>,
     /// Whether the parent at that index is reserved and only its block is still awaited.
     pub(super) awaited: bool,
 }
 
 impl<I: Ids> Store<I> {
-    /// A replica that has just opened `disk`. Nothing repairs by itself: see
-    /// [`Store::needs_repair`].
+    /// Opens a replica on `disk`. Repairs do not start automatically: see [`Store::needs_repair`].
     pub fn new(disk: Disk<I>) -> Self {
         Self::open(disk, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Store::new`], with a choice of defects.
     pub fn open(disk: Disk<I>, strategies: Strategies) -> Self {
         Self {
             disk,
@@ -124,12 +122,12 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// The image that results when every write so far is carried out.
+    /// Returns the disk image with all writes so far applied.
     pub fn disk(&self) -> &Disk<I> {
         &self.disk
     }
 
-    /// Likewise, when the process ends.
+    /// Consumes the store, and returns its disk image.
     pub fn into_disk(self) -> Disk<I> {
         self.disk
     }
@@ -139,29 +137,29 @@ impl<I: Ids> Store<I> {
         writes.iter().for_each(|write| self.disk.apply(write));
     }
 
-    /// The block whose storing is awaited.
+    /// Returns the block that is being stored, if any.
     pub fn storing(&self) -> Option<&Arc<Block<I>>> {
         self.put.as_ref().map(|put| &put.block)
     }
 
-    /// Whether an announcement or repair is being worked off.
+    /// Returns whether an announcement or a repair is in progress.
     pub fn is_exchanging(&self) -> bool {
         self.exchange.is_some()
     }
 
-    /// The outstanding fetch.
+    /// Returns the address of the outstanding fetch, if any.
     pub fn fetching(&self) -> Option<I::Address> {
         self.exchange
             .as_ref()
             .and_then(|exchange| exchange.fetching)
     }
 
-    /// Whether start-up and the hourly timer should repair.
+    /// Returns whether blocks may be missing, so that a repair should run at start-up and hourly.
     pub fn needs_repair(&self) -> bool {
         self.disk.dirty
     }
 
-    /// Heads that a re-announcement would name now (section 6).
+    /// Returns the heads that a re-announcement would name now (spec section 6).
     pub fn unannounced(&self) -> Vec<I::Address> {
         let heads = self.disk.heads.keys();
         heads
@@ -170,14 +168,13 @@ impl<I: Ids> Store<I> {
             .collect()
     }
 
-    /// Forgets the content of blocks that this replica needs no more: heads and blocks that are not merged stay.
-    /// Does nothing while something is missing or under way. For drivers that find blocks on their disk when a peer
-    /// asks for them. O(blocks in memory).
+    /// Drops the contents of merged blocks other than heads from memory, for drivers that serve blocks from their disk.
+    /// Does nothing while blocks are missing or an operation is in progress. O(blocks in memory).
     pub fn release(&mut self) {
         if !self.may_release() {
             return;
         }
-        // Nothing is missing, so all ancestors of a merged block are merged: no walk and no repair looks into them.
+        // Nothing is missing, so all ancestors of a merged block are merged, and no walk or repair reads them.
         let Disk {
             blocks,
             heads,
@@ -187,13 +184,13 @@ impl<I: Ids> Store<I> {
         blocks.retain(|block, _| heads.contains(block) || !processed.contains(block));
     }
 
-    /// Whether nothing is missing or under way.
+    /// Returns whether no block is missing and no operation is in progress.
     pub(super) fn may_release(&self) -> bool {
         let is_busy = self.exchange.is_some() || self.put.is_some() || !self.queue.is_empty();
         !is_busy && !self.disk.dirty
     }
 
-    /// Whether anything has been heard announced since the last re-announcement.
+    /// Returns whether any peer has announced a block since the last re-announcement.
     pub fn has_heard(&self) -> bool {
         !self.seen.is_empty()
     }

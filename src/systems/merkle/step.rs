@@ -1,4 +1,4 @@
-//! What the store does with each input.
+//! How the store handles each input.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl<I: Ids> Machine for Store<I> {
     }
 }
 
-/// Outputs of one step: the writes, a [`Output::Sync`] if there was any, then the rest, so that
-/// nothing becomes known outside before it is durable.
+/// The outputs of one step: the writes, an [`Output::Sync`] if there were any, then the rest. So nothing is observable
+/// before it is durable.
 pub(super) struct Effects<'a, I: Ids> {
     outputs: &'a mut Vec<Output<I>>,
     rest: Vec<Output<I>>,
@@ -83,7 +83,7 @@ impl<'a, I: Ids> Effects<'a, I> {
     }
 }
 
-/// What comes of asking for a block.
+/// Whether a block is available locally or has been requested.
 enum Obtained {
     Here,
     Asked,
@@ -96,7 +96,7 @@ impl<I: Ids> Store<I> {
         out.wrote = true;
     }
 
-    /// The write that merging `block` takes, if any (CTR-16).
+    /// Returns the write that merges `block`, if it changes an entry (CTR-16).
     pub(super) fn merge(&self, block: &Block<I>) -> Option<Write<I>> {
         let outranks = block.outranks(self.disk.entries.get(&block.key));
         (outranks || self.strategies.merge == Merge::LatestWins).then(|| {
@@ -108,8 +108,7 @@ impl<I: Ids> Store<I> {
         })
     }
 
-    /// Forgets announcements of blocks that are processed and no head: they are not announced again,
-    /// so it no longer matters who heard of them.
+    /// Forgets announcements of processed blocks that are not heads, since these are never re-announced.
     fn forget_seen(&mut self) {
         let Disk {
             heads, processed, ..
@@ -158,7 +157,7 @@ impl<I: Ids> Store<I> {
         })
     }
 
-    /// One step of an exchange. Returns nothing once it has ended.
+    /// Takes one step of an exchange. Returns `None` once it has ended.
     fn step_exchange(
         &mut self,
         mut exchange: Exchange<I>,
@@ -204,7 +203,7 @@ impl<I: Ids> Store<I> {
         Some(exchange)
     }
 
-    /// Ends an exchange and says what it achieved.
+    /// Ends an exchange, and outputs its result.
     fn end(&mut self, exchange: Exchange<I>, out: &mut Effects<'_, I>) -> Option<Exchange<I>> {
         if exchange.marked && !exchange.hole {
             self.write(Write::Dirty(false), out);
@@ -217,7 +216,7 @@ impl<I: Ids> Store<I> {
         None
     }
 
-    /// Looks at the local blocks, then asks the peers.
+    /// Looks for a block locally, and otherwise requests it from the peers.
     fn obtain(
         &self,
         address: I::Address,
@@ -236,7 +235,7 @@ impl<I: Ids> Store<I> {
         Obtained::Asked
     }
 
-    /// Takes the answer to a fetch. An answer that was not asked for is dropped.
+    /// Handles the result of a fetch. An unrequested one is dropped.
     fn fetched(&mut self, address: I::Address, outcome: Fetched<I>, out: &mut Effects<'_, I>) {
         let Some(mut exchange) = self.exchange.take() else {
             return;
@@ -257,7 +256,7 @@ impl<I: Ids> Store<I> {
         self.exchange = Some(exchange);
     }
 
-    /// Sets dirty before the first durable write of an exchange, if a crash must leave a trace.
+    /// Sets the dirty flag before an exchange's first durable write, so that a crash leads to a repair.
     fn mark(&mut self, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         if self.strategies.interruption == Interruption::MarkedDirty && !self.disk.dirty {
             self.write(Write::Dirty(true), out);
@@ -265,7 +264,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// CTR-18 step 1, for a block that is here.
+    /// Makes an available announced block a head of an empty replica (CTR-18 step 1).
     fn seeded(&mut self, block: I::Address, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         self.mark(exchange, out);
         self.make_head(block, None, out);
@@ -274,7 +273,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// CTR-18 step 2, for an unprocessed block that is here.
+    /// Starts a walk from an available, unprocessed announced block (CTR-18 step 2).
     fn announced(
         &mut self,
         block: I::Address,
@@ -288,7 +287,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// CTR-20, for a reachable block that is here.
+    /// Visits an available block during a repair (CTR-20).
     fn visited(
         &mut self,
         block: I::Address,
@@ -318,7 +317,7 @@ impl<I: Ids> Store<I> {
         exchange: &mut Exchange<I>,
         out: &mut Effects<'_, I>,
     ) {
-        // A root that is merged and no head is covered by what was written on it meanwhile.
+        // A merged root that is not a head is covered by a later write.
         let Disk {
             heads, processed, ..
         } = &self.disk;
@@ -335,11 +334,11 @@ impl<I: Ids> Store<I> {
         });
     }
 
-    /// A walk from `root` has come to something known: to a head perhaps, which gives way.
+    /// Handles a walk from `root` reaching a known block. If that block is a head, `root` replaces it.
     fn reach(&mut self, root: I::Address, head: Option<I::Address>, out: &mut Effects<'_, I>) {
         match self.strategies.walk_root {
             WalkRoot::OnContact => self.make_head(root, head, out),
-            // It is one since the walk began, unless something was written on it.
+            // The root has been a head since the walk began, unless a write replaced it.
             WalkRoot::First if self.disk.heads.contains(&root) => self.make_head(root, head, out),
             WalkRoot::First | WalkRoot::BesideHeads => {}
         }
@@ -366,7 +365,7 @@ impl<I: Ids> Store<I> {
         );
     }
 
-    /// One move of a walk (CTR-19): merge the next block, or look at the next parent.
+    /// Takes one step of a walk (CTR-19): merges the next block, or visits the next parent.
     fn walk(&mut self, mut walk: Walk<I>, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         let Some((address, next)) = walk.current else {
             let Some(address) = walk.list.pop_front() else {
@@ -401,7 +400,7 @@ impl<I: Ids> Store<I> {
         exchange.walk = Some(walk);
     }
 
-    /// Step 3 of CTR-19 for one parent. False while its block is awaited.
+    /// Visits one parent (CTR-19 step 3). Returns `false` while its block is being fetched.
     fn look(
         &mut self,
         parent: I::Address,
@@ -441,7 +440,7 @@ impl<I: Ids> Store<I> {
 }
 
 impl<I: Ids> Exchange<I> {
-    /// Goes on without a block that was asked for.
+    /// Records a requested block as missing, and continues without it.
     pub(super) fn go_on_without(&mut self, address: I::Address) {
         self.missing.insert(address, ());
         if let Some(walk) = &mut self.walk {
@@ -451,8 +450,7 @@ impl<I: Ids> Exchange<I> {
         }
         match &mut self.stage {
             Stage::Seed { next, .. } | Stage::Walk { next, .. } => *next += 1,
-            // The flag stays as it is: the exchange ends with nothing left to visit and without
-            // the clearing that an emptied queue brings.
+            // End the repair without clearing the dirty flag, as an emptied queue would.
             Stage::Repair { .. } => {
                 self.hole = true;
                 self.stage = Stage::Walk {
@@ -465,7 +463,7 @@ impl<I: Ids> Exchange<I> {
 }
 
 impl<I: Ids> Walk<I> {
-    /// Leaves out the parent whose block was awaited.
+    /// Skips the parent whose block was being fetched.
     pub(super) fn pass_parent(&mut self) {
         self.awaited = false;
         if let Some((_, next)) = &mut self.current {

@@ -1,87 +1,87 @@
-//! Where the store as it was built upstream and its remedies differ.
+//! The choices in which the correct store differs from upstream and from seeded bugs.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// The choices of one replica. [`Strategies::UPSTREAM`] is upstream, [`Strategies::CORRECT`] what
-/// users should run.
+/// A store's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
+/// production; [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// C-2.
+    /// Whether a local write reaches the disk atomically (C-2).
     pub local_write: LocalWrite,
-    /// C-4.
+    /// When the root of a walk becomes a head (C-4).
     pub walk_root: WalkRoot,
-    /// C-5.
+    /// Whether a crash during an exchange leaves the dirty flag set (C-5).
     pub interruption: Interruption,
-    /// C-14.
+    /// Whether the first fetch of an empty replica can time out (C-14).
     pub first_fetch: FirstFetch,
-    /// C-15.
+    /// The handling of a parent that arrives unreadable (C-15).
     pub unreadable: Unreadable,
     /// Which of two writes to one key wins.
     pub merge: Merge,
-    /// How high a local write stands.
+    /// The height of a local write.
     pub height: Height,
 }
 
 choices! {
-    /// How steps 3 to 5 of a local write reach the disk.
+    /// How a local write reaches the disk (CTR-17 steps 3 to 5).
     LocalWrite {
-        /// One after the other: a crash between them orphans the block (C-2).
+        /// As separate writes: a crash between them orphans the block (C-2).
         Stepwise,
         /// As one atomic write.
         Atomic,
-        /// Likewise, but the heads on which it stands stay heads. A defect of our own.
+        /// As one atomic write, but the block's parents remain heads. A seeded bug.
         BesideHeads,
     }
     /// When the root of a walk becomes a head.
     WalkRoot {
-        /// Once a path down from it meets something known: never, if an ancestor is missing (C-4).
+        /// When the walk reaches a known block, which never happens if an ancestor is missing (C-4).
         OnContact,
-        /// Before the walk, so that repair finds what is missing below it.
+        /// Before the walk, so that a repair finds its missing ancestors.
         First,
-        /// Likewise, but the heads that the walk meets stay heads. A defect of our own.
+        /// Before the walk, but the heads that the walk reaches remain heads. A seeded bug.
         BesideHeads,
     }
-    /// What a crash in the middle of an exchange leaves behind.
+    /// Whether a crash during an exchange leaves the dirty flag set.
     Interruption {
-        /// Nothing: dirty is set only at the end of a walk (C-5).
+        /// The dirty flag is set only at the end of a walk, so a crash leaves no trace (C-5).
         Unmarked,
-        /// The dirty flag, set before the first write of the exchange and cleared at its end.
+        /// The dirty flag is set before the exchange's first write, and cleared at its end.
         MarkedDirty,
     }
     /// Whether a replica without heads gives up fetching an announced block.
     FirstFetch {
-        /// It waits without limit, and everything behind it waits as well (C-14).
+        /// The fetch waits forever, and blocks all later work (C-14).
         Endless,
-        /// As any other fetch.
+        /// The fetch times out like any other.
         Limited,
     }
-    /// What becomes of a parent that arrives unreadable.
+    /// The handling of a parent block that arrives unreadable.
     Unreadable {
-        /// It stays reserved until restart and is never asked for again (C-15).
+        /// The block stays reserved until restart, and is never requested again (C-15).
         Reserved,
-        /// It counts as missing.
+        /// The block counts as missing.
         Missing,
     }
     /// How two writes to one key are merged.
     Merge {
         /// The higher block wins, at equal height the greater value (CTR-16).
         HighestWins,
-        /// The block that arrives last wins. A defect of our own: not a function of the set of blocks.
+        /// The block that arrives last wins. A seeded bug: the result depends on the order of arrival.
         LatestWins,
     }
     /// The height of a local write.
     Height {
         /// One above the highest head (CTR-17 step 1).
         AboveHighest,
-        /// One above the lowest head. A defect of our own: an older write may then win over a newer one.
+        /// One above the lowest head. A seeded bug: an older write can then win over a newer one.
         AboveLowest,
     }
 }
 
 impl Strategies {
-    /// With every remedy.
+    /// The correct behaviour.
     pub const CORRECT: Self = Self {
         local_write: LocalWrite::Atomic,
         walk_root: WalkRoot::First,
@@ -92,7 +92,7 @@ impl Strategies {
         height: Height::AboveHighest,
     };
 
-    /// As upstream.
+    /// Upstream's behaviour, with its known defects.
     pub const UPSTREAM: Self = Self {
         local_write: LocalWrite::Stepwise,
         walk_root: WalkRoot::OnContact,

@@ -1,4 +1,4 @@
-//! What the trace interpreters of the systems on this store share.
+//! Code shared by the trace interpreters of the systems on this store.
 
 use std::sync::Arc;
 
@@ -16,17 +16,17 @@ use super::value::Bytes;
 #[derive(Debug)]
 pub struct Replica<M, B> {
     pub name: Arc<str>,
-    /// The core, while it runs.
+    /// The node's core, while it is running.
     pub running: Option<M>,
-    /// What survives a crash.
+    /// The node's disk, which survives a crash.
     pub disk: B,
 }
 
 impl<M, B> Replica<M, B> {
-    /// Stopped nodes, each with its disk.
+    /// Creates a stopped node for each name, with a disk from `disk`.
     ///
     /// # Errors
-    /// The first disk that cannot be had.
+    /// If a disk cannot be created.
     pub fn all<E: std::error::Error>(
         names: &[String],
         mut disk: impl FnMut(&str) -> Result<B, E>,
@@ -41,25 +41,25 @@ impl<M, B> Replica<M, B> {
         replicas.collect()
     }
 
-    /// The core of a running node.
+    /// Returns the core of a running node.
     ///
     /// # Panics
-    /// If the node is stopped: interpreters answer for those before anything else.
+    /// If the node is stopped. Interpreters must handle that case first.
     pub fn machine(&self) -> &M {
         let running = self.running.as_ref();
         running.expect("stopped nodes are answered first")
     }
 }
 
-/// A disk that failed during a replay: nothing can be said of the trace.
+/// Returns the error for a disk failure during a replay, which leaves the trace without a verdict.
 pub fn broken(error: impl std::error::Error) -> Flaw {
     Flaw::of_line(format!("the disk of the replay failed: {error}"))
 }
 
-/// Reads node ids from a header: distinct, literal parts of keys.
+/// Reads the node ids from a header. They must be distinct, and valid key segments.
 ///
 /// # Errors
-/// The field at fault.
+/// If they are not; the error names the field.
 pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
     let nodes = config.strings("nodes")?;
     for (at, node) in nodes.iter().enumerate() {
@@ -84,7 +84,7 @@ pub fn read_node(nodes: &[String], args: &Args<'_>, name: &str) -> Result<usize,
     at.ok_or_else(|| args.flaw(name, format!("\"{node}\" is not a node of this trace")))
 }
 
-/// Entries as traces list them: key, value and priority, by key.
+/// Returns the entries in their trace form: key, value and priority, sorted by key.
 pub fn entries<I: Ids<Key = Arc<str>, Value = Bytes>>(disk: &Disk<I>) -> Value {
     let entries = disk.entries.iter();
     entries
@@ -92,12 +92,12 @@ pub fn entries<I: Ids<Key = Arc<str>, Value = Bytes>>(disk: &Disk<I>) -> Value {
         .collect()
 }
 
-/// An exchange as a trace tells it.
+/// An announcement or a repair as a trace describes it.
 #[derive(Debug)]
 pub struct Told<'a, I: Ids> {
     /// The announcement, or the repair.
     pub input: Input<I>,
-    /// Nodes that serve blocks; stopped ones, and the node itself, add nothing.
+    /// The nodes that serve blocks. Stopped nodes and the node itself are ignored.
     pub from: &'a [usize],
     /// Blocks that cannot be fetched.
     pub withhold: &'a [I::Address],
@@ -105,7 +105,7 @@ pub struct Told<'a, I: Ids> {
     pub unmarked: bool,
 }
 
-/// Runs an exchange of a running node to its end and keeps what it wrote.
+/// Runs an exchange of a running node to its end, and persists its writes.
 ///
 /// # Errors
 /// If the disk fails.

@@ -2,15 +2,15 @@
 
 use smallvec::SmallVec;
 
-/// Bytes of a value; eight fit in place.
+/// The bytes of a value. An eight-byte total is stored inline.
 pub type Bytes = SmallVec<[u8; 16]>;
 
-/// Eight bytes, big-endian.
+/// Encodes a total as eight big-endian bytes.
 pub fn encode(value: u64) -> Bytes {
     Bytes::from_slice(&value.to_be_bytes())
 }
 
-/// The first eight bytes, big-endian; fewer decode to 0 and more are ignored.
+/// Decodes the first eight bytes as big-endian. Shorter input decodes to 0, and extra bytes are ignored.
 pub fn decode(bytes: &[u8]) -> u64 {
     bytes.first_chunk().copied().map_or(0, u64::from_be_bytes)
 }

@@ -1,24 +1,24 @@
-//! Working images: a store that keeps in memory what it works with, and the rest of its records on the disk.
+//! Working images: a store that keeps only its working set in memory, and its other records on the disk.
 //!
-//! Claim: a store whose driver supplies what [`Store::lookups`] names before each step does what it does with its whole
-//! image (`tests/merkle/working.rs`). Assumed: heads cover all processed blocks (CTR-S12), so a local write outranks the
-//! entry of its key whatever that is.
+//! If the driver supplies the records that [`Store::lookups`] names before each step, the store behaves as with its
+//! whole image (`tests/merkle/working.rs`). This assumes that the heads cover all processed blocks (CTR-S12), so that a
+//! local write always outranks its key's entry.
 
 use super::block::{Disk, Entry, Ids};
 use super::message::{Fetched, Input};
 use super::state::Store;
 use crate::map::{SortedMap, SortedSet};
 
-/// Records that a step may look at.
+/// The records that a step may read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Lookups<I: Ids> {
-    /// Keys whose entries matter.
+    /// The keys whose entries are needed.
     pub keys: Vec<I::Key>,
-    /// Blocks of which it matters whether they are processed.
+    /// The blocks whose processed marks are needed.
     pub blocks: Vec<I::Address>,
 }
 
-/// Records of the disk.
+/// The records that were found on the disk for some [`Lookups`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Records<I: Ids> {
     /// Entries by key.
@@ -46,22 +46,22 @@ impl<I: Ids> Default for Records<I> {
 }
 
 impl<I: Ids> Lookups<I> {
-    /// Whether nothing is looked up.
+    /// Returns whether no records are needed.
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty() && self.blocks.is_empty()
     }
 }
 
 impl<I: Ids> Disk<I> {
-    /// Makes a working image of one that has nothing but heads and blocks. `find` finds records on the disk.
+    /// Turns an image of only heads and blocks into a working image. `find` looks records up on the disk.
     ///
     /// # Errors
-    /// Those of `find`.
+    /// The errors of `find`.
     pub fn supply_working<E>(
         &mut self,
         find: impl Fn(&Lookups<I>) -> Result<Records<I>, E>,
     ) -> Result<(), E> {
-        // Which blocks are processed says whose entries matter.
+        // The processed marks determine which entries are needed.
         let blocks = Lookups {
             keys: Vec::new(),
             ..self.lookups()
@@ -71,8 +71,8 @@ impl<I: Ids> Disk<I> {
         Ok(())
     }
 
-    /// What a step may look at whatever its input: on what the blocks in memory stand, and the entries that those which
-    /// are not processed may replace.
+    /// Returns the records that any step may read: the marks of the in-memory blocks and their parents, and the entries
+    /// that unprocessed blocks may replace.
     fn lookups(&self) -> Lookups<I> {
         let mut lookups = Lookups::default();
         for (address, block) in self.blocks.iter() {
@@ -85,7 +85,7 @@ impl<I: Ids> Disk<I> {
         lookups
     }
 
-    /// Adds records that the image lacks. What it has is as new or newer, and stays.
+    /// Adds the records that the image lacks. Existing records are at least as new, and are kept.
     pub fn supply(&mut self, records: Records<I>) {
         for (key, entry) in records.entries {
             if self.entries.get(&key).is_none() {
@@ -99,7 +99,7 @@ impl<I: Ids> Disk<I> {
 }
 
 impl<I: Ids> Store<I> {
-    /// What a step with `input` may look at beyond what a working image has.
+    /// Returns the records outside the working image that a step with `input` may read.
     pub fn lookups(&self, input: &Input<I>) -> Lookups<I> {
         match input {
             Input::Announced(blocks) => Lookups {
@@ -122,7 +122,8 @@ impl<I: Ids> Store<I> {
         self.disk.supply(records);
     }
 
-    /// As [`Self::release`], and forgets the records that no step looks at unless its input says so. Whether it did.
+    /// Like [`Self::release`], but also drops the records that [`Self::lookups`] requests on demand. Returns whether it
+    /// could.
     pub fn release_records(&mut self) -> bool {
         if !self.may_release() {
             return false;

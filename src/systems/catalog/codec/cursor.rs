@@ -1,18 +1,18 @@
-//! The fields of a record, one after the other.
+//! Sequential reading of a record's fields.
 
-/// Reads fields and never beyond the record.
+/// A bounds-checked reader of a record's fields.
 pub(super) struct Cursor<'a> {
     raw: &'a [u8],
-    /// At most the length of `raw`.
+    /// The read offset, at most the length of `raw`.
     at: usize,
 }
 
-/// Why a field could not be read.
+/// An error decoding a field.
 #[derive(Clone, Copy)]
 pub(super) struct Flaw {
-    /// Where it begins, at most the length of the record.
+    /// The offset of the field, at most the length of the record.
     pub(super) at: usize,
-    /// What should stand there.
+    /// A description of the expected field.
     pub(super) expected: &'static str,
     /// Whether the record ends within a field of fixed size.
     pub(super) is_cut: bool,
@@ -23,12 +23,12 @@ impl<'a> Cursor<'a> {
         Self { raw, at: 0 }
     }
 
-    /// Bytes not read yet.
+    /// Returns the number of unread bytes.
     pub(super) const fn left(&self) -> usize {
         self.raw.len() - self.at
     }
 
-    /// What is wrong with the next field.
+    /// Returns an error at the current offset.
     pub(super) const fn flaw(&self, expected: &'static str) -> Flaw {
         Flaw {
             at: self.at,
@@ -46,7 +46,7 @@ impl<'a> Cursor<'a> {
         self.fixed(expected).map(u64::from_be_bytes)
     }
 
-    /// A length, then so many bytes. What is expected is said of the length.
+    /// Reads a length-prefixed byte string. `expected` describes the length in errors.
     pub(super) fn bytes(&mut self, expected: &'static str) -> Result<&'a [u8], Flaw> {
         let flaw = self.flaw(expected);
         let length = self.number(expected)?;
@@ -58,7 +58,7 @@ impl<'a> Cursor<'a> {
         Ok(bytes)
     }
 
-    /// That nothing is left.
+    /// Checks that the whole record was read.
     pub(super) fn end(&self) -> Result<(), Flaw> {
         match self.left() {
             0 => Ok(()),

@@ -1,4 +1,4 @@
-//! Delta records (13.2).
+//! The encoding of delta records (spec 13.2).
 
 use bytes::Bytes;
 
@@ -12,13 +12,13 @@ const CODEC: u8 = 1;
 const UPSERT: u8 = 1;
 const DELETE: u8 = 2;
 
-/// Codec byte, two versions and the number of changes.
+/// The size of the header: the codec byte, two versions and the number of changes.
 const HEADER: usize = 25;
 
-/// Of a change without payload: code, route id and length.
+/// The size of a change without its payload: code, route id and length.
 const CHANGE: usize = 17;
 
-/// The record. Fails as [`Delta::validate`] does.
+/// Encodes a delta. Fails if [`Delta::validate`] does.
 pub fn encode_delta(delta: &Delta, settings: &Settings) -> Result<Bytes, Error> {
     if settings.strategies.validation == Validation::Both {
         delta.validate()?;
@@ -48,9 +48,10 @@ pub fn encode_delta(delta: &Delta, settings: &Settings) -> Result<Bytes, Error> 
     Ok(out.into())
 }
 
-/// Structure first: `InvalidDeltaRecord` says where it is broken; a broken route record in it fails as
-/// [`decode_route`] does, with places within that record; a payload where none belongs is an
-/// `InvalidDeltaMutation`. Then as [`Delta::validate`] (13.2). Memory is linear in the input.
+/// Decodes and validates a delta (spec 13.2), using memory linear in the input.
+///
+/// A malformed record is an `InvalidDeltaRecord`. A malformed route inside it fails as in [`decode_route`], with
+/// offsets relative to that route. An unexpected payload is an `InvalidDeltaMutation`. [`Delta::validate`] runs last.
 pub fn decode_delta(raw: &[u8], settings: &Settings) -> Result<Delta, Error> {
     let delta = parse(raw, settings)?;
     delta.validate()?;
@@ -81,7 +82,7 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Delta, Error> {
     })
 }
 
-/// Both versions, and the number of changes, for which there is room.
+/// Reads both versions and the number of changes, and checks that the record can hold that many.
 fn header(cursor: &mut Cursor<'_>) -> Result<(u64, u64, usize), Flaw> {
     let first = cursor.flaw("codec version 1");
     if cursor.byte("codec version 1")? != CODEC {
@@ -126,7 +127,7 @@ fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), Flaw> {
     Ok((code, route_id, payload))
 }
 
-/// That upstream reports truncation as end of input is said of route records only (D1).
+/// Converts a decoding error. Upstream reports truncation as end of input only for route records (D1).
 const fn refused(flaw: Flaw) -> Error {
     Error::InvalidDeltaRecord {
         at: flaw.at,

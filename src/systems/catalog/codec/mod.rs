@@ -1,4 +1,4 @@
-//! Records: numbers (3.1), routes (3.2, 13.1), deltas (13.2).
+//! The encodings of stored records: numbers (spec 3.1), routes (spec 3.2, 13.1) and deltas (spec 13.2).
 
 mod cursor;
 mod delta;

@@ -1,4 +1,4 @@
-//! Version, next-id and floor records (3.1).
+//! Version, next-id and floor records (spec 3.1).
 
 use bytes::Bytes;
 
@@ -6,25 +6,25 @@ use crate::catalog::error::Error;
 
 const CODEC: u8 = 1;
 
-/// The layout that all three share: a codec byte, then the number. Any number can be encoded.
+/// Encodes a version, next-id or floor record: a codec byte, then the number.
 pub fn encode_number(number: u64) -> Bytes {
     [&[CODEC][..], &number.to_be_bytes()].concat().into()
 }
 
-/// Any number. Anything but 9 bytes that begin with 1 is an `InvalidVersionRecord`.
+/// Decodes a version record. Fails with `InvalidVersionRecord` unless it has 9 bytes and begins with 1.
 pub fn decode_version(raw: &[u8]) -> Result<u64, Error> {
     let length = raw.len();
     decode(raw).ok_or(Error::InvalidVersionRecord { length })
 }
 
-/// A number above 0. Anything else is an `InvalidNextRouteId`.
+/// Decodes a next-id record. Fails with `InvalidNextRouteId` if it is malformed or holds 0.
 pub fn decode_next_route_id(raw: &[u8]) -> Result<u64, Error> {
     let length = raw.len();
     let id = decode(raw).filter(|id| *id != 0);
     id.ok_or(Error::InvalidNextRouteId { length })
 }
 
-/// A number above 0. Anything else is an `InvalidDeltaRecord` (13.3).
+/// Decodes a delta floor record (spec 13.3). Fails with `InvalidDeltaRecord` if it is malformed or holds 0.
 pub fn decode_delta_floor(raw: &[u8]) -> Result<u64, Error> {
     let (at, expected) = match decode(raw) {
         Some(0) => (1, "a floor above 0"),

@@ -1,4 +1,4 @@
-//! Route records, codec versions 1 and 2 (3.2, 13.1).
+//! Route records, codec versions 1 and 2 (spec 3.2, 13.1).
 
 use bytes::Bytes;
 
@@ -10,18 +10,18 @@ use crate::catalog::strategy::{Level, OpenEnd, Settings, Surplus, Truncation, Va
 const UNBOUNDED: u8 = 0;
 const BOUNDED: u8 = 1;
 
-/// What a codec byte announces.
+/// The record layout that a codec byte selects.
 enum Layout {
-    /// That of 3.2.
+    /// Codec version 1 (spec 3.2).
     First,
-    /// With the timestamp of the split (13.1).
+    /// Codec version 2, which adds the split timestamp (spec 13.1).
     Second,
-    /// The same, then what this program does not know.
+    /// A later version: the fields of version 2, followed by unknown data.
     Later,
 }
 
-/// The record of codec version 1 at level 1, without the timestamp of the split, and of version 2 at
-/// level 2. Fails as [`Route::validate`] does.
+/// Encodes a route: in codec version 1 (without the split timestamp) at level 1, and in version 2 at level 2. Fails if
+/// [`Route::validate`] does.
 pub fn encode_route(route: &Route, settings: &Settings) -> Result<Bytes, Error> {
     if settings.strategies.validation == Validation::Both {
         route.validate()?;
@@ -31,15 +31,16 @@ pub fn encode_route(route: &Route, settings: &Settings) -> Result<Bytes, Error> 
     Ok(out.into())
 }
 
-/// Structure first: `InvalidRouteRecord` says where it is broken. Then as [`Route::validate`] (3.2). Level 1
-/// knows codec version 1 only; level 2 also 2, and what it can of later ones. Copies start and end.
+/// Decodes and validates a route (spec 3.2), copying its start and end. A malformed record is an `InvalidRouteRecord`;
+/// [`Route::validate`] runs last. Level 1 accepts only codec version 1. Level 2 also accepts version 2, and reads the
+/// known fields of later versions.
 pub fn decode_route(raw: &[u8], settings: &Settings) -> Result<Route, Error> {
     let route = parse(raw, settings).map_err(|flaw| refused(flaw, settings))?;
     route.validate()?;
     Ok(route)
 }
 
-/// Bytes of the record.
+/// Returns the size of a route's record, in bytes.
 pub(super) fn encoded_len(route: &Route, level: Level) -> usize {
     let end = route.end.as_ref().map_or(0, |end| 8 + end.len());
     let split_at = match level {
@@ -49,7 +50,7 @@ pub(super) fn encoded_len(route: &Route, level: Level) -> usize {
     35 + route.start.len() + end + split_at
 }
 
-/// The record, without looking whether the route is valid.
+/// Appends a route's record, without validating the route.
 pub(super) fn append(out: &mut Vec<u8>, route: &Route, level: Level) {
     out.push(match level {
         Level::One => 1,
@@ -112,7 +113,7 @@ fn layout(cursor: &mut Cursor<'_>, level: Level) -> Result<Layout, Flaw> {
         Level::Two => "a codec version above 0",
     };
     let flaw = cursor.flaw(expected);
-    // That there is no byte at all is not a field cut short.
+    // An empty record does not count as a truncated field.
     let codec = cursor.byte(expected).map_err(|_| flaw)?;
     match (level, codec) {
         (Level::One | Level::Two, 1) => Ok(Layout::First),

@@ -1,4 +1,4 @@
-//! What follows a committed split on the node that performed it (7).
+//! Updates the engine of the node that committed a split (spec 7).
 
 use serde::Serialize;
 
@@ -9,32 +9,32 @@ use crate::catalog::error::Error;
 use crate::catalog::store::Store;
 use crate::catalog::strategy::{Settings, StaleAfterSplit};
 
-/// A split that is durable, on its way into the engine. Atomic steps: both reads of the snapshot at the
-/// commit timestamp; the engine.
+/// The operation that loads a committed split into the engine. Its atomic steps are the two reads of the snapshot at
+/// the commit timestamp, and the update of the engine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Adopting(Stage);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
     Begun(u64),
-    /// The version is read.
+    /// The version has been read.
     Reading(Reading),
-    /// The routes are read.
+    /// The routes have been read.
     Applying(Snapshot),
-    /// Likewise, or known to be those of the engine but for splits. The store can tell what further ones change.
+    /// The routes have been read, or derived from the engine's by known splits. The store can track further splits.
     TakingOver(Box<Next>),
 }
 
 impl Adopting {
-    /// Of a split that was committed there.
+    /// Starts adopting the split that was committed at `commit_ts`.
     pub const fn begin(commit_ts: u64) -> Self {
         Self(Stage::Begun(commit_ts))
     }
 
-    /// One atomic step.
+    /// Takes one atomic step.
     ///
     /// # Errors
-    /// Within the step: those of reading, and of the engine unless it runs a newer table already.
+    /// The step can end with a read error, or with an engine error unless the engine already has a newer table.
     pub fn advance<S: Store>(
         self,
         store: &S,
@@ -53,10 +53,10 @@ impl Adopting {
         Step::go_on(next.map(Self))
     }
 
-    /// All steps that are left.
+    /// Runs the remaining steps.
     ///
     /// # Errors
-    /// Those of [`Adopting::advance`].
+    /// The errors of [`Adopting::advance`].
     pub fn finish<S: Store>(
         self,
         store: &S,
@@ -67,7 +67,7 @@ impl Adopting {
     }
 }
 
-/// Reads the routes, unless the store knows how they follow from those of the engine.
+/// Reads the routes, unless the store knows the splits that lead to them from the engine's routes.
 fn read<S: Store>(
     reading: Reading,
     store: &S,
@@ -97,7 +97,7 @@ fn read<S: Store>(
     })
 }
 
-/// The engine may be ahead already.
+/// Ends the operation. An engine that is already ahead is not an error.
 fn done(applied: Result<(), Error>, settings: &Settings) -> Step<Adopting, ()> {
     Step::Done(match (applied, settings.strategies.stale_after_split) {
         (Err(Error::SnapshotVersionStale { .. }), StaleAfterSplit::Ignored) => Ok(()),

@@ -1,4 +1,4 @@
-//! Bootstrap (9).
+//! Bootstrap: a starting node loads the catalog, and seeds it first if it is empty (spec 9).
 
 use serde::Serialize;
 
@@ -9,43 +9,43 @@ use crate::catalog::route::Route;
 use crate::catalog::store::Store;
 use crate::catalog::strategy::{LateBootstrap, Settings};
 
-/// A bootstrap under way. Each step is atomic: both reads of a snapshot, the preparation of the save (with
-/// the engine's stats of that moment), its commit, both reads of what somebody faster saved, the engine.
+/// A bootstrap in progress. Its atomic steps are the two reads of a snapshot, preparing the save (from the engine's
+/// current routes), committing it, the two reads of a competing node's save, and the update of the engine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Bootstrapping(Stage);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
     Begun,
-    /// The version is read.
+    /// The version has been read.
     Reading(Reading),
-    /// Step 1 is done.
+    /// The snapshot has been read (step 1).
     Found(Snapshot),
-    /// The catalog is to be seeded with this.
+    /// The save that seeds the catalog is prepared.
     Saving(SavePlan),
-    /// Somebody else was faster.
+    /// Another node seeded the catalog first.
     Late,
-    /// Of what they saved the version is read.
+    /// The version of the other node's save has been read.
     LateReading(Reading),
-    /// What remains is step 3.
+    /// The snapshot remains to be applied to the engine (step 3).
     Applying(Snapshot),
 }
 
-/// Where a bootstrap is after a step. It ends with the table that the node ended up with.
+/// The state of a bootstrap after a step. Its result is the node's final table.
 pub type BootstrapStep = Step<Bootstrapping, Snapshot>;
 
 impl Bootstrapping {
-    /// One that has done nothing yet.
+    /// Starts a bootstrap.
     pub const fn begin() -> Self {
         Self(Stage::Begun)
     }
 
-    /// One that has read its snapshot (step 1).
+    /// Creates a bootstrap that has already read its snapshot (step 1).
     pub const fn from_snapshot(snapshot: Snapshot) -> Self {
         Self(Stage::Found(snapshot))
     }
 
-    /// What step 1 found, as long as nothing has followed from it.
+    /// Returns the snapshot read in step 1, until the bootstrap takes its next step.
     pub const fn found(&self) -> Option<&Snapshot> {
         match &self.0 {
             Stage::Found(snapshot) => Some(snapshot),
@@ -53,21 +53,21 @@ impl Bootstrapping {
         }
     }
 
-    /// Whether the snapshot of step 1 says that the catalog is to be seeded.
+    /// Returns whether a bootstrap that reads this snapshot seeds the catalog.
     pub const fn will_seed(snapshot: &Snapshot) -> bool {
         snapshot.is_unseeded()
     }
 
-    /// Whether another node seeded the catalog first, and this one is about to adopt what it saved.
+    /// Returns whether another node seeded the catalog first, and this node is about to adopt its table.
     pub const fn is_late(&self) -> bool {
         matches!(self.0, Stage::Late | Stage::LateReading(_))
     }
 
-    /// One atomic step.
+    /// Takes one atomic step.
     ///
     /// # Errors
-    /// Within the step: those of reading; those of the save, but for `VersionMismatch` if what somebody
-    /// else saved can be adopted; those of the engine, stale included.
+    /// The step can end with a read error, an engine error (including a stale version), or a save error.
+    /// `VersionMismatch` is not an error if the other node's table can be adopted.
     pub fn advance<S: Store>(
         self,
         store: &mut S,
@@ -101,10 +101,10 @@ impl Bootstrapping {
         Step::go_on(next.map(Self))
     }
 
-    /// All steps that are left.
+    /// Runs the remaining steps.
     ///
     /// # Errors
-    /// Those of [`Bootstrapping::advance`].
+    /// The errors of [`Bootstrapping::advance`].
     pub fn finish<S: Store>(
         self,
         store: &mut S,
@@ -115,7 +115,7 @@ impl Bootstrapping {
     }
 }
 
-/// Descriptors of an engine's routes, with ids 1, 2, 3 and so on.
+/// Converts an engine's routes to descriptors with the ids 1, 2, 3 and so on.
 fn seed(routes: &[EngineRoute]) -> Vec<Route> {
     let routes = (1..).zip(routes).map(|(id, route)| Route {
         state: route.state,

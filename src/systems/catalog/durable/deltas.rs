@@ -1,4 +1,4 @@
-//! The delta log (13.3, 13.4).
+//! The delta log (spec 13.3, 13.4).
 
 use serde::Serialize;
 
@@ -12,28 +12,28 @@ use crate::catalog::limits::{DELTA_WINDOW, MOST_DELETED};
 use crate::catalog::store::{Mutation, Store};
 use crate::catalog::strategy::{CleanUp, LogRead, Settings};
 
-/// What a reader of the delta log gets (13.4).
+/// The result of reading the delta log (spec 13.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Changes {
-    /// The deltas after the cursor, in order; none if the cursor is up to date.
+    /// The deltas after the cursor, in order; empty if the cursor is up to date.
     Deltas(Vec<Delta>),
-    /// The cursor is before the log: a full snapshot.
+    /// A full snapshot, because the cursor is older than the log.
     Reset(Snapshot),
 }
 
-/// The oldest retained version at `ts`, 0 if the log was never written (13.3).
+/// Returns the oldest version retained in the delta log at `ts`, or 0 if the log was never written (spec 13.3).
 ///
 /// # Errors
-/// `InvalidDeltaRecord` if the record does not decode or holds 0; those of the read.
+/// `InvalidDeltaRecord` if the record is malformed or holds 0, or a read error.
 pub fn delta_floor<S: Store>(store: &S, ts: u64) -> Result<u64, Error> {
     record_at(store, keys::DELTA_FLOOR, ts)?.map_or(Ok(0), |raw| decode_delta_floor(&raw))
 }
 
-/// What writing a delta adds to the batch of its save or split, all read at `ts`: the delta, the floor, and
-/// the deletion of deltas that leave the window, 1024 at most (13.3).
+/// Returns the mutations that add a delta to the log: the delta, the new floor, and the deletion of up to 1024 deltas
+/// that leave the window (spec 13.3). All reads are at `ts`.
 ///
 /// # Errors
-/// In this order: those of the delta's validation, `DeltaBaseMismatch`, those of [`delta_floor`].
+/// In this order: a validation error of the delta, `DeltaBaseMismatch`, an error of [`delta_floor`].
 pub fn delta_mutations<S: Store>(
     store: &S,
     ts: u64,
@@ -65,13 +65,13 @@ pub fn delta_mutations<S: Store>(
     Ok(mutations)
 }
 
-/// What a reader at version `cursor` has missed, `limit` deltas at most; all reads at one timestamp
-/// (13.4). A cursor before the log gets a snapshot.
+/// Returns up to `limit` deltas after version `cursor`, or a snapshot if the cursor is older than the log (spec 13.4).
+/// All reads are at one timestamp.
 ///
 /// # Errors
-/// In this order: `DeltaLimitInvalid`, those of reading the version, `DeltaVersionFuture`, those of
-/// [`delta_floor`], `InvalidDeltaRecord` if the log begins past the catalog; then of the snapshot, or of the
-/// first delta that is missing (`DeltaVersionGap`) or bad.
+/// In this order: `DeltaLimitInvalid`; an error reading the version; `DeltaVersionFuture`; an error of [`delta_floor`];
+/// `InvalidDeltaRecord` if the log begins after the catalog's version; an error reading the snapshot, or for the first
+/// delta that is missing (`DeltaVersionGap`) or invalid.
 pub fn changes_since<S: Store>(
     store: &S,
     cursor: u64,
@@ -129,7 +129,7 @@ fn delta_at<S: Store>(
     }
 }
 
-/// The floor once `delta` is written. The window ends with it.
+/// Returns the floor of the log after `delta` is written as its newest entry.
 fn raised_floor(old: u64, delta: &Delta) -> u64 {
     let first = match (old, delta.previous) {
         (0, 0) => 1,

@@ -1,4 +1,4 @@
-//! Syncs that read at two timestamps, and splits whose delta does not tell all: defects of our own.
+//! Seeded bugs: syncs that read at two timestamps, and splits with an incomplete delta.
 
 use super::Reading;
 use crate::catalog::delta::Delta;
@@ -6,7 +6,7 @@ use crate::catalog::error::Error;
 use crate::catalog::store::Store;
 use crate::catalog::strategy::{Settings, SplitDelta, SyncRead};
 
-/// The timestamp at which a sync reads the routes may be another than that of the version.
+/// Moves the read of the routes to a later timestamp than that of the version, if that bug is enabled.
 pub(super) fn move_on<S: Store>(
     reading: Reading,
     store: &S,
@@ -21,7 +21,7 @@ pub(super) fn move_on<S: Store>(
     }
 }
 
-/// What is written of the delta of a split, which begins with the deletion of the parent.
+/// Returns the part of a split's delta that is written. The delta begins with the deletion of the parent.
 pub(super) fn written(mut delta: Delta, settings: &Settings) -> Option<Delta> {
     match settings.strategies.split_delta {
         SplitDelta::Written => {}

@@ -1,7 +1,7 @@
-//! The durable catalog: reads, saves, splits, deltas, bootstrap, syncs (6, 7, 9, 10, 13.3 to 13.8).
+//! The durable catalog: reads, saves, splits, deltas, bootstrap, syncs (spec 6, 7, 9, 10, 13.3 to 13.8).
 //!
-//! What reads, writes or loads an engine in more than one atomic step (11) is a value here, whose
-//! `advance` takes one of them, so that a driver may put anything in between.
+//! Each operation that takes several atomic steps (spec 11) is a value whose `advance` takes one step, so that a driver
+//! can interleave operations.
 
 mod adopt;
 mod bootstrap;
@@ -27,35 +27,35 @@ use serde::Serialize;
 use super::error::Error;
 use super::route::Route;
 
-/// The table of one version, as read at one timestamp (1.1).
+/// One version of the route table, read at one timestamp (spec 1.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Snapshot {
-    /// Of the catalog; 0 before the first save.
+    /// The catalog version; 0 before the first save.
     pub version: u64,
-    /// In catalog order (4). Nothing says that they do not overlap.
+    /// The routes in catalog order (spec 4). They may overlap.
     pub routes: Vec<Route>,
-    /// Where it was read; of a table just saved, where it was committed (C6).
+    /// The timestamp of the read, or the commit timestamp for a table that was just saved (C6).
     pub read_ts: u64,
 }
 
 impl Snapshot {
-    /// Whether nobody has saved or written anything yet, so that a bootstrap seeds the catalog (9).
+    /// Returns whether the catalog has never been written, in which case a bootstrap seeds it (spec 9).
     pub const fn is_unseeded(&self) -> bool {
         self.version == 0 && self.routes.is_empty()
     }
 }
 
-/// Where an operation is after one atomic step.
+/// The state of an operation after one atomic step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Step<T, R> {
-    /// It goes on.
+    /// The operation continues.
     Next(T),
-    /// It is over.
+    /// The operation has ended with this result.
     Done(Result<R, Error>),
 }
 
 impl<T, R> Step<T, R> {
-    /// Goes on with `next`, or is over with its error.
+    /// Continues with `next`, or ends with its error.
     pub(crate) fn go_on(next: Result<T, Error>) -> Self {
         match next {
             Ok(next) => Self::Next(next),
@@ -63,7 +63,7 @@ impl<T, R> Step<T, R> {
         }
     }
 
-    /// The same step of an operation that this one is part of.
+    /// Maps this step to a step of an enclosing operation.
     pub(crate) fn within<U, Q>(
         self,
         next: impl FnOnce(T) -> U,
@@ -75,7 +75,7 @@ impl<T, R> Step<T, R> {
         }
     }
 
-    /// Takes all steps that are left.
+    /// Runs the remaining steps.
     pub(crate) fn finish(mut self, mut advance: impl FnMut(T) -> Self) -> Result<R, Error> {
         loop {
             match self {

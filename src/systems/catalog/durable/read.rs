@@ -1,4 +1,4 @@
-//! Reads (6.1).
+//! Reads of the durable catalog (spec 6.1).
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -14,27 +14,27 @@ use crate::catalog::strategy::{Settings, Strategies};
 
 const ROUTES: KeyRange<'static> = KeyRange::new(keys::ROUTE_PREFIX, Some(keys::ROUTE_END));
 
-/// The version of the catalog at `ts`, 0 if it has none (6.1).
+/// Returns the catalog version at `ts`, or 0 if there is none (spec 6.1).
 ///
 /// # Errors
-/// `InvalidVersionRecord`, and those of the read.
+/// `InvalidVersionRecord`, or a read error.
 pub fn version_at<S: Store>(store: &S, ts: u64) -> Result<u64, Error> {
     record_at(store, keys::VERSION, ts)?.map_or(Ok(0), |raw| decode_version(&raw))
 }
 
-/// The version at the last commit timestamp.
+/// Returns the catalog version at the last commit timestamp.
 ///
 /// # Errors
-/// Those of [`version_at`].
+/// The errors of [`version_at`].
 pub fn version<S: Store>(store: &S) -> Result<u64, Error> {
     version_at(store, store.last_commit_ts()?)
 }
 
-/// The routes at `ts`, in catalog order; whether they overlap is not looked at (6.1). One scan, O(n log n).
+/// Returns the routes at `ts` in catalog order, without checking for overlaps (spec 6.1). Takes one scan and O(n log
+/// n).
 ///
 /// # Errors
-/// Of the first bad record in key order: `InvalidRouteKey`, that of its decoding, `RouteKeyIdMismatch`; and
-/// those of the read.
+/// A read error, or for the first bad record in key order: `InvalidRouteKey`, a decoding error, `RouteKeyIdMismatch`.
 pub fn routes_at<S: Store>(store: &S, ts: u64, settings: &Settings) -> Result<Vec<Route>, Error> {
     let pairs = store.scan_at(ROUTES, usize::MAX, ts)?;
     // A store that includes the end of a range (D7) must not harm the catalog.
@@ -46,27 +46,27 @@ pub fn routes_at<S: Store>(store: &S, ts: u64, settings: &Settings) -> Result<Ve
     Ok(routes)
 }
 
-/// Version and routes at `ts` (6.1).
+/// Reads the version and the routes at `ts` (spec 6.1).
 ///
 /// # Errors
-/// Those of [`version_at`], then those of [`routes_at`].
+/// The errors of [`version_at`], then of [`routes_at`].
 pub fn snapshot_at<S: Store>(store: &S, ts: u64, settings: &Settings) -> Result<Snapshot, Error> {
     Reading::begin_at(store, ts)?.finish(store, settings)
 }
 
-/// Version and routes at the last commit timestamp, taken once.
+/// Reads the version and the routes at the last commit timestamp, which is fetched once.
 ///
 /// # Errors
-/// Those of [`snapshot_at`].
+/// The errors of [`snapshot_at`].
 pub fn snapshot<S: Store>(store: &S, settings: &Settings) -> Result<Snapshot, Error> {
     Reading::begin(store)?.finish(store, settings)
 }
 
-/// The next route id at `ts`: as stored, which may lag behind the routes (H10); without record the id
-/// floor of the routes (6.1).
+/// Returns the next route id at `ts` (spec 6.1): the stored one, which may lag behind the routes (H10), or the largest
+/// route id plus one if none is stored.
 ///
 /// # Errors
-/// `InvalidNextRouteId`; without record those of [`routes_at`] and `RouteIdOverflow`.
+/// `InvalidNextRouteId`. If no id is stored, an error of [`routes_at`] or `RouteIdOverflow`.
 pub fn next_route_id_at<S: Store>(store: &S, ts: u64, settings: &Settings) -> Result<u64, Error> {
     match stored_next_id_at(store, ts)? {
         Some(next) => Ok(next),
@@ -74,20 +74,20 @@ pub fn next_route_id_at<S: Store>(store: &S, ts: u64, settings: &Settings) -> Re
     }
 }
 
-/// The next route id at the last commit timestamp.
+/// Returns the next route id at the last commit timestamp.
 ///
 /// # Errors
-/// Those of [`next_route_id_at`].
+/// The errors of [`next_route_id_at`].
 pub fn next_route_id<S: Store>(store: &S, settings: &Settings) -> Result<u64, Error> {
     next_route_id_at(store, store.last_commit_ts()?, settings)
 }
 
-/// A snapshot between its two reads, which are two atomic steps.
+/// A snapshot read between its two atomic steps: the version has been read, the routes have not.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Reading {
-    /// At which timestamp both read.
+    /// The timestamp of both reads.
     pub read_ts: u64,
-    /// What the first one found.
+    /// The catalog version at `read_ts`.
     pub version: u64,
 }
 
@@ -95,7 +95,7 @@ impl Reading {
     /// Reads the version, at the last commit timestamp.
     ///
     /// # Errors
-    /// Those of [`version_at`].
+    /// The errors of [`version_at`].
     pub fn begin<S: Store>(store: &S) -> Result<Self, Error> {
         Self::begin_at(store, store.last_commit_ts()?)
     }
@@ -103,7 +103,7 @@ impl Reading {
     /// Reads the version at `ts`.
     ///
     /// # Errors
-    /// Those of [`version_at`].
+    /// The errors of [`version_at`].
     pub fn begin_at<S: Store>(store: &S, ts: u64) -> Result<Self, Error> {
         let version = version_at(store, ts)?;
         let read_ts = ts;
@@ -113,7 +113,7 @@ impl Reading {
     /// Reads the routes, at the same timestamp.
     ///
     /// # Errors
-    /// Those of [`routes_at`].
+    /// The errors of [`routes_at`].
     pub fn finish<S: Store>(self, store: &S, settings: &Settings) -> Result<Snapshot, Error> {
         let routes = routes_at(store, self.read_ts, settings)?;
         Ok(Snapshot {
@@ -124,11 +124,11 @@ impl Reading {
     }
 }
 
-/// The route of this id at `ts`, if there is one, and the largest id, 0 if there are no routes. All routes are
-/// read only if the store does not know that they are sound.
+/// Returns the route with this id at `ts`, if any, and the largest id (0 without routes). Reads all routes only if the
+/// store does not know that they are sound.
 ///
 /// # Errors
-/// Those of [`routes_at`].
+/// The errors of [`routes_at`].
 pub(super) fn find_at<S: Store>(
     store: &S,
     id: u64,
@@ -153,8 +153,8 @@ pub(super) fn find_at<S: Store>(
     Ok((routes.into_iter().find(|route| route.id == id), largest))
 }
 
-/// What the store knows of the routes at `ts` without reading them. Defects read them: what is sound for the
-/// correct code may not be so for them.
+/// Returns the store's summary of the routes at `ts`. It is not used with seeded bugs, for which a sound record may be
+/// invalid.
 ///
 /// # Errors
 /// `ReadTsCompacted`.
@@ -170,13 +170,13 @@ pub(super) fn table_info<S: Store>(
     }
 }
 
-/// The next id as stored, if there is such a record.
+/// Returns the stored next route id, if there is one.
 pub(super) fn stored_next_id_at<S: Store>(store: &S, ts: u64) -> Result<Option<u64>, Error> {
     let record = record_at(store, keys::NEXT_ROUTE_ID, ts)?;
     record.map(|raw| decode_next_route_id(&raw)).transpose()
 }
 
-/// The value under a key at `ts`, none if it is absent.
+/// Returns the value of a key at `ts`, or `None` if it is absent.
 pub(super) fn record_at<S: Store>(store: &S, key: &[u8], ts: u64) -> Result<Option<Bytes>, Error> {
     match store.get_at(key, ts) {
         Ok(value) => Ok(Some(value)),

@@ -1,4 +1,4 @@
-//! Saves with optimistic concurrency (6.2).
+//! Saves with optimistic concurrency (spec 6.2).
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::catalog::route::{self, Route};
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Admission, Counter, Level, Neighbours, Retired, Settings};
 
-/// A prepared save: steps 1 to 12 of 6.2 are done, nothing is written.
+/// A save that is validated and prepared (spec 6.2, steps 1 to 12), but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct SavePlan {
     expected: u64,
@@ -26,25 +26,26 @@ pub struct SavePlan {
 /// A committed save.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Saved {
-    /// The one expected + 1.
+    /// The new catalog version: the expected version plus one.
     pub version: u64,
     /// The normalised table.
     pub routes: Vec<Route>,
-    /// Where it was committed. Read there for what was saved (C6).
+    /// The commit timestamp. Read at this timestamp to get the saved table (C6).
     pub commit_ts: u64,
 }
 
-/// Where a save is after a step.
+/// The state of a save after a step.
 pub type SaveStep = Step<SavePlan, Saved>;
 
 impl SavePlan {
-    /// Steps 1 to 12, all reads at one timestamp. O(n log n) in the routes of both tables.
+    /// Validates and prepares a save (spec 6.2, steps 1 to 12), with all reads at one timestamp. O(n log n) in the
+    /// routes of both tables.
     ///
     /// # Errors
-    /// In this order: those of normalising; `RouteOverlap` (strict); those of reading the version;
-    /// `VersionMismatch`; `VersionOverflow`; those of reading the routes; `InvalidNextRouteId`;
-    /// `RouteIdOverflow` of the durable table; `RouteIdRetired` (strict); `RouteIdOverflow` of the desired
-    /// one; at level 2 those of reading the delta floor.
+    /// In this order: a normalisation error; `RouteOverlap` (strict); an error reading the version; `VersionMismatch`;
+    /// `VersionOverflow`; an error reading the routes; `InvalidNextRouteId`; `RouteIdOverflow` for the durable table;
+    /// `RouteIdRetired` (strict); `RouteIdOverflow` for the desired table; at level 2, an error reading the delta
+    /// floor.
     pub fn prepare<S: Store>(
         store: &S,
         settings: &Settings,
@@ -96,38 +97,39 @@ impl SavePlan {
         })
     }
 
-    /// The timestamp of all reads.
+    /// Returns the timestamp of all reads.
     pub const fn read_ts(&self) -> u64 {
         self.commit.start_ts()
     }
 
-    /// Where the save commits at the earliest: just after its reads (6.2 step 6).
+    /// Returns the earliest possible commit timestamp, directly after the reads (spec 6.2 step 6).
     pub const fn min_commit_ts(&self) -> u64 {
-        // `prepare` has made sure that there is such a number.
+        // `prepare` has ruled out an overflow.
         self.read_ts() + 1
     }
 
-    /// The version that the save makes.
+    /// Returns the catalog version that the save creates.
     pub const fn next_version(&self) -> u64 {
-        // As above.
+        // `prepare` has ruled out an overflow.
         self.expected + 1
     }
 
-    /// The normalised table.
+    /// Returns the normalised table.
     pub fn routes(&self) -> &[Route] {
         &self.routes
     }
 
-    /// The batch, in the order of 6.2 step 12; at level 2 that of 13.3 is before the version record.
+    /// Returns the batch to write (spec 6.2 step 12). At level 2, the mutations of the delta log (spec 13.3) precede
+    /// the version record.
     pub fn mutations(&self) -> &[Mutation] {
         self.commit.mutations()
     }
 
-    /// The timestamp that step 13 would choose now, whatever was picked before. The save commits there or
-    /// later (15.5).
+    /// Returns the commit timestamp that step 13 would choose now, regardless of earlier picks. The save commits at
+    /// this timestamp or later (spec 15.5).
     ///
     /// # Errors
-    /// `VersionOverflow`, and that of the read.
+    /// `VersionOverflow`, or a read error.
     pub fn pick_ts<S: Store>(&mut self, store: &S) -> Result<u64, Error> {
         let last = store.last_commit_ts()?;
         let picked = CommitAt::After(self.min_commit_ts()).choose(last)?;
@@ -139,11 +141,10 @@ impl SavePlan {
         Ok(picked)
     }
 
-    /// One atomic step of steps 13 and 14: the only one, unless a defect takes it apart.
+    /// Commits the save (spec 6.2, steps 13 and 14). This is one atomic step, unless a defect splits it.
     ///
     /// # Errors
-    /// Within the step: `VersionOverflow`; `VersionMismatch` if another change came first; those of the
-    /// store.
+    /// The step can end with `VersionOverflow`, `VersionMismatch` if another change came first, or a store error.
     pub fn advance<S: Store>(self, store: &mut S, settings: &Settings) -> SaveStep {
         let Self {
             expected,
@@ -168,22 +169,22 @@ impl SavePlan {
         }
     }
 
-    /// All steps at once.
+    /// Runs all steps of the commit.
     ///
     /// # Errors
-    /// Those of [`SavePlan::advance`].
+    /// The errors of [`SavePlan::advance`].
     pub fn apply<S: Store>(self, store: &mut S, settings: &Settings) -> Result<Saved, Error> {
         Step::Next(self).finish(|plan| plan.advance(store, settings))
     }
 }
 
-/// The record of a route.
+/// Returns the mutation that writes a route's record.
 pub(super) fn put_route(route: &Route, settings: &Settings) -> Result<Mutation, Error> {
     let record = encode_route(route, settings)?;
     Ok(Mutation::put(keys::route(route.id), record))
 }
 
-/// The records of version and next id.
+/// Returns the mutations that write the version and the next route id.
 pub(super) fn put_numbers(version: u64, next_id: u64) -> [Mutation; 2] {
     [
         Mutation::put(keys::VERSION.into(), encode_number(version)),
@@ -191,7 +192,7 @@ pub(super) fn put_numbers(version: u64, next_id: u64) -> [Mutation; 2] {
     ]
 }
 
-/// Step 2.
+/// Rejects overlapping routes under strict admission (spec 6.2 step 2).
 fn refuse_overlap(desired: &[Route], settings: &Settings) -> Result<(), Error> {
     let checked = settings.admission == Admission::Strict
         && settings.strategies.neighbours == Neighbours::Checked;
@@ -204,7 +205,7 @@ fn refuse_overlap(desired: &[Route], settings: &Settings) -> Result<(), Error> {
     }
 }
 
-/// Step 10.
+/// Rejects the reuse of retired route ids under strict admission (spec 6.2 step 10).
 fn refuse_retired(
     desired: &[Route],
     existing: &ById<'_>,

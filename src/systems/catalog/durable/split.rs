@@ -1,4 +1,4 @@
-//! Durable splits (7, 13.8).
+//! Durable splits (spec 7, 13.8).
 
 use std::sync::Arc;
 
@@ -16,44 +16,44 @@ use crate::catalog::route::Route;
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Children, Level, Settings};
 
-/// Splits commit after everything else, and demand nothing more (7).
+/// A split commits after all earlier commits, with no other constraint on its timestamp (spec 7).
 const AT: CommitAt = CommitAt::After(0);
 
-/// A planned split: nothing is written.
+/// A split that is planned, but not yet written.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct SplitPlan {
     expected: u64,
     read_ts: u64,
     // Left and right, shared by the steps of the split.
     children: Arc<[Route; 2]>,
-    /// Level 1. At level 2 the batch is made with the commit, since the commit timestamp is in it.
+    /// The batch, at level 1. At level 2 it contains the commit timestamp, so it is built at commit time.
     commit: Option<Commit>,
 }
 
 /// A committed split.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Split {
-    /// Where it was committed.
+    /// The commit timestamp.
     pub commit_ts: u64,
     /// The child below the split key.
     pub left: Route,
     /// The child from the split key on.
     pub right: Route,
-    /// The one expected + 1, even if the catalog has moved on since (C5).
+    /// The expected version plus one, even if the catalog has changed since (C5).
     pub version: u64,
 }
 
-/// Where a split is after a step.
+/// The state of a split after a step.
 pub type SplitStep = Step<SplitPlan, Split>;
 
 impl SplitPlan {
-    /// Plans a split (7). All reads at one timestamp; O(log n) in the number of routes if the store answers
+    /// Plans a split (spec 7), with all reads at one timestamp. O(log n) in the number of routes if the store supports
     /// [`Store::table_info`].
     ///
     /// # Errors
-    /// In this order: those of the snapshot; `CatalogConflict`; `UnknownRoute`; `SplitKeyAtBoundary` or
-    /// `InvalidSplitKey`; those of reading the next id, ids that overflow as `SplitRouteIdOverflow`;
-    /// `VersionOverflow`; `SplitRouteIdOverflow` if there is no id after both children.
+    /// In this order: an error reading the snapshot; `CatalogConflict`; `UnknownRoute`; `SplitKeyAtBoundary` or
+    /// `InvalidSplitKey`; an error reading the next id (an overflow is `SplitRouteIdOverflow`); `VersionOverflow`;
+    /// `SplitRouteIdOverflow` if no id remains after both children.
     pub fn prepare<S: Store>(
         store: &S,
         settings: &Settings,
@@ -88,33 +88,33 @@ impl SplitPlan {
         Ok(plan)
     }
 
-    /// The timestamp of all reads.
+    /// Returns the timestamp of all reads.
     pub const fn read_ts(&self) -> u64 {
         self.read_ts
     }
 
-    /// The version that the split makes.
+    /// Returns the catalog version that the split creates.
     pub const fn next_version(&self) -> u64 {
-        // `prepare` has made sure that there is such a number.
+        // `prepare` has ruled out an overflow.
         self.expected + 1
     }
 
-    /// The children as planned; at level 2 `split_at` is set at commit.
+    /// Returns the planned children. At level 2, their `split_at` is set at commit time.
     pub fn children(&self) -> (&Route, &Route) {
         let [left, right] = self.children.as_ref();
         (left, right)
     }
 
-    /// The batch, in the order of 7. Empty at level 2, where it depends on the commit timestamp.
+    /// Returns the batch to write (spec 7). It is empty at level 2, where it depends on the commit timestamp.
     pub fn mutations(&self) -> &[Mutation] {
         self.commit.as_ref().map_or(&[], Commit::mutations)
     }
 
-    /// One atomic step of the commit: the only one, unless a defect takes it apart at level 1.
+    /// Commits the split. This is one atomic step, unless a defect splits it at level 1.
     ///
     /// # Errors
-    /// Within the step: `VersionOverflow`; at level 2 those of [`delta_mutations`]; `CatalogConflict` if
-    /// another change came first; those of the store.
+    /// The step can end with `VersionOverflow`, an error of [`delta_mutations`] (level 2), `CatalogConflict` if another
+    /// change came first, or a store error.
     pub fn advance<S: Store>(self, store: &mut S, settings: &Settings) -> SplitStep {
         let expected = self.expected;
         match self.step(store, settings) {
@@ -125,10 +125,10 @@ impl SplitPlan {
         }
     }
 
-    /// All steps at once, the engine of the node included.
+    /// Commits the split, and updates the node's engine.
     ///
     /// # Errors
-    /// Those of [`SplitPlan::advance`]; and although the split is durable, those of [`Split::adopt`] (H15).
+    /// An error of [`SplitPlan::advance`], or of [`Split::adopt`], in which case the split is already durable (H15).
     pub fn apply<S: Store>(
         self,
         store: &mut S,
@@ -158,7 +158,7 @@ impl SplitPlan {
         }
     }
 
-    /// The batch of level 2 (13.8).
+    /// Builds the batch for level 2 (spec 13.8).
     fn batch<S: Store>(
         &self,
         store: &S,
@@ -213,11 +213,11 @@ impl SplitPlan {
 }
 
 impl Split {
-    /// Reads the snapshot at the commit timestamp and applies it to the engine of the node that split; a
-    /// stale answer is ignored (7). [`Adopting`] is the same in atomic steps.
+    /// Reads the snapshot at the commit timestamp, and applies it to the splitting node's engine, ignoring a stale
+    /// version (spec 7). [`Adopting`] does this in atomic steps.
     ///
     /// # Errors
-    /// Those of [`super::snapshot_at`] and of [`Engine::apply_snapshot`].
+    /// The errors of [`super::snapshot_at`] and of [`Engine::apply_snapshot`].
     pub fn adopt<S: Store>(
         &self,
         store: &S,
@@ -240,7 +240,7 @@ fn refuse_outside(parent: &Route, key: &[u8]) -> Result<(), Error> {
     }
 }
 
-/// Id of the left child; there is one after it.
+/// Returns the id of the left child, and checks that the right child's id does not overflow.
 fn next_id<S: Store>(store: &S, read_ts: u64, largest_id: u64) -> Result<u64, Error> {
     // Without a record the next id is the floor.
     let stored = stored_next_id_at(store, read_ts)?.unwrap_or(0);
@@ -250,7 +250,7 @@ fn next_id<S: Store>(store: &S, read_ts: u64, largest_id: u64) -> Result<u64, Er
         .ok_or(Error::SplitRouteIdOverflow)
 }
 
-/// The state of the parent is not examined (H13).
+/// Returns the two children of a split. The state of the parent is not examined (H13).
 fn children(parent: &Route, id: u64, key: &[u8], settings: &Settings) -> [Route; 2] {
     let key = Bytes::copy_from_slice(key);
     let left = Route {

@@ -1,4 +1,4 @@
-//! One sync of a watcher (10, 13.5).
+//! A sync: one update of an engine from the durable catalog (spec 10, 13.5).
 
 use std::collections::VecDeque;
 
@@ -13,40 +13,40 @@ use crate::catalog::route::Route;
 use crate::catalog::store::Store;
 use crate::catalog::strategy::{Level, Settings};
 
-/// A sync under way. Atomic steps at level 1: the version; the routes at the same timestamp, if newer; the
-/// engine. At level 2: the changes; the engine, one delta at a time.
+/// A sync in progress. At level 1, its atomic steps read the version, read the routes at that timestamp if the version
+/// is newer, and update the engine. At level 2, they read the changes and apply one delta at a time.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Syncing(Stage);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
-    /// At level 2 with at most so many deltas.
+    /// No step was taken. `batch` is the maximum number of deltas at level 2.
     Begun { batch: i64 },
     /// The engine has this version already.
     UpToDate(u64),
-    /// A newer version is read, its routes are not.
+    /// A newer version has been read, but not its routes.
     Reading(Reading),
-    /// A table for the engine.
+    /// A snapshot remains to be applied to the engine.
     Applying(Snapshot),
-    /// Deltas for it.
+    /// These deltas remain to be applied to the engine.
     Advancing(VecDeque<Delta>),
 }
 
-/// What a sync brings up to date: an engine, by one thread or shared.
+/// The target of a sync: a single-threaded or a shared engine.
 pub trait Follower {
-    /// Version of the catalog that its table came from.
+    /// Returns the catalog version of the current table.
     fn version(&self) -> u64;
 
-    /// Replaces the table (8).
+    /// Replaces the table with a snapshot (spec 8).
     ///
     /// # Errors
-    /// Those of [`Engine::apply_snapshot`].
+    /// The errors of [`Engine::apply_snapshot`].
     fn apply_snapshot(&mut self, version: u64, routes: &[Route]) -> Result<(), Error>;
 
-    /// Makes the next table (13.5).
+    /// Applies a delta to the table (spec 13.5).
     ///
     /// # Errors
-    /// Those of [`Engine::apply_delta`].
+    /// The errors of [`Engine::apply_delta`].
     fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error>;
 }
 
@@ -64,12 +64,11 @@ impl Follower for Engine {
     }
 }
 
-/// Where a sync is after a step.
+/// The state of a sync after a step.
 pub type SyncStep = Step<Syncing, ()>;
 
 impl Syncing {
-    /// One that has done nothing yet. `batch` is of level 2: the deltas that it takes at most; a
-    /// non-positive one is ignored and the default taken.
+    /// Starts a sync. At level 2, `batch` is the maximum number of deltas; zero or less selects the default.
     pub const fn begin(batch: i64) -> Self {
         let batch = if batch > 0 {
             batch
@@ -79,8 +78,8 @@ impl Syncing {
         Self(Stage::Begun { batch })
     }
 
-    /// The version that the engine will be brought to, and whether it is newer than the engine's was (15.6,
-    /// `watch_read`), once it is known.
+    /// Returns the target version and whether it is newer than the engine's, once it has been read (spec 15.6,
+    /// `watch_read`).
     pub fn read(&self) -> Option<(u64, bool)> {
         match &self.0 {
             Stage::Begun { .. } => None,
@@ -91,16 +90,15 @@ impl Syncing {
         }
     }
 
-    /// Whether the engine was found up to date: one more step ends the sync without doing anything.
+    /// Returns whether the engine was found up to date, in which case the next step just ends the sync.
     pub const fn is_up_to_date(&self) -> bool {
         matches!(self.0, Stage::UpToDate(_))
     }
 
-    /// One atomic step. A version that is not newer needs no further one, yet there is one, for those that
-    /// ask what was read.
+    /// Takes one atomic step. An up-to-date sync takes one extra step, so that callers can inspect the version read.
     ///
     /// # Errors
-    /// Within the step: those of reading, and of the engine unless it runs a newer table already.
+    /// The step can end with a read error, or with an engine error unless the engine already has a newer table.
     pub fn advance<S: Store, F: Follower>(
         self,
         store: &S,
@@ -136,10 +134,10 @@ impl Syncing {
         Step::go_on(next.map(Self))
     }
 
-    /// All steps that are left.
+    /// Runs the remaining steps.
     ///
     /// # Errors
-    /// Those of [`Syncing::advance`].
+    /// The errors of [`Syncing::advance`].
     pub fn finish<S: Store, F: Follower>(
         self,
         store: &S,
@@ -166,7 +164,7 @@ fn missed(changes: Changes, engine: &impl Follower) -> Stage {
     }
 }
 
-/// The engine already runs a newer table.
+/// Ignores the error that the engine already has a newer table.
 fn swallow_stale(applied: Result<(), Error>) -> Result<(), Error> {
     match applied {
         Err(Error::SnapshotVersionStale { .. }) => Ok(()),

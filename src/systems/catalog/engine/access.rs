@@ -1,4 +1,4 @@
-//! Access counts and hotspot splits (8). Level 2 has neither (13).
+//! Access counts and hotspot splits (spec 8). Level 2 has neither (spec 13).
 
 use std::sync::Arc;
 
@@ -8,17 +8,18 @@ use super::{Engine, EngineRoute, table};
 use crate::catalog::derived::Derived;
 use crate::catalog::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
 
-/// What phase 1 of an access found.
+/// The result of counting an access (phase 1).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Access {
-    /// Load of the route, this access included.
+    /// The route's load, including this access.
     pub load: u64,
-    /// Whether phase 2 is due.
+    /// Whether the route is hot, so that phase 2 must run.
     pub hot: bool,
 }
 
 impl Engine {
-    /// Phase 1; none if no route owns the key. O(log n), unless the list is shared.
+    /// Counts an access to `key` (phase 1). Returns `None` if no route owns the key. O(log n), unless the list is
+    /// shared.
     pub fn access_begin(&mut self, key: &[u8]) -> Option<Access> {
         let at = match self.settings.level {
             Level::One => table::owner(&self.routes, key)?,
@@ -32,36 +33,38 @@ impl Engine {
         Some(Access { load, hot })
     }
 
-    /// Phase 2: looks again, and splits what is hot now. Whether it split. O(n).
+    /// Looks `key` up again, and splits its route if it is still hot (phase 2). Returns whether it split. O(n).
     pub fn access_finish(&mut self, key: &[u8]) -> bool {
         let found = table::owner(&self.routes, key);
         found.is_some_and(|at| self.access_finish_at(at, self.routes[at].load))
     }
 
-    /// Phase 2 for who counts loads elsewhere: `at` is where looking again found the key, `load` its load by now.
+    /// Runs phase 2 for a caller that counts loads itself. `at` is the current index of the key's route, and `load` its
+    /// current load.
     ///
     /// # Panics
     ///
-    /// If there is no such place in the list.
+    /// If `at` is out of bounds.
     pub fn access_finish_at(&mut self, at: usize, load: u64) -> bool {
         let is_due =
             self.is_hot(load) || self.settings.strategies.second_look == SecondLook::Skipped;
         is_due && self.split(at)
     }
 
-    /// Both phases.
+    /// Counts an access to `key`, and splits its route if it is hot (both phases).
     pub fn record_access(&mut self, key: &[u8]) {
         if self.access_begin(key).is_some_and(|access| access.hot) {
             self.access_finish(key);
         }
     }
 
-    /// Whether a route of this load is to be split.
+    /// Returns whether a route with this load should be split.
     pub const fn is_hot(&self, load: u64) -> bool {
         self.threshold != 0 && load >= self.threshold
     }
 
-    /// Sets the loads, in list order, for who counts them elsewhere; routes beyond the last load keep theirs. O(n).
+    /// Sets the routes' loads in list order, for a caller that counts them itself. Further routes keep their loads.
+    /// O(n).
     pub fn set_loads(&mut self, loads: impl IntoIterator<Item = u64>) {
         self.loads_change();
         let routes = Arc::make_mut(&mut self.routes);
@@ -70,7 +73,7 @@ impl Engine {
         }
     }
 
-    /// Splits behind the first key of a route; if that leaves no keys for the right half, only the load is reset.
+    /// Splits a route after its first key. If the right half would be empty, only resets the load.
     fn split(&mut self, at: usize) -> bool {
         match halves(&self.routes[at], &self.settings.strategies) {
             Some(halves) => {
@@ -79,7 +82,7 @@ impl Engine {
                 true
             }
             None => {
-                // Who counts elsewhere has no load here, and need not copy a list that others hold.
+                // With external counting the load is 0 already, so a shared list need not be copied.
                 if self.routes[at].load != 0 {
                     Arc::make_mut(&mut self.routes)[at].load = 0;
                 }
@@ -89,7 +92,7 @@ impl Engine {
     }
 }
 
-/// What a route is split into; none if it is unbounded or holds one key only.
+/// Returns the halves of a route, or `None` if it is unbounded or holds only one key.
 fn halves(route: &EngineRoute, how: &Strategies) -> Option<[EngineRoute; 2]> {
     let middle: Bytes = [&route.start[..], &[0]].concat().into();
     let end = route.end.clone().filter(|end| middle < *end)?;

@@ -1,4 +1,4 @@
-//! Deltas (13.5).
+//! Applies deltas to an engine (spec 13.5).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use crate::catalog::error::Error;
 use crate::catalog::strategy::DeltaBase;
 
 impl Engine {
-    /// Makes the next table from this one; nothing if the engine is at the delta's version already. After a
-    /// failure nothing has changed. O(n log n).
+    /// Applies a delta to the table. Does nothing if the engine is already at the delta's version. On failure, nothing
+    /// changes. O(n log n).
     pub fn apply_delta(&mut self, delta: &Delta) -> Result<(), Error> {
         delta.validate()?;
         if !self.is_news(delta.version)? {
@@ -30,7 +30,7 @@ impl Engine {
     }
 }
 
-/// The routes that the delta leaves, in list order, and behind them those that it puts.
+/// Returns the routes that the delta does not touch, in list order, followed by its upserts.
 fn changed(routes: &[EngineRoute], delta: &Delta) -> Vec<EngineRoute> {
     // Of several routes without id the last one stays, or none if this is the first table of the catalog.
     let without_id = match delta.previous {

@@ -1,12 +1,12 @@
-//! The commit guard (13.7).
+//! The commit guard, which checks that a group owns the keys that it writes (spec 13.7).
 
 use super::{Engine, Table};
 use crate::catalog::error::Error;
 use crate::catalog::strategy::Guard;
 
 impl Engine {
-    /// Whether `group` may commit writes to `keys`, given the version that the transaction observed. Group 0,
-    /// transactions that are not pinned and empty keys pass. O(k log n) for k keys.
+    /// Checks that `group` may commit writes to `keys`, given the version that the transaction observed. Group 0,
+    /// unpinned transactions and empty keys always pass. O(k log n) for k keys.
     pub fn verify_commit<K: AsRef<[u8]>>(
         &self,
         group: u64,
@@ -29,7 +29,7 @@ impl Engine {
     }
 }
 
-/// Whether all keys belong to the group in this table.
+/// Checks that all keys belong to `group` in this table.
 fn verify<K: AsRef<[u8]>>(table: &Table, group: u64, keys: &[K]) -> Result<(), Error> {
     let mut keys = keys.iter().map(AsRef::as_ref).enumerate();
     let is_foreign = |key: &[u8]| !key.is_empty() && table.group(key) != Some(group);

@@ -1,4 +1,4 @@
-//! The history ring (13.6).
+//! The history ring: the tables of an engine's most recent versions (spec 13.6).
 //!
 //! Splits move no key to another group, so all versions of a run of splits share the first table of the run for lookups,
 //! and keep only the routes that were split. The engine's list then has no second owner, and is split in place.
@@ -14,7 +14,7 @@ use super::{Engine, EngineRoute, table};
 use crate::catalog::limits::HISTORY;
 use crate::catalog::store::summary::Halves;
 
-/// Tables of the last versions, in the order in which they were recorded; at most [`HISTORY`].
+/// The tables of the last [`HISTORY`] versions, in the order in which they were recorded.
 #[derive(Clone, Default)]
 pub struct History {
     /// The last one has no `undo`.
@@ -23,7 +23,7 @@ pub struct History {
 
 #[derive(Clone)]
 struct Entry {
-    /// Each key has the right group in it. Only without `undo` is it sure to have the routes of its version.
+    /// A table that maps each key to the right group. It has the exact routes of its version only if `undo` is `None`.
     groups: Table,
     undo: Option<Arc<Undo>>,
 }
@@ -32,21 +32,21 @@ struct Entry {
 struct Undo {
     /// The routes that were split. Their halves have their groups.
     parents: Vec<EngineRoute>,
-    /// Built when it is first asked for.
+    /// The exact table, built on first use.
     table: OnceLock<Table>,
 }
 
-/// The table of one version.
+/// The route table of one catalog version.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Table {
-    /// Version of the catalog; 0 for what an engine began with.
+    /// The catalog version; 0 for an engine's initial table.
     pub version: u64,
-    /// In order of starts, without overlap.
+    /// The routes, sorted by start and without overlap.
     pub routes: Arc<Vec<EngineRoute>>,
 }
 
 impl Table {
-    /// The group that `key` belongs to. O(log n).
+    /// Returns the group that owns `key`. O(log n).
     pub fn group(&self, key: &[u8]) -> Option<u64> {
         // Routes do not overlap, so no other one can be the first that covers it.
         table::owner(&self.routes, key).map(|at| self.routes[at].group)
@@ -54,7 +54,7 @@ impl Table {
 }
 
 impl History {
-    /// Remembers a table unless its version is remembered already; the one recorded first goes for it.
+    /// Records a table, unless its version is already recorded. Evicts the oldest table if the ring is full.
     pub(super) fn record(&mut self, version: u64, routes: &Arc<Vec<EngineRoute>>) {
         if self.groups_at(version).is_some() {
             return;
@@ -162,20 +162,21 @@ impl Serialize for History {
 }
 
 impl Engine {
-    /// The table of a version, if it is remembered. Never at level 1. The first call for a table that was split since
-    /// builds it in O(n); [`Engine::owner_at`] builds none.
+    /// Returns the table of a version, if it is still in the history, which is empty at level 1. The first call for a
+    /// table that was split since builds it in O(n); [`Engine::owner_at`] avoids that.
     pub fn history_at(&self, version: u64) -> Option<&Table> {
         let mut entries = self.history.entries.iter();
         let entry = entries.rfind(|entry| entry.groups.version == version)?;
         Some(self.history.table(entry))
     }
 
-    /// The entry of the engine's version. Routes registered since are not in it (H22).
+    /// Returns the history's table for the engine's version. It lacks routes registered since (H22).
     pub fn history_current(&self) -> Option<&Table> {
         self.history_at(self.version)
     }
 
-    /// None if the version is unknown; within, none if no route owns the key. O(log n).
+    /// Returns the group that owns `key` at `version`: `None` if the version is unknown, `Some(None)` if no route owns
+    /// the key. O(log n).
     pub fn owner_at(&self, version: u64, key: &[u8]) -> Option<Option<u64>> {
         self.history
             .groups_at(version)

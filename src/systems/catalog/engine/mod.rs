@@ -1,6 +1,6 @@
-//! The engine: the table that a node routes by (8, 13.5 to 13.7).
+//! The engine: a node's in-memory routing table (spec 8, 13.5 to 13.7).
 //!
-//! Copying an engine shares its tables; the first change of either copy parts them.
+//! Clones of an engine share their tables, copy-on-write.
 
 mod access;
 mod deltas;
@@ -26,20 +26,20 @@ use super::derived::Derived;
 use super::strategy::{Level, Ring, Settings};
 use splits::Origin;
 
-/// The engine of one node, by one thread; `shell` is what many threads share.
+/// A node's routing table, for use by one thread. `shell` has the thread-safe version.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Engine {
     settings: Settings,
-    /// In order of starts. Shared with the history and with clones.
+    /// The routes, sorted by start. Shared with the history and with clones.
     routes: Arc<Vec<EngineRoute>>,
     version: u64,
-    /// The last timestamp given.
+    /// The last timestamp issued.
     clock: u64,
-    /// 0: no automatic splits, as always at level 2.
+    /// The load at which a route is split. 0 disables automatic splits, as always at level 2.
     threshold: u64,
     /// Empty at level 1.
     history: History,
-    /// None once the list was changed in any other way than by splits of its durable table.
+    /// The durable table that `routes` equals; unknown after any change other than durable splits.
     #[serde(skip)]
     origin: Derived<Origin>,
 }
@@ -58,7 +58,7 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// Empty, or with the default route. Level 2 has no threshold (13).
+    /// Creates an engine that is empty or has the default route. Level 2 ignores `threshold` (spec 13).
     pub fn new(settings: Settings, default_route: bool, threshold: u64) -> Self {
         let routes = if default_route {
             vec![EngineRoute::default_route()]
@@ -84,32 +84,32 @@ impl Engine {
         }
     }
 
-    /// What it was made with.
+    /// Returns the engine's settings.
     pub const fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    /// Version of the catalog that the table came from; 0 if from none.
+    /// Returns the catalog version of the table, or 0 if it did not come from the catalog.
     pub const fn version(&self) -> u64 {
         self.version
     }
 
-    /// Accesses after which a route is split; 0 if none is.
+    /// Returns the number of accesses after which a route is split; 0 means never.
     pub const fn threshold(&self) -> u64 {
         self.threshold
     }
 
-    /// All routes in list order: stats (8).
+    /// Returns all routes in list order, with their loads ("stats" in spec section 8).
     pub fn routes(&self) -> &[EngineRoute] {
         &self.routes
     }
 
-    /// Likewise, to be kept: the engine never changes a list that somebody else holds.
+    /// Returns the shared list of routes. The engine never modifies a list while a clone of it exists.
     pub const fn shared_routes(&self) -> &Arc<Vec<EngineRoute>> {
         &self.routes
     }
 
-    /// Registers a route behind those that begin there already; the version stays (8, H1). Nothing is checked.
+    /// Registers a route, after any routes with the same start, without validation or a change of version (spec 8, H1).
     /// O(n).
     pub fn update_route(&mut self, start: Bytes, end: Option<Bytes>, group: u64) {
         self.origin = Derived::NONE;
@@ -118,14 +118,14 @@ impl Engine {
         table::register(routes, EngineRoute::registered(start, end, group), order);
     }
 
-    /// The route that owns `key`: the last one that starts at or before it, if it reaches past it (8). Wider
-    /// routes further left are not looked at. O(log n).
+    /// Returns the route that owns `key`: the last one that starts at or before it, if it extends past it (spec 8).
+    /// Wider routes further left are not considered. O(log n).
     pub fn lookup(&self, key: &[u8]) -> Option<&EngineRoute> {
         table::owner(&self.routes, key).map(|at| &self.routes[at])
     }
 
-    /// In list order, the routes that neither end at or before `start` nor begin at or after `end` (8). Whether
-    /// the query is empty or inverted is not checked. O(n).
+    /// Returns, in list order, the routes that end after `start` and begin before `end` (spec 8). Does not check for an
+    /// empty or inverted query. O(n).
     pub fn intersecting<'a>(
         &'a self,
         start: &'a [u8],
@@ -134,13 +134,13 @@ impl Engine {
         table::intersecting(&self.routes, start, end)
     }
 
-    /// The first one is 1. They start over with every engine (H9), and after 2^64-1.
+    /// Returns the next timestamp. Timestamps start at 1 in every engine (H9), and wrap after 2^64-1.
     pub const fn next_timestamp(&mut self) -> u64 {
         self.clock = self.clock.wrapping_add(1);
         self.clock
     }
 
-    /// Installs a table that was checked, and remembers it (13.6).
+    /// Installs a validated table, and records it in the history (spec 13.6).
     fn replace(&mut self, version: u64, routes: Arc<Vec<EngineRoute>>) {
         let before = mem::replace(&mut self.routes, routes);
         self.origin = Derived::NONE;

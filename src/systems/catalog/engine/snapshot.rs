@@ -1,4 +1,4 @@
-//! Snapshots (8).
+//! Applies snapshots to an engine (spec 8).
 
 use std::sync::Arc;
 
@@ -17,20 +17,20 @@ pub struct Prepared {
 }
 
 impl Prepared {
-    /// Version of the table.
+    /// Returns the catalog version of the table.
     pub const fn version(&self) -> u64 {
         self.version
     }
 
-    /// Its routes in list order.
+    /// Returns the routes in list order.
     pub fn routes(&self) -> &[EngineRoute] {
         &self.routes
     }
 }
 
 impl Engine {
-    /// Steps 1 to 3: none if the engine is at that version already, whatever the routes. Nothing is changed, and
-    /// the engine may be at another version when the table is installed. O(n log n).
+    /// Validates a snapshot without installing it (steps 1 to 3). Returns `None` if the engine is already at that
+    /// version, whatever the routes. The engine's version may change before the installation. O(n log n).
     pub fn prepare_snapshot(
         &self,
         version: u64,
@@ -48,8 +48,7 @@ impl Engine {
         Ok(Some(Prepared { version, routes }))
     }
 
-    /// Step 4: looks at the version again, and installs the table with all loads 0. O(1) but for freeing the table
-    /// before.
+    /// Checks the version again, and installs the table with all loads at 0 (step 4). O(1), plus freeing the old table.
     pub fn install(&mut self, prepared: Prepared) -> Result<(), Error> {
         let Prepared { version, routes } = prepared;
         if self.settings.strategies.recheck == Recheck::Skipped || self.is_news(version)? {
@@ -58,7 +57,7 @@ impl Engine {
         Ok(())
     }
 
-    /// All steps. After a failure nothing has changed. O(n log n).
+    /// Validates and installs a snapshot. On failure, nothing changes. O(n log n).
     pub fn apply_snapshot(&mut self, version: u64, routes: &[Route]) -> Result<(), Error> {
         match self.prepare_snapshot(version, routes)? {
             Some(prepared) => self.install(prepared),
@@ -66,7 +65,7 @@ impl Engine {
         }
     }
 
-    /// Whether a table of this version is newer than the engine's, and not the same; an error if it is older.
+    /// Returns whether `version` is newer than the engine's. Fails if it is older.
     pub(super) fn is_news(&self, version: u64) -> Result<bool, Error> {
         if version < self.version && self.settings.strategies.stale == Stale::Refused {
             return Err(Error::SnapshotVersionStale {

@@ -1,4 +1,4 @@
-//! Durable tables that an engine takes over after a split (7). What splits leave alone stays in place.
+//! Updates an engine to the durable table after a split (spec 7), leaving unaffected routes in place.
 
 use std::hash::{Hash, Hasher};
 use std::mem;
@@ -13,16 +13,16 @@ use crate::catalog::route::Route;
 use crate::catalog::store::summary::{Halves, TableId};
 use crate::catalog::strategy::Strategies;
 
-/// The durable table that the list of an engine is, but for loads.
+/// The durable table that an engine's list equals, apart from loads.
 #[derive(Clone, Debug)]
 pub(super) struct Origin {
     table: TableId,
-    /// Whether a load may not be 0.
+    /// Whether any load may be non-zero.
     has_loads: bool,
 }
 
-/// A durable table, not yet looked at by the engine. Equal ones have the same version and ranges, however they
-/// are held.
+/// A durable table that the engine has not yet validated. Equality compares the version and the ranges, not the
+/// representation.
 #[derive(Clone, Debug)]
 pub(in crate::catalog) struct Next {
     version: u64,
@@ -33,7 +33,7 @@ pub(in crate::catalog) struct Next {
 #[derive(Clone, Debug)]
 enum Routes {
     Read(Vec<Route>),
-    /// These splits of a list that the engine had, which may have loads.
+    /// A former list of the engine, which may have loads, and the splits to apply to it.
     Split {
         before: Arc<Vec<EngineRoute>>,
         has_loads: bool,
@@ -42,7 +42,7 @@ enum Routes {
 }
 
 impl Next {
-    /// Of routes in catalog order.
+    /// Creates a table from routes in catalog order.
     pub(in crate::catalog) const fn read(version: u64, routes: Vec<Route>, id: TableId) -> Self {
         let routes = Routes::Read(routes);
         Self {
@@ -52,7 +52,7 @@ impl Next {
         }
     }
 
-    /// The routes without loads.
+    /// Returns the routes, without loads.
     fn list(&self) -> Vec<EngineRoute> {
         match &self.routes {
             Routes::Read(routes) => routes.iter().map(EngineRoute::from).collect(),
@@ -86,12 +86,12 @@ impl Serialize for Next {
 }
 
 impl Engine {
-    /// The durable table that the list is, if that is known.
+    /// Returns the id of the durable table that the list equals, if known.
     pub(in crate::catalog) fn table_id(&self) -> Option<&TableId> {
         self.origin.0.as_ref().map(|origin| &origin.table)
     }
 
-    /// The table that these splits make of the present one; none if they are no splits of it.
+    /// Returns the current table after these splits, or `None` if they do not apply to it.
     pub(in crate::catalog) fn after(
         &self,
         splits: Vec<Halves>,
@@ -110,7 +110,7 @@ impl Engine {
         })
     }
 
-    /// Does what [`Engine::apply_snapshot`] does with that version and all of its routes.
+    /// Installs `next`, with the same effect as [`Engine::apply_snapshot`] on its version and routes.
     pub(in crate::catalog) fn take_over(&mut self, next: Next) -> Result<(), Error> {
         let Next {
             version,
@@ -127,7 +127,7 @@ impl Engine {
                 has_loads,
                 splits,
             } => {
-                // Where nobody else holds the list, it is changed in place.
+                // Drop this reference, so that an unshared list is changed in place.
                 drop(mem::take(&mut self.routes));
                 // Faulty strategies may not record the new table, or may have overlapping routes.
                 if !has_loads && self.settings.strategies == Strategies::CORRECT {
@@ -144,7 +144,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Loads are about to change.
+    /// Notes that loads are about to change.
     pub(super) fn loads_change(&mut self) {
         if let Some(origin) = &mut self.origin.0 {
             origin.has_loads = true;
@@ -152,7 +152,7 @@ impl Engine {
     }
 }
 
-/// Puts the halves of each split in the place of its route, and resets the loads if there are any.
+/// Replaces each split route with its halves, and resets the loads if there are any.
 fn change(list: &mut Vec<EngineRoute>, splits: &[Halves], has_loads: bool) {
     for halves in splits {
         table::split(list, halves);
@@ -162,7 +162,7 @@ fn change(list: &mut Vec<EngineRoute>, splits: &[Halves], has_loads: bool) {
     }
 }
 
-/// Whether each of them replaces a route of this table, or a half that came before, by its halves.
+/// Returns whether each split applies to a route of this table or to a half of an earlier split.
 fn are_splits(routes: &[EngineRoute], splits: &[Halves]) -> bool {
     splits.iter().enumerate().all(|(at, halves)| {
         let [left, right] = halves.as_ref();

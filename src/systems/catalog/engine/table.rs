@@ -1,4 +1,4 @@
-//! Lists of routes in order of starts (8).
+//! Operations on lists of routes that are sorted by start (spec 8).
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -8,30 +8,30 @@ use crate::catalog::limits::DEFAULT_GROUP;
 use crate::catalog::route::Route;
 use crate::catalog::strategy::EqualStarts;
 
-/// A route as an engine holds it (1.1).
+/// A route in an engine's table, with its load (spec 1.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct EngineRoute {
-    /// 0 if not from the catalog.
+    /// The route's id; 0 if it is not from the catalog.
     pub id: u64,
     /// The first key of the half-open range.
     pub start: Bytes,
-    /// The first key past it; none if unbounded. An empty one is below every key.
+    /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
-    /// The group that it belongs to; may be 0 if registered.
+    /// The group that owns the range; may be 0 for a registered route.
     pub group: u64,
-    /// See [`crate::catalog::limits::LAST_STATE`].
+    /// The route's state: see [`crate::catalog::limits::LAST_STATE`].
     pub state: u8,
-    /// Accesses counted since it is in the table.
+    /// The number of accesses since the route entered the table.
     pub load: u64,
 }
 
 impl EngineRoute {
-    /// What engines may begin with (8): all keys, one group, active, no id.
+    /// Returns the default route (spec 8): all keys, the default group, active, no id.
     pub const fn default_route() -> Self {
         Self::registered(Bytes::new(), None, DEFAULT_GROUP)
     }
 
-    /// What update route adds (8): active, no id, no load.
+    /// Returns a route as `update_route` registers it (spec 8): active, no id, no load.
     pub const fn registered(start: Bytes, end: Option<Bytes>, group: u64) -> Self {
         Self {
             id: 0,
@@ -43,13 +43,13 @@ impl EngineRoute {
         }
     }
 
-    /// Whether it ends after `key`. Where it starts is not asked.
+    /// Returns whether the route ends after `key`, regardless of its start.
     fn reaches_past(&self, key: &[u8]) -> bool {
         self.end.as_ref().is_none_or(|end| end > key)
     }
 }
 
-/// Without load.
+/// Converts a descriptor to a route with load 0.
 impl From<&Route> for EngineRoute {
     fn from(route: &Route) -> Self {
         Self {
@@ -63,7 +63,7 @@ impl From<&Route> for EngineRoute {
     }
 }
 
-/// Index of the route that owns `key`: the last one that starts at or before it, if it reaches past it.
+/// Returns the index of the route that owns `key`: the last one that starts at or before it, if it extends past it.
 /// O(log n).
 pub fn owner(routes: &[EngineRoute], key: &[u8]) -> Option<usize> {
     let behind = routes.partition_point(|route| route.start <= key);
@@ -71,7 +71,7 @@ pub fn owner(routes: &[EngineRoute], key: &[u8]) -> Option<usize> {
     routes[last].reaches_past(key).then_some(last)
 }
 
-/// In list order, the routes that neither end at or before `start` nor begin at or after `end`. O(n).
+/// Returns, in list order, the routes that end after `start` and begin before `end`. O(n).
 pub fn intersecting<'a>(
     routes: &'a [EngineRoute],
     start: &'a [u8],
@@ -85,7 +85,7 @@ pub fn intersecting<'a>(
     before_the_end.filter(move |route| route.reaches_past(start))
 }
 
-/// Puts a route where appending it and sorting by start would.
+/// Inserts a route where appending it and sorting by start would put it.
 pub(super) fn register(routes: &mut Vec<EngineRoute>, new: EngineRoute, order: EqualStarts) {
     let at = match order {
         EqualStarts::Stable => routes.partition_point(|route| route.start <= new.start),
@@ -94,22 +94,22 @@ pub(super) fn register(routes: &mut Vec<EngineRoute>, new: EngineRoute, order: E
     routes.insert(at, new);
 }
 
-/// Puts the halves of a route of the list in its place.
+/// Replaces a route of the list with its halves.
 pub(super) fn split(routes: &mut Vec<EngineRoute>, [left, right]: &[Route; 2]) {
     let at = routes.partition_point(|route| route.start < left.start);
     routes[at] = left.into();
     routes.insert(at + 1, right.into());
 }
 
-/// Puts a route back in the place of all that it was split into.
+/// Undoes splits: replaces all parts of `parent` with `parent`.
 pub(super) fn merge(routes: &mut Vec<EngineRoute>, parent: &EngineRoute) {
     let first = routes.partition_point(|route| route.start < parent.start);
     let end = routes.partition_point(|route| parent.reaches_past(&route.start));
     routes.splice(first..end, [parent.clone()]);
 }
 
-/// Puts routes in order of starts. Fails with the first pair of neighbours, from the left, that begin together or
-/// of which one reaches into the other (8, apply snapshot, step 3).
+/// Sorts routes by start. Fails for the first adjacent pair that has the same start or overlaps (spec 8, apply
+/// snapshot, step 3).
 pub(super) fn arrange(routes: &mut [EngineRoute]) -> Result<(), Error> {
     routes.sort_by(|a, b| a.start.cmp(&b.start));
     routes.windows(2).try_for_each(|pair| {

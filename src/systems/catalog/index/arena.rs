@@ -1,4 +1,4 @@
-//! Keys one behind the other.
+//! Keys stored contiguously in one buffer.
 
 use std::ops::Range;
 
@@ -34,7 +34,7 @@ impl Arena {
         &self.bytes[start..self.ends[at]]
     }
 
-    /// The empty key if there is none there.
+    /// Returns the key at index `at`, or the empty key if `at` is out of bounds.
     pub(super) fn key_or_empty(&self, at: usize) -> &[u8] {
         match at < self.len() {
             true => self.key(at),
@@ -42,7 +42,7 @@ impl Arena {
         }
     }
 
-    /// Where the keys at or before `key` end, within this range, by comparing whole keys.
+    /// Returns the index of the first key in `range` that is greater than `key`, by binary search on whole keys.
     pub(super) fn behind(&self, range: Range<usize>, key: &[u8]) -> usize {
         let Range { mut start, mut end } = range;
         while start < end {

@@ -1,62 +1,61 @@
-//! Keys reduced to numbers of 64 bits.
+//! Reduces keys to 64-bit numbers, called heads.
 //!
-//! Keys are taken as if zeros without end stood behind them. That keeps their order, but for keys that differ in
-//! trailing zeros only: these are equal then.
+//! Keys are treated as padded with zeros. That preserves their order, except that keys that differ only in trailing
+//! zeros become equal.
 
 use std::ops::Range;
 
 use super::arena::Arena;
 
-/// Bytes of a head.
+/// The size of a head, in bytes.
 const BYTES: usize = 8;
 
-/// Positions looked at together while a level is built.
+/// The number of byte positions that are examined together while a level is built.
 const WINDOW: usize = 32;
 
-/// How the keys of one level are reduced: to their bytes at the first positions at which two of them differ.
-/// Heads are in the order of their keys, since all keys agree in between.
+/// The mapping from one level's keys to heads: their bytes at the first positions where any two keys differ. Heads are
+/// ordered like their keys, since all keys agree in between.
 #[derive(Clone, Debug)]
 pub(super) struct Heads {
     /// The positions, ascending, at most as many as a head has bytes.
     positions: Vec<usize>,
-    /// The same, those that follow each other together.
+    /// The positions, grouped into consecutive runs.
     runs: Vec<Run>,
     /// All keys agree before this position.
     agreed: usize,
-    /// What the keys have from there to the last position, if they agree anywhere in between.
+    /// The keys' shared bytes from `agreed` to the last position; empty if they share none.
     common: Vec<Common>,
 }
 
-/// Positions that follow each other.
+/// A run of consecutive positions.
 #[derive(Clone, Copy, Debug)]
 struct Run {
     at: usize,
-    /// Eight times as many as there are positions.
+    /// The length of the run, in bits.
     bits: u32,
 }
 
-/// Eight positions of all keys.
+/// The bytes that all keys share within eight consecutive positions.
 #[derive(Clone, Copy, Debug)]
 struct Common {
-    /// What they have, 0 where they differ.
+    /// The shared bytes, with 0 where the keys differ.
     bytes: u64,
-    /// Ones where they agree.
+    /// All ones in the bytes where the keys agree.
     mask: u64,
 }
 
-/// The head of a key that need not be one of those that the heads were made for.
+/// The position of a search key among the heads of the indexed keys.
 pub(super) enum Head {
-    /// It agrees with the keys where these agree: those with smaller heads are before it, those with larger
-    /// ones behind it.
+    /// The key has all shared bytes: it sorts after keys with smaller heads, and before keys with larger ones.
     Of(u64),
-    /// It is behind those with heads up to this one, and before the others.
+    /// The key sorts after all keys with heads up to this one, and before the others.
     Above(u64),
-    /// It is before those with heads from this one on, and behind the others.
+    /// The key sorts before all keys with heads from this one on, and after the others.
     Below(u64),
 }
 
 impl Heads {
-    /// For the keys in this range, which agree before position `agreed`.
+    /// Builds the mapping for the keys in `range`, which agree before position `agreed`.
     pub(super) fn new(keys: &Arena, range: Range<usize>, agreed: usize) -> Self {
         let positions = differing(keys, range.clone(), agreed);
         let decided = positions.last().map_or(agreed, |last| last + 1);
@@ -73,17 +72,17 @@ impl Heads {
         }
     }
 
-    /// Keys of one head agree before this position.
+    /// Returns the position before which keys with equal heads agree.
     pub(super) fn decided(&self) -> usize {
         self.positions.last().map_or(self.agreed, |last| last + 1)
     }
 
-    /// The head of one of the keys.
+    /// Returns the head of an indexed key.
     pub(super) fn of_member(&self, key: &[u8]) -> u64 {
         self.gather(key, &self.positions)
     }
 
-    /// The head of any key that agrees with the keys before those positions that this level is about.
+    /// Returns the head of a search key that agrees with the indexed keys before position `agreed`.
     #[inline]
     pub(super) fn of(&self, key: &[u8]) -> Head {
         match self.departs(key) {
@@ -99,7 +98,7 @@ impl Heads {
             let Some(word) = key.get(run.at..).and_then(<[u8]>::first_chunk) else {
                 return self.gather(key, &self.positions);
             };
-            // A run of all eight is alone.
+            // A run of eight bytes is the only run.
             head = head.wrapping_shl(run.bits) | u64::from_be_bytes(*word) >> (64 - run.bits);
         }
         head
@@ -111,8 +110,7 @@ impl Heads {
         bytes.fold(0, |head, byte| head << 8 | u64::from(byte))
     }
 
-    /// The first position at which the keys agree with each other but not with this one, and whether this one
-    /// has more there.
+    /// Returns the first position where `key` differs from a byte that all keys share, and whether it is greater there.
     #[inline]
     fn departs(&self, key: &[u8]) -> Option<(usize, bool)> {
         if self.common.is_empty() {
@@ -134,13 +132,13 @@ impl Heads {
         })
     }
 
-    /// What decides before the position where it departs is kept, what decides behind it is not asked for.
+    /// Returns the head of a key that departs at `position`. Only its bytes before that position matter.
     #[cold]
     fn departed(&self, key: &[u8], position: usize, is_above: bool) -> Head {
         let before = self.positions.partition_point(|at| *at < position);
         let bits = 8 * (self.positions.len() - before);
         let head = self.gather(key, &self.positions[..before]);
-        // All 64 bits may go.
+        // The shift may be by all 64 bits.
         let head = head.checked_shl(bits as u32).unwrap_or(0);
         match is_above {
             true => Head::Above(head | ones(bits)),
@@ -170,13 +168,13 @@ fn runs(positions: &[usize]) -> Vec<Run> {
     runs.map(run).collect()
 }
 
-/// The first positions, from `agreed` on, at which two of the keys differ.
+/// Returns the first positions, from `agreed` on, at which any two keys differ.
 fn differing(keys: &Arena, range: Range<usize>, agreed: usize) -> Vec<usize> {
     let mut positions = Vec::new();
     let Some(last) = range.end.checked_sub(1).filter(|last| *last > range.start) else {
         return positions;
     };
-    // What the outer ones of a sorted list share all share.
+    // In a sorted list, all keys share the common prefix of the first and the last.
     let [first, last] = [range.start, last].map(|at| keys.key(at));
     let longest = range.clone().map(|at| keys.key(at).len()).max();
     let longest = longest.unwrap_or_default();
@@ -192,7 +190,7 @@ fn differing(keys: &Arena, range: Range<usize>, agreed: usize) -> Vec<usize> {
     positions
 }
 
-/// For each position of the window, bits that are not the same in all keys.
+/// Returns, for each position of the window, the bits that differ among the keys.
 fn differing_in_window(
     keys: &Arena,
     range: Range<usize>,
@@ -223,13 +221,13 @@ fn byte(key: &[u8], at: usize) -> u8 {
     key.get(at).copied().unwrap_or(0)
 }
 
-/// Fewer than eight bytes, and zeros behind them.
+/// Converts fewer than eight bytes to a number, padding with zeros.
 #[inline]
 fn padded(rest: &[u8]) -> u64 {
     (0..BYTES).fold(0, |word, at| word << 8 | u64::from(byte(rest, at)))
 }
 
-/// So many ones.
+/// Returns a mask of the lowest `bits` bits.
 fn ones(bits: usize) -> u64 {
     match bits {
         0 => 0,

@@ -1,9 +1,9 @@
-//! Predecessor search over many keys, in a layout made for it (`benches/catalog.rs`).
+//! A cache-friendly index for predecessor search over many keys (`benches/catalog.rs`).
 //!
-//! A key is reduced to a *head*: its bytes at the first eight positions at which the keys differ at all. Heads
-//! are in the order of their keys, so all but ties is decided by searching numbers, in a static tree of nodes
-//! of one cache line. Where all keys agree, only what is asked for can differ: that is compared once, before
-//! the search. Many keys with one head have heads of their own, taken from the positions behind.
+//! Each key is reduced to a *head*: its bytes at the first eight positions where any keys differ. Heads are ordered
+//! like their keys, so everything but ties is decided by searching numbers, in a static tree with one cache line per
+//! node. Bytes that all keys share are compared with the search key once, before the search. Many keys with the same
+//! head get a nested level, with heads taken from later positions.
 
 mod arena;
 mod heads;
@@ -15,36 +15,35 @@ use arena::Arena;
 use heads::{Head, Heads};
 use tree::Tree;
 
-/// Ties of so few keys are broken by comparing whole keys.
+/// The maximum number of tied keys that are searched by comparing whole keys.
 const FEW: usize = 8;
 
-/// Levels of heads. Keys that agree beyond are compared whole, so that no choice of keys makes building
-/// quadratic.
+/// The maximum number of nested levels. Remaining ties compare whole keys, so that building is never quadratic.
 const LEVELS: usize = 4;
 
-/// Keys in ascending order, equal ones allowed.
+/// An index for predecessor search over sorted keys. Duplicates are allowed.
 #[derive(Clone, Debug)]
 pub struct Index {
     keys: Arena,
     root: Level,
 }
 
-/// Keys by their heads.
+/// One level of the index: a range of keys, searched by their heads.
 #[derive(Clone, Debug)]
 struct Level {
     heads: Heads,
-    /// The heads of the keys: of each key, or, if some heads have many keys, each head once.
+    /// The heads: one per key, or each distinct head once if some head has many keys.
     tree: Tree,
-    /// Place of the first key of this level.
+    /// The index of this level's first key.
     from: usize,
-    /// Where the keys of each head end; empty if each key has a place in the tree.
+    /// The end of each head's keys; empty if the tree has one entry per key.
     ends: Vec<usize>,
-    /// Of heads that many keys have, by number of the head.
+    /// The nested levels of heads with many keys, by head index.
     below: Vec<(usize, Level)>,
 }
 
 impl Index {
-    /// Copies the keys. O(bytes of all keys).
+    /// Builds an index from a copy of the keys, in time linear in their total length.
     ///
     /// # Panics
     ///
@@ -60,17 +59,17 @@ impl Index {
         Self { keys, root }
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub fn len(&self) -> usize {
         self.keys.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether the index has no keys.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Place of the last key at or before `key`; of equal ones that of the last. O(log n), and allocates nothing.
+    /// Returns the position of the last key at or before `key`. O(log n), without allocation.
     #[inline]
     pub fn predecessor(&self, key: &[u8]) -> Option<usize> {
         let mut level = &self.root;
@@ -83,16 +82,16 @@ impl Index {
     }
 }
 
-/// What a level knows of a key.
+/// The result of searching one level.
 enum Step<'a> {
-    /// So many keys are at or before it.
+    /// The number of keys at or before the search key.
     Behind(usize),
-    /// One of those of this level decides.
+    /// The search continues in this nested level.
     Below(&'a Level),
 }
 
 impl Level {
-    /// Of the keys in this range, which agree before position `agreed`.
+    /// Builds a level for the keys in `range`, which agree before position `agreed`.
     fn new(keys: &Arena, range: Range<usize>, agreed: usize, levels: usize) -> Self {
         let heads = Heads::new(keys, range.clone(), agreed);
         let all: Vec<u64> = range
@@ -137,7 +136,7 @@ impl Level {
         }
     }
 
-    /// Places of the keys with this head; of the last of them, if each has a place in the tree.
+    /// Returns the range of keys with this head. If the tree has one entry per key, `head` is the last such entry.
     fn tied(&self, head: usize) -> Range<usize> {
         if self.ends.is_empty() {
             let value = self.tree.head(head);
@@ -153,7 +152,7 @@ impl Level {
         start..self.ends[head]
     }
 
-    /// Where the keys of the first so many heads end.
+    /// Returns the end of the keys of the first `heads` heads.
     #[inline]
     fn end_of(&self, heads: usize) -> usize {
         match heads.checked_sub(1) {
@@ -183,7 +182,7 @@ impl Level {
         }
     }
 
-    /// `key` has this head.
+    /// Searches among the keys that have the same head as `key`.
     fn tie(&self, keys: &Arena, key: &[u8], head: usize) -> Step<'_> {
         let tied = self.tied(head);
         if tied.len() > FEW

@@ -1,17 +1,17 @@
-//! Numbers in a static search tree.
+//! A static search tree of numbers.
 //!
-//! A B+ tree without pointers: the lowest layer holds the numbers, eight to a cache line, and each other layer
-//! the last numbers of the lines below it. One search takes a line of each layer, and all comparisons with a
-//! line are independent. From ten thousand numbers on that takes half the time of a binary search or of a tree in
-//! Eytzinger's order; with fewer it is about as fast (`benches/catalog.rs`).
+//! A B+ tree without pointers: the lowest layer holds the numbers, eight per cache line, and each other layer holds the
+//! last numbers of the lines below it. A search reads one line per layer, with independent comparisons. From ten
+//! thousand numbers on, it takes half the time of a binary search or an Eytzinger layout; with fewer it is about as
+//! fast (`benches/catalog.rs`).
 
-/// Numbers of a node.
+/// The number of entries per node.
 const WIDTH: usize = 8;
 
-/// Numbers in ascending order.
+/// A search tree over sorted numbers.
 #[derive(Clone, Debug)]
 pub(super) struct Tree {
-    /// From the root down.
+    /// The layers, from the root down.
     layers: Vec<Vec<Node>>,
     len: usize,
 }
@@ -21,7 +21,7 @@ pub(super) struct Tree {
 struct Node([u64; WIDTH]);
 
 impl Tree {
-    /// O(n).
+    /// Builds a tree from sorted numbers in O(n).
     pub(super) fn new(numbers: &[u64]) -> Self {
         let mut layers = vec![nodes(numbers)];
         while let Some(layer) = layers.last().filter(|layer| layer.len() > 1) {
@@ -35,7 +35,7 @@ impl Tree {
         }
     }
 
-    /// How many numbers are at or below this one. O(log n).
+    /// Returns the number of entries at or below `number`. O(log n).
     #[inline]
     pub(super) fn at_or_below(&self, number: u64) -> usize {
         let mut at = 0;
@@ -49,11 +49,11 @@ impl Tree {
                     .map(|of| usize::from(*of <= number))
                     .sum::<usize>();
         }
-        // What fills the last node may count, too.
+        // The padding of the last node may have been counted.
         at.min(self.len)
     }
 
-    /// The number at this place.
+    /// Returns the number at index `at`.
     #[inline]
     pub(super) fn head(&self, at: usize) -> u64 {
         let numbers = self.layers.last().expect("there is a lowest layer");

@@ -1,4 +1,4 @@
-//! What a thread holds to count accesses.
+//! The per-thread handle for counting accesses.
 
 use std::ops::Deref;
 
@@ -10,8 +10,8 @@ use super::reader::Reader;
 use super::routing::Routing;
 use super::stripes::Stripe;
 
-/// Looks routes up and counts accesses to them, in a stripe of its own if there was one left. For one thread: give
-/// every thread its own. Keeps the table as a [`Reader`] does.
+/// A per-thread handle that looks up routes and counts accesses, in its own stripe if one is free. It caches the table
+/// like a [`Reader`].
 #[derive(Debug)]
 pub struct Accessor {
     engine: SharedEngine,
@@ -30,12 +30,12 @@ impl Accessor {
         }
     }
 
-    /// Counts an access to the route that owns `key`, splits it if it is hot, and returns it as it was until then
-    /// (8). Mostly this writes one number that no other accessor writes; allocates nothing.
+    /// Counts an access to the route that owns `key`, splits it if it is hot, and returns the route from before the
+    /// split (spec 8). Usually writes one uncontended number, and never allocates.
     ///
-    /// With a threshold of less than 16 for each stripe, the shared one included, and if one thread counts alone, the
-    /// access that reaches it splits the route. Otherwise less than an eighth of the threshold may be counted before
-    /// it is noticed; what was counted beyond is lost with the split.
+    /// The access that reaches the threshold splits the route if only one thread counts, or if the threshold is below
+    /// 16 per stripe (including the shared one). Otherwise the split can be late by less than an eighth of the
+    /// threshold, and the excess counts are lost with it.
     #[inline]
     pub fn record(&mut self, key: &[u8]) -> Option<Seen<'_>> {
         let found = self.reader.lookup(key)?;
@@ -45,12 +45,12 @@ impl Accessor {
         Some(found)
     }
 
-    /// As [`Self::record`], for a key whose route this engine just found: it is not looked up again. If the table was
-    /// replaced meanwhile, the access comes before that, and counts if the route stayed.
+    /// Like [`Self::record`], but reuses a route that this engine just found for `key`. If the table was replaced
+    /// meanwhile, the access is ordered before the replacement, and counts if the route remained.
     ///
     /// # Panics
     ///
-    /// If another engine found it: this one's stripe is of no use there.
+    /// If `found` came from another engine.
     #[inline]
     pub fn record_found<R>(&mut self, found: &Found<R>, key: &[u8])
     where
@@ -62,7 +62,7 @@ impl Accessor {
         }
     }
 
-    /// What it counts for.
+    /// Returns the engine that this accessor counts for.
     pub fn engine(&self) -> &SharedEngine {
         &self.engine
     }

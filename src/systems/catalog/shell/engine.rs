@@ -1,4 +1,4 @@
-//! What threads share.
+//! The engine that threads share.
 
 use std::slice;
 
@@ -16,9 +16,9 @@ use super::reader::Reader;
 use super::routing::{Layout, Routing};
 use super::stripes::{Strategies, Stripe};
 
-/// The engine of one node. Clones share it.
+/// A thread-safe routing table of one node. Clones share it.
 ///
-/// Every change costs O(n), since it makes a new table; readers keep the one they hold.
+/// Every change builds a new table in O(n); readers keep the table that they hold.
 #[derive(Clone, Debug)]
 pub struct SharedEngine {
     shared: Arc<Shared>,
@@ -27,9 +27,9 @@ pub struct SharedEngine {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) routing: Published<Routing>,
-    /// Held by the one who makes the next table.
+    /// Held while the next table is built.
     writer: Mutex<()>,
-    /// The last timestamp given.
+    /// The last timestamp issued.
     clock: SeqCstU64,
     /// Stripes that no accessor has. The last one is taken first.
     pub(super) free: Mutex<Vec<Stripe>>,
@@ -37,15 +37,15 @@ pub(super) struct Shared {
 }
 
 impl SharedEngine {
-    /// Empty, or with the default route; see [`Engine::new`]. So many accessors count in a stripe of their own, without
-    /// contention; more of them share one stripe more. A stripe takes 16 bytes for each route. Level 2 counts nothing
-    /// (13).
+    /// Creates an engine that is empty or has the default route; see [`Engine::new`]. Up to `stripes` accessors count
+    /// in their own stripe, without contention; any others share one extra stripe. A stripe takes 16 bytes per route.
+    /// Level 2 counts nothing (spec 13).
     pub fn new(settings: Settings, default_route: bool, threshold: u64, stripes: usize) -> Self {
         let how = Strategies::CORRECT;
         Self::with(settings, default_route, threshold, stripes, how)
     }
 
-    /// As [`Self::new`], with a choice of how accesses are counted.
+    /// Like [`Self::new`], with a choice of how accesses are counted.
     #[doc(hidden)]
     pub fn with(
         settings: Settings,
@@ -73,18 +73,18 @@ impl SharedEngine {
         }
     }
 
-    /// The route that owns `key` (8). Takes no lock, copies and allocates nothing. O(log n).
+    /// Returns the route that owns `key` (spec 8), without locking, copying or allocating. O(log n).
     #[inline]
     pub fn lookup(&self, key: &[u8]) -> Option<Found> {
         Found::new(self.shared.routing.load(), key)
     }
 
-    /// To look routes up often, for one thread.
+    /// Returns a per-thread handle for frequent lookups.
     pub fn reader(&self) -> Reader {
         Reader::new(self.shared.routing.cached())
     }
 
-    /// The routes that intersect a range, in list order (8). Takes no lock. O(n).
+    /// Returns the routes that intersect a range, in list order (spec 8). Takes no lock. O(n).
     pub fn intersecting(&self, start: &[u8], end: Option<&[u8]>) -> Vec<EngineRoute> {
         let routing = self.shared.routing.load();
         let intersects = |route| {
@@ -96,45 +96,46 @@ impl SharedEngine {
         found.map(|(at, _)| routing.route(at)).collect()
     }
 
-    /// All routes in list order, each with its load at some instant of the call (8). Takes no lock. O(n).
+    /// Returns all routes in list order, each with its load at some instant during the call (spec 8). Takes no lock.
+    /// O(n).
     pub fn stats(&self) -> Vec<EngineRoute> {
         let routing = self.shared.routing.load();
         let routes = 0..routing.engine.routes().len();
         routes.map(|at| routing.route(at)).collect()
     }
 
-    /// Version of the catalog that the table came from. Never falls.
+    /// Returns the catalog version of the table. It never decreases.
     pub fn version(&self) -> u64 {
         self.shared.routing.load().engine.version()
     }
 
-    /// Accesses after which a route is split; 0 if none is.
+    /// Returns the number of accesses after which a route is split; 0 means never.
     pub fn threshold(&self) -> u64 {
         self.shared.routing.load().engine.threshold()
     }
 
-    /// The first one is 1, and none is given twice. Takes no lock.
+    /// Returns a unique timestamp, starting at 1. Takes no lock.
     pub fn next_timestamp(&self) -> u64 {
         self.shared.clock.increment()
     }
 
-    /// To count accesses, for one thread. Takes a lock, as its drop does: keep it.
+    /// Returns a per-thread handle for counting accesses. Creating and dropping it takes a lock, so reuse it.
     pub fn accessor(&self) -> Accessor {
         Accessor::new(self.clone())
     }
 
-    /// Registers a route (8); see [`Engine::update_route`]. Routes that are there keep their loads.
+    /// Registers a route (spec 8); see [`Engine::update_route`]. Routes that are there keep their loads.
     pub fn update_route(&self, start: Bytes, end: Option<Bytes>, group: u64) {
         self.change(|now| (Some(now.registered(start, end, group)), ()));
     }
 
-    /// Installs a table, none of its routes accessed yet (8). Validates and builds it outside the lock. After a
-    /// failure nothing has changed.
+    /// Installs a snapshot with all loads at 0 (spec 8). The table is validated and built outside the lock. On failure,
+    /// nothing changes.
     ///
     /// # Errors
     ///
-    /// As [`Engine::apply_snapshot`]: `SnapshotVersionStale`, also if a newer table came meanwhile; what is wrong
-    /// with a route, with two, or with their order.
+    /// As [`Engine::apply_snapshot`]: `SnapshotVersionStale` (also if a newer table arrived meanwhile), or an error for
+    /// invalid, duplicate, overlapping or misordered routes.
     pub fn apply_snapshot(&self, version: u64, routes: &[Route]) -> Result<(), Error> {
         let seen = self.shared.routing.load();
         let prepared = seen.engine.prepare_snapshot(version, routes)?;
@@ -152,9 +153,9 @@ impl SharedEngine {
         })
     }
 
-    /// Makes the next table from this one (13.5). After a failure nothing has changed.
+    /// Applies a delta to the table (spec 13.5). On failure, nothing changes.
     ///
-    /// Deltas are of level 2, where nothing is counted: none of the routes counts as accessed.
+    /// Deltas belong to level 2, which counts no accesses, so all loads are 0.
     ///
     /// # Errors
     ///
@@ -166,7 +167,7 @@ impl SharedEngine {
         })
     }
 
-    /// The table of a version, if it is remembered (13.6). Shares it. Takes no lock.
+    /// Returns the table of a version, if it is still in the history (spec 13.6). Neither copies routes nor locks.
     pub fn history_at(&self, version: u64) -> Option<Table> {
         self.shared
             .routing
@@ -176,18 +177,19 @@ impl SharedEngine {
             .cloned()
     }
 
-    /// The entry of the engine's version (13.6).
+    /// Returns the history's table for the engine's version (spec 13.6).
     pub fn history_current(&self) -> Option<Table> {
         self.shared.routing.load().engine.history_current().cloned()
     }
 
-    /// None if the version is unknown; within, none if no route owns the key (13.6). Takes no lock.
+    /// Returns the group that owns `key` at `version` (spec 13.6): `None` if the version is unknown, `Some(None)` if no
+    /// route owns the key. Takes no lock.
     pub fn owner_at(&self, version: u64, key: &[u8]) -> Option<Option<u64>> {
         self.shared.routing.load().engine.owner_at(version, key)
     }
 
-    /// Whether `group` may commit writes to `keys` (13.7); see [`Engine::verify_commit`]. Both tables are judged as
-    /// they are at one instant. Takes no lock.
+    /// Checks that `group` may commit writes to `keys` (spec 13.7); see [`Engine::verify_commit`]. The observed and the
+    /// current table are read at one instant. Takes no lock.
     ///
     /// # Errors
     ///
@@ -203,7 +205,7 @@ impl SharedEngine {
         routing.engine.verify_commit(group, observed, keys)
     }
 
-    /// Phase 2 of an access (8).
+    /// Splits the route of `key` if it is still hot: phase 2 of an access (spec 8).
     #[cold]
     pub(super) fn access_finish(&self, key: &[u8]) {
         self.change(|now| (now.accessed(key), ()));
@@ -218,7 +220,7 @@ impl SharedEngine {
         &self.shared
     }
 
-    /// Publishes the table, if any, that `change` makes of the current one. One at a time.
+    /// Runs `change` on the current table under the writer lock, and publishes the new table, if any.
     fn change<T>(&self, change: impl FnOnce(&Routing) -> (Option<Routing>, T)) -> T {
         let _writer = lock(&self.shared.writer);
         let now = self.shared.routing.load();

@@ -1,4 +1,4 @@
-//! What a lookup hands out.
+//! The result of a lookup.
 
 use std::ops::Deref;
 
@@ -8,15 +8,14 @@ use crate::sync::{Identity, Loaded};
 use super::routing::Routing;
 use super::stripes::{Stripe, Threshold};
 
-/// A route of the table that was current when it was looked up. Nothing is copied; as long as it is held, that
-/// table stays in memory.
+/// A reference to a route in the table that was current at the lookup. It keeps that table in memory.
 #[derive(Debug)]
 pub struct Found<R = Loaded<Routing>> {
     routing: R,
     at: usize,
 }
 
-/// As [`Found`], in the table that a [`Reader`](super::Reader) keeps.
+/// A [`Found`] that borrows the table cached by a [`Reader`](super::Reader).
 pub type Seen<'a> = Found<&'a Routing>;
 
 impl<R: Deref<Target = Routing>> Found<R> {
@@ -26,45 +25,45 @@ impl<R: Deref<Target = Routing>> Found<R> {
         Some(Self { routing, at })
     }
 
-    /// Version of the table.
+    /// Returns the catalog version of the table.
     pub fn version(&self) -> u64 {
         self.routing.engine.version()
     }
 
-    /// 0 if not from the catalog.
+    /// Returns the route's id; 0 if it is not from the catalog.
     #[inline]
     pub fn id(&self) -> u64 {
         self.routing.target(self.at).id
     }
 
-    /// The first key of the half-open range.
+    /// Returns the first key of the half-open range.
     pub fn start(&self) -> &[u8] {
         &self.entry().start
     }
 
-    /// The first key past it; none if unbounded.
+    /// Returns the exclusive end of the range; `None` if unbounded.
     pub fn end(&self) -> Option<&[u8]> {
         self.entry().end.as_deref()
     }
 
-    /// The group that it belongs to.
+    /// Returns the group that owns the route.
     #[inline]
     pub fn group(&self) -> u64 {
         self.routing.target(self.at).group
     }
 
-    /// See [`crate::catalog::limits::LAST_STATE`].
+    /// Returns the route's state: see [`crate::catalog::limits::LAST_STATE`].
     #[inline]
     pub fn state(&self) -> u8 {
         self.entry().state
     }
 
-    /// Its load by now, or, once it is split, what was counted for it in vain. O(stripes).
+    /// Returns the route's current load; after a split, its abandoned count. O(stripes).
     pub fn load(&self) -> u64 {
         self.routing.loads.load(self.at)
     }
 
-    /// All of it. Shares the keys.
+    /// Returns the whole route, sharing its keys.
     pub fn to_route(&self) -> EngineRoute {
         self.routing.route(self.at)
     }
@@ -74,7 +73,7 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.routing.loads.is_of(engine)
     }
 
-    /// Counts an access in this stripe. Whether phase 2 is due.
+    /// Counts an access in this stripe, and returns whether the route is hot.
     #[inline]
     pub(super) fn count(&self, stripe: Stripe) -> bool {
         let Routing { engine, loads, .. } = &*self.routing;
@@ -83,7 +82,7 @@ impl<R: Deref<Target = Routing>> Found<R> {
         load.is_some_and(|load| engine.is_hot(load))
     }
 
-    /// Without its load.
+    /// Returns the route, without its load.
     #[inline]
     fn entry(&self) -> &EngineRoute {
         &self.routing.engine.routes()[self.at]

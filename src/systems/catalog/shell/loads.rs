@@ -1,4 +1,4 @@
-//! Where the accesses of each route of a table are counted.
+//! Maps the routes of a table to their access counts.
 
 use std::ops::Range;
 
@@ -6,26 +6,26 @@ use crate::sync::{Arc, Identity};
 
 use super::stripes::{Strategies, Stripe, Stripes, Threshold};
 
-/// The slots of a table's routes. Tables that follow each other share counts.
+/// The count slots of a table's routes. Successive tables share their counts.
 #[derive(Clone, Debug)]
 pub(super) struct Loads {
-    /// By route; empty if each has the slot of its own number.
+    /// The slot of each route; empty if every route's slot is its index.
     slots: Vec<usize>,
     routes: usize,
     /// The counts of the first slots.
     first: Arc<Stripes>,
-    /// Those of the others, with the slot that they begin with. Each is as large as all before it, so there are few.
+    /// Further count arrays, each with its first slot. Each is as large as all before it, so there are few.
     more: Vec<(usize, Arc<Stripes>)>,
-    /// Slots that were ever given to a route.
+    /// The number of slots ever assigned to a route.
     given: usize,
     stripes: usize,
     how: Strategies,
-    /// Of the engine whose accessors have the stripes.
+    /// The engine whose accessors own the stripes.
     engine: Identity,
 }
 
 impl Loads {
-    /// Zeros. With as many stripes as are given, the shared one included; with 0 nothing is counted.
+    /// Creates zero counts. `stripes` includes the shared stripe; 0 disables counting.
     pub(super) fn new(stripes: usize, routes: usize, how: Strategies, engine: Identity) -> Self {
         Self {
             slots: Vec::new(),
@@ -39,26 +39,26 @@ impl Loads {
         }
     }
 
-    /// Counts an access to a route, and returns the load if it is time to look at it: see [`Stripes::count`].
+    /// Counts an access to a route, and returns its load if a threshold check is due: see [`Stripes::count`].
     #[inline]
     pub(super) fn count(&self, stripe: Stripe, route: usize, threshold: Threshold) -> Option<u64> {
         let (stripes, slot) = self.slot(route);
         stripes.count(stripe, slot, threshold, self.how)
     }
 
-    /// The load of a route.
+    /// Returns the load of a route.
     pub(super) fn load(&self, route: usize) -> u64 {
         let (stripes, slot) = self.slot(route);
         stripes.load(slot, self.how.collect)
     }
 
-    /// Takes so much from the load of a route. Only one thread at a time may do so.
+    /// Subtracts `load` from a route's load. Only one thread at a time may call this.
     pub(super) fn take(&self, route: usize, load: u64) {
         let (stripes, slot) = self.slot(route);
         stripes.take(slot, load);
     }
 
-    /// Zeros for so many other routes.
+    /// Returns zero counts for a new table with `routes` routes.
     pub(super) fn anew(&self, routes: usize) -> Self {
         Self::new(self.stripes, routes, self.how, self.engine.clone())
     }
@@ -68,7 +68,7 @@ impl Loads {
         self.engine == *engine
     }
 
-    /// With so many new routes in the place of some. All others keep their counts. O(n).
+    /// Returns the counts after `by` new routes replace `routes`. All other routes keep their counts. O(n).
     pub(super) fn replace(&self, routes: Range<usize>, by: usize) -> Self {
         let mut next = self.clone();
         if next.slots.is_empty() {
@@ -87,7 +87,7 @@ impl Loads {
         next
     }
 
-    /// Slots that there are.
+    /// Returns the number of allocated slots.
     fn room(&self) -> usize {
         let more = self.more.iter().map(|(_, stripes)| stripes.slots());
         self.first.slots() + more.sum::<usize>()

@@ -1,12 +1,12 @@
-//! What a thread holds to look routes up.
+//! The per-thread handle for lookups.
 
 use crate::sync::Cached;
 
 use super::found::{Found, Seen};
 use super::routing::Routing;
 
-/// Looks routes up, and keeps the table between: as long as that is current, a lookup writes no memory at all. One
-/// that is not used keeps an old table alive.
+/// A per-thread handle that caches the table between lookups, so a lookup writes no memory while the table is current.
+/// An idle reader keeps an old table alive.
 #[derive(Debug)]
 pub struct Reader {
     routing: Cached<Routing>,
@@ -17,8 +17,8 @@ impl Reader {
         Self { routing }
     }
 
-    /// The route that owns `key` (8), in the table that is current now. Takes no lock, copies and allocates nothing.
-    /// O(log n).
+    /// Returns the route that owns `key` in the current table (spec 8), without locking, copying or allocating. O(log
+    /// n).
     #[inline]
     pub fn lookup(&mut self, key: &[u8]) -> Option<Seen<'_>> {
         Found::new(self.routing.load(), key)

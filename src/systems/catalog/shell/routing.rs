@@ -1,4 +1,4 @@
-//! A table, and what is built around it. Never changed once it is published.
+//! A route table with its index and access counts. It is immutable once published.
 
 use std::ptr;
 
@@ -9,7 +9,7 @@ use crate::catalog::{Delta, Engine, EngineRoute, Error};
 
 use super::loads::Loads;
 
-/// A table. The loads in it are 0: they are counted in `loads`.
+/// A route table with its index and access counts. The loads in `engine` are 0; the real ones are in `loads`.
 #[derive(Debug)]
 pub struct Routing {
     pub(super) engine: Engine,
@@ -17,19 +17,18 @@ pub struct Routing {
     pub(super) loads: Loads,
 }
 
-/// What is made of a list of routes, to look them up.
+/// The lookup structures built from a list of routes.
 #[derive(Debug)]
 pub(super) struct Layout {
     index: Index,
-    /// What lookups mostly ask for, route by route. A whole route takes six times as much, and in large tables most
-    /// of a lookup is waiting for what is not in the caches.
+    /// The most requested fields of each route. Whole routes are six times as large, and cache misses dominate lookups
+    /// in large tables.
     targets: Vec<Target>,
-    /// Bit by bit, routes that end before the next one begins: only there the last route that starts before a
-    /// key may not reach past it.
+    /// A bit set of the routes that end before the next one begins. Only for these must a lookup check the end.
     gaps: Vec<u64>,
 }
 
-/// Where a key belongs.
+/// The id and the group of a route.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Target {
     pub(super) id: u64,
@@ -37,7 +36,7 @@ pub(super) struct Target {
 }
 
 impl Layout {
-    /// O(bytes of all keys).
+    /// Builds the lookup structures, in time linear in the total length of the keys.
     pub(super) fn new(routes: &[EngineRoute]) -> Self {
         let mut gaps = vec![0; routes.len().div_ceil(64)];
         for (at, route) in routes.iter().enumerate() {
@@ -55,7 +54,7 @@ impl Layout {
         }
     }
 
-    /// As `table::owner` of the core.
+    /// Returns the index of the route that owns `key`, like the core's `table::owner`.
     #[inline]
     fn owner(&self, routes: &[EngineRoute], key: &[u8]) -> Option<usize> {
         let at = self.index.predecessor(key)?;
@@ -77,7 +76,7 @@ impl Target {
 }
 
 impl Routing {
-    /// The table of a new engine.
+    /// Creates the table of a new engine.
     pub(super) fn new(engine: Engine, loads: Loads) -> Self {
         Self {
             layout: Layout::new(engine.routes()),
@@ -86,7 +85,7 @@ impl Routing {
         }
     }
 
-    /// After a snapshot (8): another table, none of its routes accessed yet.
+    /// Returns the table after a snapshot is installed, with all loads at 0 (spec 8).
     pub(super) fn installed(&self, engine: Engine, layout: Layout) -> Self {
         let loads = self.loads.anew(engine.routes().len());
         Self {
@@ -96,19 +95,19 @@ impl Routing {
         }
     }
 
-    /// Place of the route that owns `key`.
+    /// Returns the index of the route that owns `key`.
     #[inline]
     pub(super) fn owner(&self, key: &[u8]) -> Option<usize> {
         self.layout.owner(self.engine.routes(), key)
     }
 
-    /// Where the keys of the route at this place belong.
+    /// Returns the id and the group of the route at index `at`.
     #[inline]
     pub(super) fn target(&self, at: usize) -> Target {
         self.layout.targets[at]
     }
 
-    /// A route with its load.
+    /// Returns the route at index `at`, with its load.
     pub(super) fn route(&self, at: usize) -> EngineRoute {
         EngineRoute {
             load: self.loads.load(at),
@@ -116,12 +115,12 @@ impl Routing {
         }
     }
 
-    /// After update route (8). Routes that were there keep their counts.
+    /// Returns the table after `update_route` (spec 8). Existing routes keep their counts.
     pub(super) fn registered(&self, start: Bytes, end: Option<Bytes>, group: u64) -> Self {
         let mut engine = self.engine.clone();
         engine.update_route(start, end, group);
         let mut pairs = self.engine.routes().iter().zip(engine.routes());
-        // Equal routes are as good as each other, so where the lists part is where it was put in.
+        // Equal routes are interchangeable, so the first difference is the insertion point.
         let at = pairs.position(|(before, after)| before != after);
         let at = at.unwrap_or(self.engine.routes().len());
         Self {
@@ -131,7 +130,7 @@ impl Routing {
         }
     }
 
-    /// After phase 2 of an access (8); none if it leaves the table as it is.
+    /// Returns the table after phase 2 of an access (spec 8), or `None` if it is unchanged.
     pub(super) fn accessed(&self, key: &[u8]) -> Option<Self> {
         let at = self.owner(key)?;
         let load = self.loads.load(at);
@@ -149,7 +148,7 @@ impl Routing {
         })
     }
 
-    /// After a delta (13.5); none if it leaves the table as it is.
+    /// Returns the table after a delta (spec 13.5), or `None` if it is unchanged.
     pub(super) fn changed(&self, delta: &Delta) -> Result<Option<Self>, Error> {
         let mut engine = self.engine.clone();
         engine.apply_delta(delta)?;
@@ -160,9 +159,9 @@ impl Routing {
         Ok(Some(self.installed(engine, layout)))
     }
 
-    /// Whether `engine`, which was a copy of that of this table, still has its list.
+    /// Returns whether `engine`, a copy of this table's engine, still shares its list.
     pub(super) fn is_table_of(&self, engine: &Engine) -> bool {
-        // The addresses of empty lists say nothing, those of the lists' owners do.
+        // Compare the addresses of the vectors: those of empty slices are meaningless.
         let [mine, its] = [&self.engine, engine].map(|engine| &**engine.shared_routes());
         ptr::eq::<Vec<EngineRoute>>(mine, its)
     }

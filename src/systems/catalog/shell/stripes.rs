@@ -6,22 +6,22 @@ use crate::sync::{AtomicU64, Count, Ordering, fence};
 
 use super::faulty;
 
-/// Counts in a block. Blocks do not share lines, so stripes do not either, however few counts they have.
+/// The number of counts per block. Blocks are cache-padded, so stripes never share a cache line.
 const BLOCK: usize = 8;
 
-/// Within a crossing of the threshold, stripes may count this part of it before one of them looks.
+/// A crossing of the threshold is noticed within `threshold / LATE` further accesses.
 const LATE: u64 = 8;
 
 /// How accesses are counted. [`Strategies::CORRECT`] is what users run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
     pub counting: Counting,
-    /// The load of a route.
+    /// How a route's load is read.
     pub collect: Collect,
 }
 
 impl Strategies {
-    /// Loses nothing, and sees nothing that was not.
+    /// The correct strategies: no access is lost, and every load read really occurred.
     pub const CORRECT: Self = Self {
         counting: Counting::Add,
         collect: Collect::Double,
@@ -37,59 +37,59 @@ impl Default for Strategies {
 /// How an access is counted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Counting {
-    /// So that nothing can come between.
+    /// Atomically.
     Add,
-    /// By reading the count and writing it back, in a stripe that others share (C1). A defect of our own.
+    /// By a separate read and write in a shared stripe (C1). A seeded bug.
     ReadAndWrite,
 }
 
-/// How counts that change meanwhile make a load.
+/// How a load is summed while the counts change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Collect {
-    /// Until nothing was taken while they were added up.
+    /// Repeat the sum until no load was subtracted during it.
     Double,
-    /// Once: what is returned may never have been. A defect of our own.
+    /// Sum once, which can return a load that never occurred. A seeded bug.
     Once,
 }
 
-/// Where an accessor counts: in the stripe that it shares with others, or in one of its own.
+/// The index of an accessor's stripe: the shared one, or its own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Stripe(usize);
 
 impl Stripe {
     pub(super) const SHARED: Self = Self(0);
 
-    /// So many stripes that are not shared.
+    /// Returns `stripes` unshared stripes.
     pub(super) fn own(stripes: usize) -> impl DoubleEndedIterator<Item = Self> {
         (1..=stripes).map(Self)
     }
 }
 
-/// The counts of some slots, stripe by stripe; behind them what refused splits took from each slot.
+/// The counts of some slots, stripe by stripe, followed by the load that refused splits subtracted from each slot.
 #[derive(Debug)]
 pub(super) struct Stripes {
     blocks: Vec<CachePadded<[Counted; BLOCK]>>,
-    /// Blocks of a stripe.
+    /// The number of blocks per stripe.
     stride: usize,
-    /// With the shared one; 0 if nothing is counted.
+    /// The number of stripes, including the shared one; 0 if nothing is counted.
     stripes: usize,
     slots: usize,
 }
 
-/// What one stripe counted in one slot.
+/// The count of one stripe in one slot.
 #[derive(Debug, Default)]
 struct Counted {
     count: Count,
-    /// The count at which the stripe next looks at the load. What other threads see of it does not matter.
+    /// The count at which this stripe next checks the load. Other threads may see a stale value.
     look: AtomicU64,
 }
 
-/// Accesses after which a route is split.
+/// The number of accesses after which a route is split.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Threshold(pub(super) u64);
 
 impl Stripes {
-    /// Zeros. O(stripes slots).
+    /// Creates zero counts. O(stripes × slots).
     pub(super) fn new(stripes: usize, slots: usize) -> Self {
         let stride = slots.div_ceil(BLOCK);
         let blocks = match stripes {
@@ -117,12 +117,12 @@ impl Stripes {
         &self.at(self.stripes, slot).count
     }
 
-    /// Counts an access, and returns the load if it is time to look at it.
+    /// Counts an access, and returns the load if a threshold check is due.
     ///
-    /// Below 16 accesses for each stripe it always is, as it is if one stripe alone counts, once the threshold is
-    /// reached. Otherwise a stripe looks again once it counted its part of what is missing. Of two stripes that look, the
-    /// later one sees what the other had counted by then, so nobody sees of the others at most what they allowed
-    /// themselves since: all together less than an eighth of the threshold.
+    /// The check is exact for thresholds below 16 per stripe, and if only one stripe counts. Otherwise a stripe checks
+    /// again after counting its share of the remaining distance. Of two checks, the later one sees the other stripe's
+    /// count at the earlier one, so the unseen counts are at most those shares: together less than an eighth of the
+    /// threshold.
     #[inline]
     pub(super) fn count(
         &self,
@@ -156,9 +156,8 @@ impl Stripes {
         Some(load)
     }
 
-    /// The load of a slot at some instant of the call: counts grow by ones, so their sum passes every number between
-    /// what it was and what it became. Of two threads that count and then call this, the one or the other sees both.
-    /// O(stripes).
+    /// Returns the load of a slot at some instant during the call: counts grow by ones, so their sum passes every
+    /// intermediate value. Of two threads that count and then call this, at least one sees both counts. O(stripes).
     pub(super) fn load(&self, slot: usize, collect: Collect) -> u64 {
         if self.stripes == 0 {
             return 0;
@@ -180,7 +179,7 @@ impl Stripes {
         }
     }
 
-    /// Takes so much from the load of a slot. Only one thread at a time may do so.
+    /// Subtracts `load` from a slot's load. Only one thread at a time may call this.
     pub(super) fn take(&self, slot: usize, load: u64) {
         self.taken(slot).add_alone(load);
     }

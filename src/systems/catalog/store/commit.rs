@@ -1,4 +1,4 @@
-//! A batch on its way into a store.
+//! The commit of a batch to a store, as atomic steps.
 
 mod faulty;
 
@@ -17,21 +17,21 @@ pub struct Commit {
     mutations: Arc<[Mutation]>,
     start_ts: u64,
     at: CommitAt,
-    /// For faulty code: otherwise nothing is behind it.
+    /// The progress of a faulty multi-step commit. A correct commit stays at the first stage.
     stage: Stage,
 }
 
-/// Where a commit is after a step.
+/// The state of a commit after a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CommitStep {
-    /// It goes on.
+    /// The commit continues.
     Next(Commit),
     /// The commit timestamp, or why nothing was written.
     Done(Result<u64, Error>),
 }
 
 impl Commit {
-    /// A batch of which nothing is done yet; `start_ts` and `at` as in [`Store::apply`].
+    /// Starts the commit of a batch. `start_ts` and `at` are as in [`Store::apply`].
     pub const fn new(mutations: Arc<[Mutation]>, start_ts: u64, at: CommitAt) -> Self {
         Self {
             mutations,
@@ -41,30 +41,29 @@ impl Commit {
         }
     }
 
-    /// The same batch at another timestamp. Of a variant that has fixed its timestamp already, or announced
-    /// it, that one is replaced.
+    /// Replaces the commit timestamp, even if a variant has already fixed or announced it.
     #[must_use]
     pub const fn with_at(mut self, at: CommitAt) -> Self {
         self.at = at;
         self
     }
 
-    /// The batch, in the order in which it is checked and written.
+    /// Returns the batch, in the order in which it is checked and written.
     pub fn mutations(&self) -> &[Mutation] {
         &self.mutations
     }
 
-    /// A key with a version after this timestamp is a conflict.
+    /// Returns the start timestamp. A key with a later version is a conflict.
     pub const fn start_ts(&self) -> u64 {
         self.start_ts
     }
 
-    /// Where it commits.
+    /// Returns the choice of commit timestamp.
     pub const fn at(&self) -> CommitAt {
         self.at
     }
 
-    /// One atomic step: the only one, unless a defect takes the commit apart.
+    /// Commits the batch. This is one atomic step, unless a defect splits it.
     pub fn advance<S: Store>(self, store: &mut S, how: &Strategies) -> CommitStep {
         if faulty::is_apart(how) {
             return faulty::advance(self, store, how);

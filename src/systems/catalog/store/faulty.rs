@@ -1,21 +1,21 @@
-//! Stores that forget when they committed last (C4), or look past the newest version of a key.
+//! Faulty stores that lose their last commit timestamp (C4), or look past the newest version of a key.
 
 use super::Memory;
 use super::rules::Version;
 
-/// The last commit timestamp was not durable and falls back to `to`, if it is larger (C4).
+/// Lowers the last commit timestamp to `to`, as if it had not been durable (C4).
 pub fn lose_watermark(store: &mut Memory, to: u64) {
     store.last_commit_ts = store.last_commit_ts.min(to);
     store.forget();
 }
 
-/// The newest version that is no tombstone.
+/// Returns the newest version that is not a tombstone.
 pub(super) fn newest_value(versions: &[Version]) -> Option<&Version> {
     let mut newest_first = versions.iter().rev();
     newest_first.find(|version| version.value.is_some())
 }
 
-/// The newest version that has not expired.
+/// Returns the newest version that has not expired.
 pub(super) fn newest_unexpired(versions: &[Version], ts: u64) -> Option<&Version> {
     let mut newest_first = versions.iter().rev();
     newest_first.find(|version| !version.is_expired(ts))

@@ -1,4 +1,4 @@
-//! The store as a plain value.
+//! An in-memory store that is a plain value.
 
 use std::fmt;
 use std::ops::Bound;
@@ -18,12 +18,13 @@ use crate::catalog::strategy::{
 };
 use crate::map::SortedMap;
 
-/// Keys from which on a store keeps a summary of its routes. Fewer are read faster, and models hold fewer.
+/// The minimum number of keys for which a store keeps a summary of its routes. Fewer are faster to read directly, and
+/// models have fewer.
 const MANY: usize = 33;
 
-/// A store in memory. Reads and writes of one key take O(log n) in the number of keys plus O(log v) in
-/// that of its versions, a write below existing versions O(v); scans O(log n) plus what they pass over.
-/// A checkpoint is a copy; keys and values are shared.
+/// An in-memory store. With n keys and v versions of a key, a read or write takes O(log n + log v), and a write below
+/// existing versions O(v). A scan takes O(log n) plus the entries that it visits. A checkpoint is a copy that shares
+/// keys and values.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Memory {
     /// Versions ascending by timestamp, each timestamp once; never empty.
@@ -31,7 +32,7 @@ pub struct Memory {
     pub(super) last_commit_ts: u64,
     min_retained_ts: u64,
     how: Strategies,
-    /// None while there are few keys, and of a store with a defect.
+    /// Absent while there are few keys, and in a store with a defect.
     #[serde(skip)]
     summary: Derived<Summary>,
 }
@@ -54,8 +55,8 @@ impl Default for Memory {
 }
 
 impl Memory {
-    /// An empty store, both numbers 0 (5.1), with a choice of the defects that concern stores.
-    /// [`Memory::default`] has none.
+    /// Creates an empty store with both global timestamps at 0 (spec 5.1), and the store defects that `how` selects.
+    /// [`Memory::default`] has no defects.
     #[doc(hidden)]
     pub fn new(how: Strategies) -> Self {
         Self {
@@ -78,7 +79,7 @@ impl Memory {
         value_at(self.keys.get(key)?, ts, self.how.expiry)
     }
 
-    /// The visible pairs of a range; `to` is its end.
+    /// Returns the visible pairs of a range that ends at `to`.
     fn pairs<'a>(
         &'a self,
         range: KeyRange<'a>,
@@ -95,7 +96,7 @@ impl Memory {
         })
     }
 
-    /// The timestamp that a batch conflicts with, if larger than its start.
+    /// Returns the key's timestamp that is compared with a batch's start to detect a conflict.
     fn conflicting(&self, key: &[u8]) -> Option<u64> {
         let versions = self.keys.get(key)?;
         let version = match self.how.conflicts {
@@ -125,7 +126,7 @@ impl Memory {
         self.summarise();
     }
 
-    /// Begins to keep a summary if it is due.
+    /// Builds the summary once the store is large enough.
     fn summarise(&mut self) {
         if self.summary.0.is_some() || self.keys.len() < MANY || self.how != Strategies::CORRECT {
             return;
@@ -143,7 +144,7 @@ impl Memory {
         self.summary = Derived::of(summary);
     }
 
-    /// The next write begins another summary.
+    /// Drops the summary; the next write rebuilds it.
     pub(super) fn forget(&mut self) {
         self.summary = Derived::NONE;
     }
@@ -268,7 +269,7 @@ impl Store for Memory {
             versions.drain(..dropped);
             !versions.is_empty()
         });
-        // What is not sound may be gone.
+        // The unsound records may have been removed.
         self.summary.0.take_if(|summary| !summary.is_sound());
         self.set_min_retained_ts(min_ts)
     }
@@ -291,7 +292,7 @@ impl Store for Memory {
     }
 }
 
-/// What is visible at `ts` of the versions of one key (5.2).
+/// Returns the value visible at `ts` among the versions of one key (spec 5.2).
 fn value_at(versions: &[Version], ts: u64, how: Expiry) -> Option<&Bytes> {
     let old = versions.partition_point(|version| version.ts <= ts);
     let visible = match how {

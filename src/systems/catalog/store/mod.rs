@@ -1,4 +1,4 @@
-//! The multi-version store contract (5), and a store in memory.
+//! The multi-version store contract (spec 5), and a store in memory.
 
 mod commit;
 #[doc(hidden)]
@@ -21,22 +21,22 @@ use summary::{TableId, TableInfo};
 /// A half-open range of keys.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct KeyRange<'a> {
-    /// The first key; empty for the first of all.
+    /// The inclusive start; empty to start at the first key.
     pub start: &'a [u8],
-    /// The first key past it; none if unbounded.
+    /// The exclusive end; `None` if unbounded.
     pub end: Option<&'a [u8]>,
 }
 
 impl<'a> KeyRange<'a> {
-    /// Every key.
+    /// The range of all keys.
     pub const ALL: Self = Self::new(b"", None);
 
-    /// From `start` on, and below `end` if there is one.
+    /// Creates the range from `start` up to, but excluding, `end`.
     pub const fn new(start: &'a [u8], end: Option<&'a [u8]>) -> Self {
         Self { start, end }
     }
 
-    /// Whether no key is in it, as its end is not above its start.
+    /// Returns whether the range is empty, that is, its end is not above its start.
     pub fn is_empty(&self) -> bool {
         self.end.is_some_and(|end| end <= self.start)
     }
@@ -46,7 +46,7 @@ impl<'a> KeyRange<'a> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Pair {
     pub key: Bytes,
-    /// What a reader sees under it.
+    /// The value visible to the reader.
     pub value: Bytes,
 }
 
@@ -57,54 +57,54 @@ pub struct Mutation {
     pub op: Op,
 }
 
-/// What a batch does to a key.
+/// The operation that a mutation performs on its key.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Op {
-    /// It gets a value.
+    /// Writes a value.
     Put {
-        /// May be empty.
+        /// The value, which may be empty.
         value: Bytes,
-        /// From which timestamp on it is absent again; 0: never.
+        /// The timestamp at which the value expires; 0 means never.
         expire_at: u64,
     },
-    /// It is absent.
+    /// Deletes the key.
     Delete,
     /// Any other kind; a batch that holds one is refused.
     Unknown,
 }
 
 impl Mutation {
-    /// Anything, sound or not.
+    /// Creates a mutation without validating it.
     pub const fn new(key: Bytes, op: Op) -> Self {
         Self { key, op }
     }
 
-    /// A put that never expires.
+    /// Creates a put that never expires.
     pub const fn put(key: Bytes, value: Bytes) -> Self {
         let expire_at = 0;
         Self::new(key, Op::Put { value, expire_at })
     }
 
-    /// A deletion.
+    /// Creates a deletion.
     pub const fn delete(key: Bytes) -> Self {
         Self::new(key, Op::Delete)
     }
 }
 
-/// At which timestamp a batch commits.
+/// The choice of a batch's commit timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CommitAt {
-    /// At this one, whatever the last commit timestamp is.
+    /// Exactly this timestamp, regardless of the last commit timestamp.
     Exactly(u64),
-    /// At the larger of this one and the last commit timestamp + 1, chosen within the same atomic step
-    /// (6.2 step 13). `VersionOverflow`, before conflicts, if the last commit timestamp is the largest number.
+    /// The larger of this timestamp and the last commit timestamp plus one, chosen atomically with the write (spec 6.2
+    /// step 13). An overflow fails with `VersionOverflow`, before conflicts are checked.
     After(u64),
 }
 
 impl CommitAt {
-    /// The timestamp of a batch that is committed while the last commit timestamp is this one.
+    /// Returns the commit timestamp, given the store's last commit timestamp.
     ///
     /// # Errors
     /// `VersionOverflow` of [`CommitAt::After`].
@@ -119,32 +119,32 @@ impl CommitAt {
     }
 }
 
-/// The store contract (5). Every call is one atomic step. A call that fails with anything but
-/// [`Error::Backend`] changed nothing; any call may fail so, if the store is not in memory.
+/// The contract of a multi-version store (spec 5). Every call is one atomic step. A failed call changed nothing, unless
+/// it fails with [`Error::Backend`], which any call on a persistent store may.
 pub trait Store {
-    /// What [`Store::rollback`] goes back to.
+    /// A saved state that [`Store::rollback`] restores.
     type Checkpoint;
 
-    /// The value visible at `ts` (5.2).
+    /// Returns the value visible at `ts` (spec 5.2).
     ///
     /// # Errors
     /// `ReadTsCompacted`; `KeyNotFound` if nothing is visible.
     fn get_at(&self, key: &[u8], ts: u64) -> Result<Bytes, Error>;
 
-    /// Whether a value is visible at `ts` (5.2).
+    /// Returns whether a value is visible at `ts` (spec 5.2).
     ///
     /// # Errors
     /// `ReadTsCompacted`.
     fn exists_at(&self, key: &[u8], ts: u64) -> Result<bool, Error>;
 
-    /// Pairs visible at `ts` in ascending order of keys, at most `limit` (5.2). A range whose end is not
-    /// above its start is empty.
+    /// Returns up to `limit` pairs visible at `ts`, in ascending key order (spec 5.2). A range whose end is not above
+    /// its start is empty.
     ///
     /// # Errors
     /// `ReadTsCompacted`.
     fn scan_at(&self, range: KeyRange<'_>, limit: usize, ts: u64) -> Result<Vec<Pair>, Error>;
 
-    /// The same pairs descending, the limit counted from the top.
+    /// Like [`Store::scan_at`], but in descending key order, starting from the end of the range.
     ///
     /// # Errors
     /// `ReadTsCompacted`.
@@ -155,28 +155,28 @@ pub trait Store {
         ts: u64,
     ) -> Result<Vec<Pair>, Error>;
 
-    /// Timestamp of the newest version, tombstones and expired ones included; none if the key never had
-    /// one. No read guard.
+    /// Returns the timestamp of a key's newest version, including tombstones and expired versions, or `None` if it
+    /// never had one. The read guard does not apply.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn latest_commit_ts(&self, key: &[u8]) -> Result<Option<u64>, Error>;
 
-    /// The largest timestamp ever written or announced (5.3), at first 0.
+    /// Returns the largest timestamp ever written or announced (spec 5.3); initially 0.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn last_commit_ts(&self) -> Result<u64, Error>;
 
-    /// The oldest timestamp that can be read (5.2); 0 if all can.
+    /// Returns the oldest readable timestamp (spec 5.2); 0 if all are readable.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn min_retained_ts(&self) -> Result<u64, Error>;
 
-    /// What the store knows of the routes at `ts` without reading them, if their records are sound at this
-    /// level, and by which splits they came of those that `from` names. None is always right: then a split
-    /// reads them all. A store that answers keeps a [`summary::Summary`].
+    /// Returns the id of the route table at `ts` and the splits that lead to it from the table `from`, if all route
+    /// records are known to be sound at this level. Returning `None` is always correct, and makes a split read all
+    /// routes. A store that supports this keeps a [`summary::Summary`].
     ///
     /// # Errors
     /// `ReadTsCompacted`.
@@ -190,11 +190,11 @@ pub trait Store {
         Ok(None)
     }
 
-    /// Inserts a version at its sorted place, or replaces that of the same timestamp; no conflict check
-    /// (5.3). `expire_at` 0: never.
+    /// Writes a version, replacing any version with the same timestamp, without a conflict check (spec 5.3). An
+    /// `expire_at` of 0 means never.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn put_at(
         &mut self,
         key: Bytes,
@@ -203,23 +203,23 @@ pub trait Store {
         expire_at: u64,
     ) -> Result<(), Error>;
 
-    /// As [`Store::put_at`], with a tombstone.
+    /// Like [`Store::put_at`], but writes a tombstone.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn delete_at(&mut self, key: Bytes, commit_ts: u64) -> Result<(), Error>;
 
-    /// Apply mutations (5.3). Returns the commit timestamp.
+    /// Applies a batch of mutations atomically (spec 5.3), and returns the commit timestamp.
     ///
     /// # Errors
     /// In this order: `VersionOverflow` of [`CommitAt::After`], `WriteConflict`, `UnknownOp`.
     fn apply(&mut self, mutations: &[Mutation], start_ts: u64, at: CommitAt) -> Result<u64, Error>;
 
-    /// Applies the batch that `build` makes of the commit timestamp: choice, `build` and [`Store::apply`] are
-    /// one atomic step (13.8). `build` may read the store, which is as it was before the batch.
+    /// Chooses the commit timestamp, calls `build` with it, and applies the resulting batch, in one atomic step (spec
+    /// 13.8). `build` may read the store, and sees it before the batch.
     ///
     /// # Errors
-    /// In this order: `VersionOverflow` of [`CommitAt::After`], those of `build`, those of [`Store::apply`].
+    /// In this order: `VersionOverflow` of [`CommitAt::After`], an error of `build`, an error of [`Store::apply`].
     fn apply_built(
         &mut self,
         start_ts: u64,
@@ -230,27 +230,27 @@ pub trait Store {
         Self: Sized;
 
     /// Drops, for every key, the versions older than the newest one at or below `min_ts`, and raises the
-    /// oldest readable timestamp to `min_ts` (5.3).
+    /// oldest readable timestamp to `min_ts` (spec 5.3).
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn compact(&mut self, min_ts: u64) -> Result<(), Error>;
 
-    /// Raises the oldest readable timestamp (5.3); a smaller one changes nothing.
+    /// Raises the oldest readable timestamp (spec 5.3); a smaller one changes nothing.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn set_min_retained_ts(&mut self, ts: u64) -> Result<(), Error>;
 
-    /// The complete state, both numbers included (5.3).
+    /// Saves the complete state, including both global timestamps (spec 5.3).
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn checkpoint(&mut self) -> Result<Self::Checkpoint, Error>;
 
-    /// Goes back to a checkpoint of this store, as often as wanted.
+    /// Restores a checkpoint of this store. A checkpoint can be restored repeatedly.
     ///
     /// # Errors
-    /// Those of the backend.
+    /// If the backend fails.
     fn rollback(&mut self, to: &Self::Checkpoint) -> Result<(), Error>;
 }

@@ -1,4 +1,4 @@
-//! Rules of section 5 that hold for one version or one batch, whatever a store keeps its versions in.
+//! The rules for versions and batches that all store implementations share (spec 5).
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -6,19 +6,19 @@ use serde::Serialize;
 use super::{Mutation, Op};
 use crate::catalog::error::Error;
 
-/// One version of a key (5.1).
+/// One version of a key (spec 5.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Version {
-    /// When it was committed.
+    /// The commit timestamp.
     pub ts: u64,
-    /// None for a tombstone.
+    /// The value, or `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// From which timestamp on it is absent; 0: never.
+    /// The timestamp at which the value expires; 0 means never.
     pub expire_at: u64,
 }
 
 impl Version {
-    /// A value; `expire_at` 0: it never expires.
+    /// Creates a version with a value. An `expire_at` of 0 means never.
     pub const fn put(ts: u64, value: Bytes, expire_at: u64) -> Self {
         Self {
             ts,
@@ -27,7 +27,7 @@ impl Version {
         }
     }
 
-    /// A deletion.
+    /// Creates a version that marks a deletion.
     pub const fn tombstone(ts: u64) -> Self {
         Self {
             ts,
@@ -36,18 +36,18 @@ impl Version {
         }
     }
 
-    /// Whether it is past its expiry (5.2).
+    /// Returns whether the version has expired at `ts` (spec 5.2).
     pub const fn is_expired(&self, ts: u64) -> bool {
         self.expire_at != 0 && self.expire_at <= ts
     }
 
-    /// What a reader at `ts` sees, if this is the newest version at or below `ts` (5.2).
+    /// Returns the value visible at `ts`, given that this is the newest version at or below `ts` (spec 5.2).
     pub fn value_at(&self, ts: u64) -> Option<&Bytes> {
         self.value.as_ref().filter(|_| !self.is_expired(ts))
     }
 }
 
-/// The read guard (5.2).
+/// Checks that compaction has not removed timestamp `ts`: the read guard (spec 5.2).
 ///
 /// # Errors
 /// `ReadTsCompacted`. Timestamps 0 and 2^64-1 are never refused.
@@ -61,11 +61,11 @@ pub const fn check_read(ts: u64, min_retained_ts: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Looks for the first mutation whose key was written after `start_ts` (5.3). `latest` tells the
-/// timestamp of the newest version of a key.
+/// Checks that no mutation's key was written after `start_ts` (spec 5.3). `latest` returns the timestamp of a key's
+/// newest version.
 ///
 /// # Errors
-/// `WriteConflict`, or that of `latest`.
+/// `WriteConflict` for the first such mutation, or the error of `latest`.
 pub fn check_conflicts<E: From<Error>>(
     mutations: &[Mutation],
     start_ts: u64,
@@ -84,7 +84,7 @@ pub fn check_conflicts<E: From<Error>>(
     Ok(())
 }
 
-/// The version that a mutation of a batch writes (5.3). `index` is its place in the batch.
+/// Returns the version that a mutation writes (spec 5.3). `index` is its position in the batch.
 ///
 /// # Errors
 /// `UnknownOp`.

@@ -1,4 +1,4 @@
-//! A store in memory that is copied when it is written to.
+//! A copy-on-write in-memory store.
 
 use std::sync::Arc;
 
@@ -9,8 +9,7 @@ use super::{CommitAt, KeyRange, Memory, Mutation, Pair, Store};
 use crate::catalog::error::Error;
 use crate::catalog::strategy::Level;
 
-/// Reads share the store with its other owners, writes part from them. So states of models share what a
-/// step leaves alone.
+/// Reads share the store, and writes copy it, so model states share a store that a step leaves unchanged.
 impl Store for Arc<Memory> {
     type Checkpoint = Self;
 

@@ -1,4 +1,4 @@
-//! What a store learns of route records as they are written, so that a split need not read all of them.
+//! A summary of route records that a store updates on each write, so that a split need not read all routes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,45 +10,46 @@ use crate::catalog::keys;
 use crate::catalog::route::Route;
 use crate::catalog::strategy::{Level, Settings};
 
-/// Splits that are remembered: a node that has missed more reads all routes.
+/// The number of splits that a summary keeps. A node that has missed more reads all routes.
 const SPLITS: usize = 64;
 
-/// The left and the right half of a route that was split. It is their parent.
+/// The left and the right half of a split route, which is their parent.
 pub type Halves = Arc<[Route; 2]>;
 
-/// Names the routes that one store holds at one timestamp, as long as it changes them by splits alone.
+/// Identifies a store's route table at one timestamp. It stays valid while the table changes only by splits.
 #[derive(Clone, Debug)]
 pub struct TableId {
-    /// One allocation for as long.
+    /// An allocation whose address identifies one such sequence of splits.
     epoch: Arc<()>,
     ts: u64,
 }
 
-/// What a store knows of its routes at one timestamp. That it knows anything says that every record is sound.
+/// A store's knowledge of its routes at one timestamp. Its existence implies that every record is sound.
 #[derive(Clone, Debug)]
 pub struct TableInfo {
     pub id: TableId,
-    /// The splits that made this table of the one asked about, in order; none if other changes may have.
+    /// The splits that lead from the requested table to this one, in order; `None` if there may have been other
+    /// changes.
     pub splits: Option<Vec<Halves>>,
 }
 
-/// What is known of all versions of route records in a store. Whoever keeps it tells it of every write.
+/// A summary of all versions of route records in a store. The store must report every write to it.
 #[derive(Debug)]
 pub struct Summary {
-    /// Whether all of them decode at level 2, under the key of their id, and none expires.
+    /// Whether every record is sound: it decodes at level 2, is stored under its own id, and never expires.
     is_sound: bool,
-    /// Whether some of them do not decode at level 1.
+    /// Whether any record does not decode at level 1.
     is_later: bool,
     largest_id: u64,
-    /// After this timestamp routes were changed by `splits` alone.
+    /// The timestamp after which routes were changed only by `splits`.
     since: u64,
-    /// With their commit timestamps, ascending.
+    /// The recent splits with their commit timestamps, in ascending order.
     splits: VecDeque<(u64, Halves)>,
     epoch: Arc<()>,
 }
 
 impl Default for Summary {
-    /// Of no versions.
+    /// Returns the summary of an empty store.
     fn default() -> Self {
         Self {
             is_sound: true,
@@ -61,7 +62,7 @@ impl Default for Summary {
     }
 }
 
-/// For a copy of the store. It will change in its own way, so it names its tables anew.
+/// A copied store diverges from the original, so its summary issues new table ids.
 impl Clone for Summary {
     fn clone(&self) -> Self {
         Self {
@@ -73,24 +74,24 @@ impl Clone for Summary {
 }
 
 impl Summary {
-    /// Whether all records are sound. If one is not, only a new summary can tell that it is gone.
+    /// Returns whether all records are sound. Once false, it stays false until the summary is rebuilt.
     pub const fn is_sound(&self) -> bool {
         self.is_sound
     }
 
-    /// Some record is not sound.
+    /// Records that some record is not sound.
     pub const fn spoil(&mut self) {
         self.is_sound = false;
     }
 
-    /// A version was written.
+    /// Records that a version was written.
     pub fn wrote(&mut self, key: &[u8], version: &Version) {
         if !keys::is_route(key) {
             return;
         }
         self.since = self.newest().max(version.ts);
         self.splits.clear();
-        // Without a table that is named after it, the epoch can go on.
+        // The epoch can continue if no table id refers to it.
         if Arc::get_mut(&mut self.epoch).is_none() {
             self.epoch = Arc::new(());
         }
@@ -102,7 +103,7 @@ impl Summary {
         }
     }
 
-    /// A batch was written, when the last commit timestamp was `last`.
+    /// Records that a batch was committed. `last` is the previous commit timestamp.
     pub fn committed(&mut self, batch: &[Mutation], commit_ts: u64, last: u64) {
         let mut routes = batch
             .iter()
@@ -128,8 +129,8 @@ impl Summary {
         }
     }
 
-    /// What is known of the routes at `ts`, which is not above the last commit timestamp, and how they came
-    /// of those that `from` names. None if a record may not be sound at this level.
+    /// Returns the table at `ts`, which must not exceed the last commit timestamp, and the splits since the table
+    /// `from`. Returns `None` if a record may be unsound at this level.
     pub fn at(&self, level: Level, ts: u64, from: Option<&TableId>) -> Option<TableInfo> {
         let is_sound = self.is_sound && (level == Level::Two || !self.is_later);
         if !is_sound || ts < self.since {
@@ -145,7 +146,7 @@ impl Summary {
         })
     }
 
-    /// The splits after one timestamp, up to another.
+    /// Returns the splits after timestamp `after`, up to and including `to`.
     fn between(&self, after: u64, to: u64) -> Vec<Halves> {
         let newest_first = self.splits.iter().rev();
         let splits = newest_first
@@ -156,12 +157,12 @@ impl Summary {
         splits
     }
 
-    /// The timestamp of the last change.
+    /// Returns the timestamp of the last change.
     fn newest(&self) -> u64 {
         self.splits.back().map_or(self.since, |(ts, _)| *ts)
     }
 
-    /// What these mutations split a route into, if they do. Whether it was there is not asked.
+    /// Returns the halves if these mutations form a split. Does not check that the parent existed.
     fn halves(&mut self, parent: &Mutation, left: &Mutation, right: &Mutation) -> Option<Halves> {
         let id = keys::route_id(&parent.key).filter(|_| parent.op == Op::Delete)?;
         let ((left, left_value), (right, right_value)) = (put(left)?, put(right)?);
@@ -182,7 +183,7 @@ impl Summary {
     }
 }
 
-/// The route that a mutation puts, if it is sound, and its record.
+/// Returns the route that a mutation puts and its record, if the record is sound.
 fn put(mutation: &Mutation) -> Option<(Route, &[u8])> {
     match &mutation.op {
         Op::Put { value, expire_at } => Some((sound(&mutation.key, value, *expire_at)?, value)),
@@ -190,7 +191,7 @@ fn put(mutation: &Mutation) -> Option<(Route, &[u8])> {
     }
 }
 
-/// Level 2 reads every record that level 1 reads, and the same in it.
+/// Decodes a record if it is sound. Level 2 accepts every record of level 1, with the same result.
 fn sound(key: &[u8], value: &[u8], expire_at: u64) -> Option<Route> {
     let route = decode_route(value, &Settings::strict(Level::Two)).ok()?;
     (expire_at == 0 && keys::route_id(key) == Some(route.id)).then_some(route)

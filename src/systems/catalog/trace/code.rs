@@ -1,8 +1,8 @@
-//! Codes of failures (15.8).
+//! Codes of failures (spec 15.8).
 
 use crate::catalog::Error;
 
-/// Why a step fails.
+/// The error code of a failed step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Code(pub(super) &'static str);
 

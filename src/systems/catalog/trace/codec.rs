@@ -1,4 +1,4 @@
-//! Keys and records (15.2, 15.7).
+//! Trace operations on keys and records (spec 15.2, 15.7).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ pub(super) enum Call {
 /// Reads the arguments of one operation.
 type Read = fn(&mut Fields<'_, '_>, Level) -> Result<Call, Flaw>;
 
-/// How to read an operation without node and store, if the level has it.
+/// Returns the argument parser for an operation without node or store, if the level has it.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("version_key", _) => |_, _| Ok(Call::VersionKey),

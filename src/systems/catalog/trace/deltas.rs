@@ -1,4 +1,4 @@
-//! The delta log, deltas, history and commit guard of level 2 (15.7).
+//! Trace operations of level 2: the delta log, deltas, the history and the commit guard (spec 15.7).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -39,7 +39,7 @@ pub(super) enum Call {
     },
 }
 
-/// How to read an operation of level 2, if `op` is one and the level is 2.
+/// Returns the argument parser for `op`, if it is an operation of level 2 and `level` is 2.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     if level == Level::One {
         return None;

@@ -1,4 +1,4 @@
-//! The catalog: reads, saves, splits and bootstraps (15.5).
+//! Trace operations on the catalog: reads, saves, splits and bootstraps (spec 15.5).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -34,14 +34,14 @@ pub(super) enum Call {
     ApplyBootstrap(SmolStr),
 }
 
-/// What to save.
+/// The arguments of a save.
 #[derive(Debug)]
 pub(super) struct Save {
     expected: u64,
     routes: Vec<Route>,
 }
 
-/// What to split, and where.
+/// The arguments of a split.
 #[derive(Debug)]
 pub(super) struct SplitOf {
     expected: u64,
@@ -49,7 +49,7 @@ pub(super) struct SplitOf {
     key: Bytes,
 }
 
-/// How to read an operation on the catalog, if the level has it.
+/// Returns the argument parser for a catalog operation, if the level has it.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("version", _) => |_, _| call(Call::Version),

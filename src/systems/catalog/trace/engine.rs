@@ -1,4 +1,4 @@
-//! The engine of a node (15.6).
+//! Trace operations on a node's engine (spec 15.6).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -40,7 +40,7 @@ pub(super) enum Call {
     FinishAccess(SmolStr),
 }
 
-/// How to read an operation of the engine, if the level has it.
+/// Returns the argument parser for an engine operation, if the level has it.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("update_route", _) => |of, _| {

@@ -6,10 +6,10 @@ use super::{Replay, Words};
 use crate::catalog::strategy::Strategies;
 use crate::replay::{self, Replayed};
 
-/// Replays a trace on a variant: whether it tells the variant from the correct code.
+/// Replays a trace on a variant, to see whether the trace distinguishes it from the correct code.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek, strategies: Strategies) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| Ok(Replay::new(words, strategies)))
 }

@@ -1,4 +1,4 @@
-//! Forms of byte strings, routes, tables, mutations and deltas (15.1, 15.7).
+//! The JSON forms of byte strings, routes, tables, mutations and deltas (spec 15.1, 15.7).
 
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -15,27 +15,27 @@ pub(super) fn bytes(args: &Args<'_>, field: &str) -> Result<Bytes, Flaw> {
     args.hex(field).map(Bytes::from)
 }
 
-/// A byte string or null, not left out.
+/// Reads a required field that is a byte string or null.
 pub(super) fn nullable_bytes(args: &Args<'_>, field: &str) -> Result<Option<Bytes>, Flaw> {
     args.nullable(field, bytes)
 }
 
-/// A number of the whole range that signed ones have.
+/// Reads a signed 64-bit integer.
 pub(super) fn int(args: &Args<'_>, field: &str) -> Result<i64, Flaw> {
     args.integer(field, i64::MIN..=i64::MAX)
 }
 
-/// A signed number that is not negative.
+/// Reads a non-negative signed 64-bit integer.
 pub(super) fn count(args: &Args<'_>, field: &str) -> Result<u64, Flaw> {
     args.integer(field, 0..=i64::MAX.unsigned_abs())
 }
 
-/// The member `route`: R.
+/// Reads a route descriptor (form R of the spec).
 pub(super) fn read_route(args: &Args<'_>, field: &str, level: Level) -> Result<Route, Flaw> {
     args.object(field)?.exactly(|of| route_of(of, level))
 }
 
-/// The member `routes`: [R].
+/// Reads the field `routes`, a list of route descriptors.
 pub(super) fn read_routes(of: &mut Fields<'_, '_>, level: Level) -> Result<Vec<Route>, Flaw> {
     let routes = of.read("routes", Args::objects)?.into_iter();
     routes
@@ -58,7 +58,7 @@ fn route_of(of: &mut Fields<'_, '_>, level: Level) -> Result<Route, Flaw> {
     })
 }
 
-/// The member `delta`: D, of level 2.
+/// Reads the field `delta` (form D of the spec, level 2).
 pub(super) fn read_delta(of: &mut Fields<'_, '_>) -> Result<Delta, Flaw> {
     let delta = of.read("delta", Args::object)?;
     delta.exactly(|of| {
@@ -94,7 +94,7 @@ fn end(end: Option<&Bytes>) -> Value {
     end.map_or(Value::Null, hex)
 }
 
-/// R.
+/// Converts a route descriptor to JSON (form R of the spec).
 pub(super) fn route(route: &Route, level: Level) -> Value {
     let mut told = json!({
         "end": end(route.end.as_ref()),
@@ -122,7 +122,7 @@ pub(super) fn snapshot(snapshot: &Snapshot, level: Level) -> Value {
     })
 }
 
-/// E.
+/// Converts an engine's route to JSON (form E of the spec).
 pub(super) fn engine_route(route: &EngineRoute) -> Value {
     json!({
         "end": end(route.end.as_ref()),
@@ -138,7 +138,7 @@ pub(super) fn engine_routes<'a>(routes: impl IntoIterator<Item = &'a EngineRoute
     routes.into_iter().map(engine_route).collect()
 }
 
-/// A table of the history; null if it is not there.
+/// Converts a table of the history to JSON, or `None` to null.
 pub(super) fn table(table: Option<&Table>) -> Value {
     table.map_or(
         Value::Null,
@@ -146,7 +146,7 @@ pub(super) fn table(table: Option<&Table>) -> Value {
     )
 }
 
-/// [M]. Plans hold nothing but puts and deletes.
+/// Converts mutations to JSON (form M of the spec). Plans contain only puts and deletes.
 pub(super) fn mutations(mutations: &[Mutation]) -> Value {
     let told = |mutation: &Mutation| {
         let key = hex(&mutation.key);
@@ -158,7 +158,7 @@ pub(super) fn mutations(mutations: &[Mutation]) -> Value {
     mutations.iter().map(told).collect()
 }
 
-/// D. What was decoded holds nothing but upserts and deletes.
+/// Converts a delta to JSON (form D of the spec). Decoded deltas contain only upserts and deletes.
 pub(super) fn delta(delta: &Delta) -> Value {
     let told = |change: &Change| {
         let op = match change.kind {

@@ -1,4 +1,4 @@
-//! Traces of catalog (section 15 of its spec).
+//! Replays catalog traces (spec section 15).
 
 mod code;
 mod codec;
@@ -28,30 +28,30 @@ use store::Shared;
 #[allow(deprecated, reason = "keeps the old path")]
 pub use crate::compat::replay_on;
 
-/// Replays a trace on the correct code. Memory grows with what the store, its checkpoints, the engines and
-/// the plans hold, not with the length of the trace.
+/// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the plans, not
+/// with the length of the trace.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     faulty::replay(source, Strategies::CORRECT)
 }
 
-/// The header's configuration (15.1).
+/// The header's configuration (spec 15.1).
 #[derive(Debug)]
 struct Words {
     level: Level,
     admission: Admission,
-    /// Places of the declared nodes.
+    /// The index of each declared node.
     nodes: BTreeMap<SmolStr, usize>,
 }
 
 /// One step of a trace.
 #[derive(Debug)]
 enum Step {
-    /// Without node or store (15.2).
+    /// An operation that needs no node or store (spec 15.2).
     Codec(codec::Call),
-    /// Without node (15.3).
+    /// An operation directly on the store (spec 15.3).
     Store(store::Call),
     Node {
         node: usize,
@@ -62,7 +62,7 @@ enum Step {
 /// The members of a step's `args`.
 type Fields<'a, 'b> = Exact<'a, 'b>;
 
-/// What a step gave.
+/// The result of a step.
 type Told = Result<Value, Code>;
 
 const ADMISSIONS: &[(&str, Admission)] = &[
@@ -105,7 +105,7 @@ impl Vocabulary for Words {
 }
 
 impl Words {
-    /// The place of a declared node.
+    /// Reads a node name, and returns its index.
     fn node(&self, args: &Args<'_>, field: &str) -> Result<usize, Flaw> {
         let name = args.string(field)?;
         let place = self.nodes.get(name).copied();
@@ -114,7 +114,7 @@ impl Words {
     }
 }
 
-/// The declared nodes, at least one, each once.
+/// Reads the declared nodes. There must be at least one, and no duplicates.
 fn read_nodes(config: &Args<'_>) -> Result<BTreeMap<SmolStr, usize>, Flaw> {
     let mut nodes = BTreeMap::new();
     for (place, name) in config.strings("nodes")?.into_iter().enumerate() {
@@ -128,7 +128,7 @@ fn read_nodes(config: &Args<'_>) -> Result<BTreeMap<SmolStr, usize>, Flaw> {
     }
 }
 
-/// The correct code under replay, or a variant.
+/// The state of a replay on the correct code or a variant.
 #[derive(Debug)]
 struct Replay {
     settings: Settings,

@@ -1,4 +1,4 @@
-//! Nodes and their plans (15.4).
+//! Nodes and their plans (spec 15.4).
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
 use super::{Fields, Told, deltas, durable, engine, watcher};
 
-/// All nodes of the header; none where one is down.
+/// The nodes that the header declares; `None` while a node is down.
 #[derive(Debug)]
 pub(super) struct Nodes(Vec<Option<Node>>);
 
@@ -33,11 +33,11 @@ pub(super) enum Plan {
     Bootstrap(Bootstrapping),
     /// The key of an access that found its route hot.
     Access(Bytes),
-    /// What a watcher found, if that was newer.
+    /// The snapshot that a watcher read, if it was newer.
     Watch(Option<Snapshot>),
 }
 
-/// What a step asks of one node.
+/// An operation on one node.
 #[derive(Debug)]
 pub(super) enum Call {
     Start { default_route: bool, threshold: u64 },
@@ -48,10 +48,10 @@ pub(super) enum Call {
     Deltas(deltas::Call),
 }
 
-/// Reads the arguments of one operation but for `node`.
+/// Reads the arguments of one operation, except `node`.
 pub(super) type Read = fn(&mut Fields<'_, '_>, Level) -> Result<Call, Flaw>;
 
-/// How to read an operation of a node, if the level has it.
+/// Returns the argument parser for a node operation, if the level has it.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match op {
         "start" => |of, level| {
@@ -74,13 +74,13 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     })
 }
 
-/// The name of a plan.
+/// Reads the name of a plan.
 pub(super) fn plan(of: &mut Fields<'_, '_>) -> Result<SmolStr, Flaw> {
     of.read("plan", Args::string).map(SmolStr::new)
 }
 
 impl Nodes {
-    /// So many, all down.
+    /// Creates `number` nodes, all down.
     pub(super) fn new(number: usize) -> Self {
         Self((0..number).map(|_| None).collect())
     }
@@ -126,7 +126,7 @@ impl Node {
         self.plans.insert(name, plan);
     }
 
-    /// Takes a plan away, which is then used whatever comes of it. One of another kind stays.
+    /// Removes and returns a plan, which is consumed even if applying it fails. A plan of another kind stays.
     pub(super) fn take<T>(
         &mut self,
         name: SmolStr,
@@ -139,7 +139,7 @@ impl Node {
         })
     }
 
-    /// A plan that stays.
+    /// Returns a save plan without consuming it.
     pub(super) fn save_plan(&mut self, name: &SmolStr) -> Result<&mut SavePlan, Code> {
         match self.plans.get_mut(name) {
             Some(Plan::Save(plan)) => Ok(plan),

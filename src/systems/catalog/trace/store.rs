@@ -1,4 +1,4 @@
-//! The store that all nodes share, its checkpoints, and injected faults (15.3).
+//! The store that all nodes share, its checkpoints, and injected faults (spec 15.3).
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use super::code::{Code, INJECTED_FAULT, UNKNOWN_CHECKPOINT};
 use super::json::{bytes, count, hex, int, nullable_bytes};
 use super::{Fields, Told};
 
-/// What all nodes share.
+/// The store and its checkpoints, which all nodes share.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) store: Memory,
     checkpoints: BTreeMap<SmolStr, Memory>,
-    /// Version reads that are still to fail.
+    /// The number of upcoming version reads that will fail.
     faults: u64,
 }
 
@@ -63,7 +63,7 @@ pub(super) enum Call {
     FailVersionReads(u64),
 }
 
-/// Where to scan, and when.
+/// The arguments of a scan.
 #[derive(Debug)]
 pub(super) struct Scan {
     start: Option<Bytes>,
@@ -75,7 +75,7 @@ pub(super) struct Scan {
 /// Reads the arguments of one operation.
 type Read = fn(&mut Fields<'_, '_>) -> Result<Call, Flaw>;
 
-/// How to read an operation on the store, if `op` is one.
+/// Returns the argument parser for `op`, if it is a store operation.
 pub(super) fn reader(op: &str) -> Option<Read> {
     Some(match op {
         "put_at" => |of| {
@@ -156,7 +156,7 @@ impl Scan {
         KeyRange::new(start, self.end.as_deref())
     }
 
-    /// Below 1 nothing is asked for.
+    /// Returns the scan's limit, treating a negative one as 0.
     fn limit(&self) -> usize {
         usize::try_from(self.limit.max(0)).unwrap_or(usize::MAX)
     }
@@ -171,7 +171,7 @@ impl Shared {
         }
     }
 
-    /// A read of the version record that faults may hit is about to be made.
+    /// Consumes an injected fault, if one is pending. Call it before each version read that can fail.
     pub(super) fn version_read(&mut self) -> Result<(), Code> {
         match self.faults.checked_sub(1) {
             None => Ok(()),

@@ -1,4 +1,4 @@
-//! The watcher of a node (15.6).
+//! Trace operations on a node's watcher (spec 15.6).
 
 use serde_json::{Value, json};
 use smol_str::SmolStr;
@@ -14,7 +14,7 @@ use super::node::{self, Node, Plan, Read, plan};
 use super::store::Shared;
 use super::{Fields, Told};
 
-/// One operation of the watcher. Batches are of level 2.
+/// One operation of the watcher. `batch` applies only at level 2.
 #[derive(Debug)]
 pub(super) enum Call {
     SyncOnce { batch: i64 },
@@ -23,7 +23,7 @@ pub(super) enum Call {
     Apply(SmolStr),
 }
 
-/// How to read an operation of the watcher, if the level has it.
+/// Returns the argument parser for a watcher operation, if the level has it.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("sync_once", _) => |of, level| {
@@ -61,7 +61,7 @@ impl Node {
                     let before = self.engine.version();
                     match self.sync(batch, shared, settings) {
                         Err(Code(code)) => errors.push(code),
-                        // Then all that follow change as little.
+                        // Further ticks would change nothing either.
                         Ok(()) if self.engine.version() == before => break,
                         Ok(()) => {}
                     }

@@ -8,16 +8,16 @@ use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
 use super::counts::{Counts, Owner};
 use super::single::{Arena, Node, Single, Singles};
 
-/// Most slots of one side: threads beyond share them.
+/// The maximum number of slots per direction. Further threads share them.
 const STRIPES: u64 = 16;
 
-/// How a read collects counts that change meanwhile.
+/// How a read sums counts that change concurrently.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Collect {
-    /// Until two collects agree. What is returned was the value at some instant of the call (CTR-S9).
+    /// Repeat until two collects agree. The result was the value at some instant during the call (CTR-S9).
     Double,
-    /// Once. The value returned may never have been (C-3). A defect of our own.
+    /// Collect once, which can return a value that never occurred (C-3). A seeded bug.
     Once,
 }
 
@@ -25,13 +25,13 @@ pub enum Collect {
 #[derive(Debug)]
 pub(super) struct Cell {
     pub(super) key: DataKey,
-    /// In the table.
+    /// The cell's index in the table.
     place: usize,
-    /// Where new counts are told.
+    /// The registry of new counts, for flushes.
     counts: Arc<Counts>,
     incr: Side,
     decr: Side,
-    /// Whether the sums of others are those of a store.
+    /// Set once the sums of the other sub-counters have been loaded from a store.
     pub(super) loaded: OnceLock<()>,
 }
 
@@ -52,13 +52,14 @@ impl Cell {
         Owner { direction, place }
     }
 
-    /// A slot that no other handle has, as long as the bound allows it.
+    /// Returns a slot for a new handle, unshared unless all slots are taken.
     pub(super) fn hand_out(&self, direction: Direction) -> Arc<PaddedSlot> {
         let tell = |slot: &_| self.counts.tell_slot(self.owner(direction), slot);
         self.side(direction).hand_out(tell)
     }
 
-    /// A count that one thread has to itself, until [`Node::leave`]. It is made in `arena` if there is none left behind.
+    /// Returns a count that one thread owns until [`Node::leave`]. Reuses a released count, or allocates one in
+    /// `arena`.
     pub(super) fn take_single(&self, direction: Direction, arena: &mut Arena) -> Arc<Node> {
         let make = || {
             let (count, block) = arena.make(self.owner(direction));
@@ -77,13 +78,15 @@ impl Cell {
         }
     }
 
-    /// The clamped difference (CTR-9, CTR-10). Two equal sums of decrements with one of increments
-    /// between them: sums only grow, so the decrements stood still from one to the other, and the
-    /// difference was the value at the instant at which the increments had their sum. Repeats only
-    /// if a decrement or merge came between: lock-free.
+    /// Returns increments minus decrements, clamped at 0 (CTR-9, CTR-10).
+    ///
+    /// It reads the decrements, the increments, and the decrements again. Sums only grow, so if both reads of the
+    /// decrements agree, the difference was the value when the increments were read. It retries only after a concurrent
+    /// decrement or merge, so it is lock-free.
     #[inline]
     pub(super) fn value(&self) -> u64 {
-        // Who counts alone has not told anybody. With that of others, a thread sees what it counted itself.
+        // Single-writer counts are not sequentially consistent. The fence orders this thread's own counts before its
+        // reads.
         if self.incr.has_singles() || self.decr.has_singles() {
             fence();
         }
@@ -102,38 +105,38 @@ impl Cell {
 /// One direction of a data key.
 #[derive(Debug)]
 pub(super) struct Side {
-    /// Sum of all sub-counters but the own one.
+    /// The sum of all sub-counters except this generation's.
     pub(super) others: SeqCstU64,
-    /// How many slots reads must visit, and above [`SINGLES`] how many counts of single writers; raised before the
-    /// newest of them counts anything.
+    /// The number of slots that reads must visit and, above bit [`SINGLES`], the number of single-writer counts. Raised
+    /// before a new one is used.
     visited: SeqCstU64,
-    /// Begins the list of slots.
+    /// The head of the list of slots.
     first: OnceLock<Arc<PaddedSlot>>,
     singles: Singles,
     admin: SmallMutex<Admin>,
 }
 
-/// The bits below the number of single writers.
+/// The bit offset of the number of single writers in `visited`.
 const SINGLES: u32 = 8;
 
-/// What only merges and new handles touch.
+/// The state that only merges and new handles use.
 #[derive(Debug, Default)]
 struct Admin {
-    /// The sub-counters behind `others`, as far as this side was told them one by one.
+    /// The sub-counters that make up `others`, if they were merged individually.
     totals: Option<Box<Totals>>,
-    /// What `others` holds.
+    /// A copy of `others`.
     sum: u64,
-    /// The slot shared next, once there are as many as there may be.
+    /// The next slot to share, once the maximum number exists.
     next: u64,
-    /// What `visited` holds, in parts.
+    /// A copy of `visited`, unpacked.
     slots: u64,
     singles: u64,
 }
 
-/// Away from the memory that other threads write.
+/// A slot on its own cache line.
 pub(super) type PaddedSlot = CachePadded<Slot>;
 
-/// What one thread counted, or several that share the slot.
+/// The count of one thread, or of several that share the slot.
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) count: SeqCstU64,
@@ -151,9 +154,8 @@ impl Side {
         }
     }
 
-    /// The own total: a value that it had at some instant of the call. Slots grow by ones, so from
-    /// the first load to the last the total passes every number between what it was and what it
-    /// became, and what is returned is one of these. O(slots).
+    /// Returns this generation's total at some instant during the call. Slots grow by ones, so the total passes every
+    /// number between its old and its new value, and the result is one of them. O(slots).
     #[inline]
     pub(super) fn own(&self) -> u64 {
         let visited = self.visited.load();
@@ -172,8 +174,8 @@ impl Side {
         self.visited.load() >> SINGLES != 0
     }
 
-    /// The sum of this direction: a value that it had at some instant of the call. Merges raise it
-    /// by more than one, so the argument of [`Self::own`] needs that none came between.
+    /// Returns the sum of this direction at some instant during the call. Merges raise it by more than one, so it
+    /// retries after a concurrent merge; see [`Self::own`].
     #[inline]
     fn sum(&self) -> u64 {
         let mut others = self.others.load();
@@ -187,12 +189,12 @@ impl Side {
         }
     }
 
-    /// A slot that no other handle has, as long as the bound allows it. New ones are told.
+    /// Returns a slot for a new handle, unshared unless all slots are taken. Calls `tell` for a new slot.
     fn hand_out(&self, tell: impl FnOnce(&Arc<PaddedSlot>)) -> Arc<PaddedSlot> {
         let mut admin = lock_small(&self.admin);
         let mut slot = &self.first;
         while let Some(at) = slot.get() {
-            // The list holds one, and so do the flushes.
+            // The list holds one reference, and the flushes hold another.
             if Arc::strong_count(at) == 2 {
                 return Arc::clone(at);
             }
@@ -244,7 +246,7 @@ impl Side {
         Arc::clone(slot)
     }
 
-    /// The sum of all other sub-counters is now `sum`.
+    /// Sets the sum of all other sub-counters.
     pub(super) fn merged(&self, sum: u64) {
         self.tell(&mut lock_small(&self.admin), sum);
     }
@@ -256,7 +258,7 @@ impl Side {
         self.tell(&mut admin, sum);
     }
 
-    /// Merges sub-counters other than the own one.
+    /// Merges sub-counters of other generations.
     pub(super) fn merge(&self, totals: &Totals) {
         let mut admin = lock_small(&self.admin);
         let known = admin.totals.get_or_insert_default();
@@ -265,7 +267,7 @@ impl Side {
         self.tell(&mut admin, sum);
     }
 
-    /// Merges one sub-counter other than the own one.
+    /// Merges one sub-counter of another generation.
     pub(super) fn apply(&self, id: u32, total: u64) {
         let mut admin = lock_small(&self.admin);
         let known = admin.totals.get_or_insert_default();

@@ -1,26 +1,25 @@
-//! Group commit: one durable write for all who wait.
+//! Group commit: one durable write for all waiting callers.
 
 use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 
 use super::flush::Counted;
 use super::live::Live;
 
-/// Which round of writing covers a caller.
+/// The round of writing that a caller waits for.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Join {
-    /// The next to begin: it takes its totals after the call.
+    /// The next round to begin, which reads its totals after the call.
     Next,
-    /// One that may have begun: its totals may lack the caller's increments. A defect of our own.
+    /// The running round, if any, whose totals may lack the caller's increments. A seeded bug.
     Running,
 }
 
-/// Makes the counts of a [`Live`] durable in rounds. One caller writes, those who come meanwhile wait
-/// for the round after, which covers them all.
+/// Makes the counts of a [`Live`] durable in rounds. One caller writes, and callers that arrive meanwhile wait for the
+/// next round, which covers them all.
 ///
-/// How often is the caller's choice: [`Self::wait`] after every increment (an increment that returned
-/// survives a crash), from a timer every so many milliseconds (a crash loses at most what was
-/// counted since the last round), or on demand (say, on closing).
+/// Call [`Self::wait`] after every increment (a returned increment survives a crash), from a timer (a crash loses at
+/// most the counts since the last round), or on demand, for example on closing.
 pub struct GroupCommit<E, W> {
     live: Live,
     write: W,
@@ -28,24 +27,24 @@ pub struct GroupCommit<E, W> {
     ended: Condvar,
 }
 
-/// Rounds are numbered from 1.
+/// The state of the rounds, which are numbered from 1.
 #[derive(Debug)]
 struct Rounds<E> {
     begun: u64,
-    /// Whether the last one begun is under way.
+    /// Whether the latest round is in progress.
     running: bool,
-    /// The last that ended, well or not.
+    /// The last round that ended, successfully or not.
     ended: u64,
-    /// The last that ended well; it covers what all before it did.
+    /// The last successful round. It covers all earlier rounds.
     durable: u64,
-    /// Of the last that did not end well.
+    /// The error of the last failed round.
     error: Option<E>,
 }
 
 impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
-    /// Commits the counts of `live` with `write`, which returns once the totals it is given are
-    /// durable: absolute ones, ascending by direction and key, each larger than what it last wrote
-    /// under that key. It is not called if nothing changed.
+    /// Creates a group commit for `live`. `write` must return once the given totals are durable. They are absolute,
+    /// sorted by direction and key, and each is larger than the last one written for its key. `write` is not called if
+    /// nothing changed.
     pub fn new(live: Live, write: W) -> Self {
         let rounds = Rounds {
             begun: 0,
@@ -65,8 +64,8 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
     /// Returns once everything that this thread counted before the call is durable.
     ///
     /// # Errors
-    /// That of the write which was to cover it, unless a later one has meanwhile succeeded. The
-    /// counts are unchanged, and the next round writes them again.
+    /// The error of the covering write, unless a later write has since succeeded. The counts are unchanged, and the
+    /// next round writes them again.
     pub fn wait(&self) -> Result<(), E> {
         self.wait_for(Join::Next)
     }
@@ -124,7 +123,7 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
     }
 }
 
-/// Ends when dropped, also if the write panics: then another caller leads the next.
+/// A round in progress. It ends when dropped, even if the write panics, so that another caller can lead the next.
 struct Round<'a, E> {
     rounds: &'a Mutex<Rounds<E>>,
     ended: &'a Condvar,

@@ -1,4 +1,4 @@
-//! Every count there is, for flushes to find those that changed.
+//! A registry of all counts, in which flushes find the changed ones.
 
 use crate::counter::Direction;
 use crate::sync::{Arc, Mutex, lock};
@@ -6,15 +6,15 @@ use crate::sync::{Arc, Mutex, lock};
 use super::cell::PaddedSlot;
 use super::single::Block;
 
-/// The side of a data key that a count belongs to.
+/// The data key and direction that a count belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Owner {
     pub(super) direction: Direction,
-    /// The place of its cell in the table.
+    /// The index of the key's cell in the table.
     pub(super) place: usize,
 }
 
-/// Where counts are told when they are made, before anything is counted there.
+/// The registry to which each new count is added before its first use.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     new: Mutex<Known>,
@@ -36,7 +36,7 @@ impl Counts {
     }
 }
 
-/// Counts with what they were when they were last looked at.
+/// The registered counts, each with its value at the last scan.
 #[derive(Debug, Default)]
 pub(super) struct Known {
     slots: Vec<Seen>,
@@ -51,8 +51,8 @@ struct Seen {
 }
 
 impl Known {
-    /// Appends the owners of all counts that changed since the last call; one may come twice. Reads 8 bytes for each key
-    /// that a thread counts by name, and a line for each handle.
+    /// Appends the owners of all counts that changed since the last call, possibly with duplicates. Reads 8 bytes per
+    /// key that a thread counts by name, and one cache line per handle.
     pub(super) fn changed(&mut self, counts: &Counts, owners: &mut Vec<Owner>) {
         let mut new = std::mem::take(&mut *lock(&counts.new));
         self.slots.append(&mut new.slots);

@@ -1,4 +1,4 @@
-//! Reads that may return what never was (C-3).
+//! Defective reads, which can return a value that never occurred (C-3).
 
 use crate::counter::Direction;
 
@@ -6,7 +6,7 @@ use super::cell::{Cell, Collect, Side};
 use super::handle::Reader;
 
 impl Reader {
-    /// As [`Self::value`], with a choice of how.
+    /// Like [`Self::value`], with a choice of how the counts are collected.
     #[doc(hidden)]
     pub fn value_by(&self, collect: Collect) -> u64 {
         match collect {

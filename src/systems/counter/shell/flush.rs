@@ -1,4 +1,4 @@
-//! Handing totals to the one who makes them durable.
+//! Flushes: collecting the changed totals, so that a driver can make them durable.
 
 use crate::counter::{DataKey, Direction};
 use crate::sync::{Arc, MutexGuard};
@@ -7,30 +7,30 @@ use super::cell::Cell;
 use super::counts::{Known, Owner};
 use super::live::Live;
 
-/// The total of a sub-counter of this life.
+/// The total of one of this incarnation's sub-counters, with its direction and key.
 pub type Counted = ((Direction, DataKey), u64);
 
-/// What is known durable.
+/// The totals that are known to be durable.
 #[derive(Debug, Default)]
 pub(super) struct Flushed {
-    /// Every cell there was at the last flush, in the order of the table.
+    /// All cells as of the last flush, in table order.
     cells: Vec<Arc<Cell>>,
-    /// Of each cell, by direction.
+    /// The durable totals of each cell, by direction.
     durable: Vec<[u64; 2]>,
     counts: Known,
-    /// Whose counts changed since they were last known durable. Some may be there twice.
+    /// The owners of the counts that changed since they were last durable, possibly with duplicates.
     changed: Vec<Owner>,
 }
 
-/// A flush under way; there is one at a time, so what later ones take is at least as large.
+/// A flush in progress. Only one runs at a time, so later flushes take totals that are at least as large.
 ///
-/// Dropped without [`Self::done`], as after a failed write, it leaves everything as it was: the next
-/// flush takes the same totals or larger ones.
+/// If it is dropped without [`Self::done`], as after a failed write, nothing changes: the next flush takes the same
+/// totals or larger ones.
 #[derive(Debug)]
 pub struct Flush<'a> {
     live: &'a Live,
     flushed: MutexGuard<'a, Flushed>,
-    /// What was taken.
+    /// The totals that this flush has taken.
     taken: Vec<(Owner, u64)>,
 }
 
@@ -44,9 +44,9 @@ impl<'a> Flush<'a> {
         }
     }
 
-    /// Appends to `out` the totals of this life that changed since the last completed flush,
-    /// ascending by direction and key. Absolute: nothing is lost by leaving earlier ones out. None
-    /// exceeds what was counted. O(changed log changed), apart from a pass over all counts at the speed of memory.
+    /// Appends to `out` this incarnation's totals that changed since the last completed flush, sorted by direction and
+    /// key. They are absolute, so they supersede earlier ones, and never exceed the real count. O(changed log changed),
+    /// plus one sequential pass over all counts.
     pub fn counted(&mut self, out: &mut Vec<Counted>) {
         let from = out.len();
         let Flushed {
@@ -78,7 +78,7 @@ impl<'a> Flush<'a> {
         out[from..].sort_unstable();
     }
 
-    /// What was last taken is durable.
+    /// Marks the totals that were last taken as durable.
     pub fn done(mut self) {
         for (owner, total) in self.taken.drain(..) {
             self.flushed.durable[owner.place][owner.direction as usize] = total;
@@ -87,7 +87,7 @@ impl<'a> Flush<'a> {
     }
 }
 
-/// The own totals of every cell: its place, the direction, the total.
+/// Returns this incarnation's totals of every cell, as (index, direction, total).
 pub(super) fn totals(cells: &[Arc<Cell>]) -> impl Iterator<Item = (usize, Direction, u64)> {
     cells.iter().enumerate().flat_map(|(at, cell)| {
         let directions = [Direction::Incr, Direction::Decr];

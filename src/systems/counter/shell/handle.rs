@@ -1,4 +1,4 @@
-//! What a thread holds to count or read one data key.
+//! Handles for counting or reading one data key.
 
 use crate::counter::Direction;
 use crate::sync::{Arc, on_drop};
@@ -6,8 +6,8 @@ use crate::sync::{Arc, on_drop};
 use super::cell::{Cell, PaddedSlot};
 use super::single::{Arena, Node, Single};
 
-/// Counts one direction of one data key. A clone counts the same elsewhere in memory, so give every
-/// thread its own.
+/// A handle that counts one direction of one data key. Each clone counts in a separate cache line, so give every thread
+/// its own.
 #[derive(Debug)]
 pub struct Handle {
     slot: Arc<PaddedSlot>,
@@ -25,18 +25,18 @@ impl Handle {
         }
     }
 
-    /// Counts one: a single atomic addition (CTR-8 steps 1 and 3; the flush is step 2).
+    /// Adds one, with a single atomic addition (CTR-8 steps 1 and 3; the flush is step 2).
     #[inline]
     pub fn add_one(&self) {
         self.slot.count.add_one();
     }
 
-    /// Counts from `total` on.
+    /// Sets the count to `total`, to continue from it.
     pub(super) fn resume(&self, total: u64) {
         self.slot.count.store(total);
     }
 
-    /// The value of the counter; see [`Reader::value`].
+    /// Returns the value of the counter; see [`Reader::value`].
     #[inline]
     pub fn value(&self) -> u64 {
         self.cell.value()
@@ -49,11 +49,12 @@ impl Clone for Handle {
     }
 }
 
-/// Counts one direction of one data key, for one thread: a fraction of the time of a [`Handle`], which many may share.
+/// A single-thread handle that counts one direction of one data key. It is several times faster than a [`Handle`],
+/// which threads may share.
 #[derive(Debug)]
 pub struct LocalHandle {
     count: Single,
-    /// Its place in the list, to be left.
+    /// The handle's list node, which is released on drop.
     node: Arc<Node>,
     cell: Arc<Cell>,
 }
@@ -65,13 +66,13 @@ impl LocalHandle {
         Self { count, node, cell }
     }
 
-    /// Counts one: a load and a store (CTR-8 steps 1 and 3; the flush is step 2).
+    /// Adds one, with a load and a store (CTR-8 steps 1 and 3; the flush is step 2).
     #[inline]
     pub fn add_one(&mut self) {
         self.count.add_one();
     }
 
-    /// The value of the counter; see [`Reader::value`].
+    /// Returns the value of the counter; see [`Reader::value`].
     #[inline]
     pub fn value(&self) -> u64 {
         self.cell.value()
@@ -84,7 +85,7 @@ impl Drop for LocalHandle {
     }
 }
 
-/// Reads one data key.
+/// A handle that reads one data key.
 #[derive(Clone, Debug)]
 pub struct Reader {
     pub(super) cell: Arc<Cell>,
@@ -95,9 +96,9 @@ impl Reader {
         Self { cell }
     }
 
-    /// The value of the counter (CTR-9, CTR-10) at some instant of the call. Lock-free, allocates
-    /// nothing; linear in the number of threads that count this key at a time, at most 16, and
-    /// independent of the number of sub-counters.
+    /// Returns the value of the counter at some instant during the call (CTR-9, CTR-10). Lock-free and without
+    /// allocation. Linear in the number of threads that count this key concurrently, at most 16, and independent of the
+    /// number of sub-counters.
     #[inline]
     pub fn value(&self) -> u64 {
         self.cell.value()

@@ -11,7 +11,7 @@ use super::flush::{Counted, Flush, Flushed, totals};
 use super::handle::{Handle, LocalHandle, Reader};
 use super::writer::{Lane, Writer, hash};
 
-/// The live counts of one process life. Clones share them.
+/// The in-memory counts of one incarnation. Clones share them.
 ///
 /// Nothing is ever removed: memory grows with the number of different data keys in normal form.
 #[derive(Clone, Debug)]
@@ -23,15 +23,15 @@ pub struct Live {
 struct Shared {
     table: Mutex<Table>,
     flushed: Mutex<Flushed>,
-    /// Of writers that ended.
+    /// The lanes of dropped writers, for reuse.
     lanes: Mutex<Vec<Lane>>,
     counts: Arc<Counts>,
 }
 
-/// Data keys by name and in the order in which they were first met.
+/// The cells of all data keys, by name and in order of first use.
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    /// Places of cells, by key.
+    /// The index of each key's cell.
     index: HashTable<usize>,
     pub(super) cells: Vec<Arc<Cell>>,
 }
@@ -43,7 +43,7 @@ impl Default for Live {
 }
 
 impl Live {
-    /// Nothing was counted yet (CTR-12).
+    /// Creates an empty set of counts (CTR-12).
     pub fn new() -> Self {
         let shared = Shared {
             counts: Arc::new(Counts::default()),
@@ -56,35 +56,35 @@ impl Live {
         }
     }
 
-    /// To count one direction of `key`. Takes a lock and may allocate: keep it.
+    /// Returns a handle that counts one direction of `key`. This takes a lock and may allocate, so reuse the handle.
     pub fn handle(&self, key: &DataKey, direction: Direction) -> Handle {
         Handle::new(self.cell(key), direction)
     }
 
-    /// To count one direction of `key` in one thread, at a fraction of the time. Takes a lock and may allocate: keep it.
+    /// Like [`Self::handle`], but for one thread only, and several times faster to count with.
     pub fn local_handle(&self, key: &DataKey, direction: Direction) -> LocalHandle {
         LocalHandle::new(self.cell(key), direction)
     }
 
-    /// To count by name, for one thread.
+    /// Returns a writer with which one thread counts by key.
     pub fn writer(&self) -> Writer {
         Writer::new(self.clone())
     }
 
-    /// To read `key`. Takes a lock and may allocate: keep it.
+    /// Returns a reader for `key`. This takes a lock and may allocate, so reuse the reader.
     pub fn reader(&self, key: &DataKey) -> Reader {
         Reader::new(self.cell(key))
     }
 
-    /// The value of `key` (CTR-9), 0 if nobody named it. Looks it up under a lock; apart from that
-    /// as [`Reader::value`].
+    /// Returns the value of `key` (CTR-9), or 0 for an unknown key. Like [`Reader::value`], after a lookup under a
+    /// lock.
     pub fn read(&self, key: &DataKey) -> u64 {
         let hash = hash(key.as_str());
         let cell = lock(&self.shared.table).find(key.as_str(), hash);
         cell.map_or(0, |cell| cell.value())
     }
 
-    /// Goes on from totals that an earlier life made durable, each above 0. Before anything is counted.
+    /// Continues from the durable totals of an earlier incarnation, each above 0. Call it before counting.
     pub fn resume(&self, totals: impl IntoIterator<Item = Counted>) {
         for ((direction, key), total) in totals {
             self.handle(&key, direction).resume(total);
@@ -94,19 +94,19 @@ impl Live {
         flush.done();
     }
 
-    /// The own total of one direction of `key`.
+    /// Returns this generation's total for one direction of `key`.
     pub fn total(&self, key: &DataKey, direction: Direction) -> u64 {
         self.cell(key).side(direction).own()
     }
 
-    /// Tells the sum of all sub-counters of `key` but the own one, former generations of this node
-    /// included. For callers that keep the entries themselves: call it under the lock that guards
-    /// these, so that sums are told in the order in which they came to be.
+    /// Sets the sum of all other sub-counters of `key`, including this node's former generations. For callers that keep
+    /// the entries themselves: call it under the lock that guards them, so that sums arrive in order.
     pub fn merged(&self, key: &DataKey, direction: Direction, sum_of_others: u64) {
         self.cell(key).side(direction).merged(sum_of_others);
     }
 
-    /// Tells both sums of others as [`Self::merged`] does, for callers who look a key up once it is asked for.
+    /// Sets both sums of the other sub-counters, like [`Self::merged`], and marks the key as loaded. For callers that
+    /// load keys on demand.
     pub fn load(&self, key: &DataKey, sums_of_others: [u64; 2]) {
         let cell = self.cell(key);
         for direction in [Direction::Incr, Direction::Decr] {
@@ -117,7 +117,7 @@ impl Live {
         let _ = cell.loaded.set(());
     }
 
-    /// Adds to a sum of others in one atomic step, if the key was [loaded](Self::load). Call it under the lock that
+    /// Atomically adds to a sum of other sub-counters, if the key was [loaded](Self::load). Call it under the lock that
     /// guards loading.
     pub fn raise(&self, key: &DataKey, direction: Direction, amount: u64) {
         let cell = lock(&self.shared.table).find(key.as_str(), hash(key.as_str()));
@@ -126,32 +126,31 @@ impl Live {
         }
     }
 
-    /// To read the key of this name, if it was [loaded](Self::load).
+    /// Returns a reader for the key `name`, if it was [loaded](Self::load).
     pub fn loaded(&self, name: &str) -> Option<Reader> {
         let find = |name: &str| lock(&self.shared.table).find(name, hash(name));
         let cell = find(name).or_else(|| find(DataKey::new(name).as_str()))?;
         cell.loaded.get().is_some().then(|| Reader::new(cell))
     }
 
-    /// Merges sub-counters of `key`, the own one not among them. Not for keys whose sums are told by
-    /// [`Self::merged`]. O(sub-counters).
+    /// Merges sub-counters of `key`, which must not include this generation's. Do not mix it with [`Self::merged`] on
+    /// one key. O(sub-counters).
     pub fn merge(&self, key: &DataKey, direction: Direction, others: &Totals) {
         self.cell(key).side(direction).merge(others);
     }
 
-    /// Merges one sub-counter of `key`, as [`Self::merge`] does many. O(log sub-counters) for a known
-    /// one.
+    /// Like [`Self::merge`], for one sub-counter. O(log sub-counters) if it is already known.
     pub fn apply(&self, key: &DataKey, direction: Direction, id: u32, total: u64) {
         self.cell(key).side(direction).apply(id, total);
     }
 
-    /// Begins a flush, once no other is under way.
+    /// Begins a flush, after waiting for any other to end.
     pub fn flush(&self) -> Flush<'_> {
         Flush::new(self, lock(&self.shared.flushed))
     }
 
-    /// Appends to `out` all totals of this life that are not 0, ascending. Nothing orders them with
-    /// flushes or with each other.
+    /// Appends to `out` all non-zero totals of this incarnation, sorted. They are not synchronized with flushes or with
+    /// each other.
     pub fn totals(&self, out: &mut Vec<Counted>) {
         let cells = lock(&self.shared.table).cells.clone();
         let from = out.len();
@@ -170,17 +169,17 @@ impl Live {
         use_table(&lock(&self.shared.table))
     }
 
-    /// The cell of `key`, made if it is not there.
+    /// Returns the cell of `key`, creating it if needed.
     pub(super) fn cell(&self, key: &DataKey) -> Arc<Cell> {
         self.cell_by(key, hash(key.as_str()))
     }
 
-    /// The same for a key whose hash is known.
+    /// Like [`Self::cell`], with a precomputed hash.
     pub(super) fn cell_by(&self, key: &DataKey, hash: u64) -> Arc<Cell> {
         lock(&self.shared.table).intern(key, hash, &self.shared.counts)
     }
 
-    /// What a writer that ended left behind, or nothing yet.
+    /// Returns the lane of a dropped writer, or an empty one.
     pub(super) fn take_lane(&self) -> Lane {
         lock(&self.shared.lanes).pop().unwrap_or_default()
     }

@@ -1,22 +1,21 @@
-//! The counter where threads share it: counting costs one atomic addition, reading takes no lock.
+//! The thread-safe counter: counting costs one atomic addition, and reading takes no lock.
 //!
-//! Claim: every increment is counted exactly once, a read returns a value that the counter had at
-//! some instant between call and return (CTR-S9), what is flushed never exceeds what was counted and
-//! never falls, and who waited for a flush is covered by it. Assumed: no sum grows by 2^64 during one
-//! call. Source: CTR-2, CTR-7 to CTR-10 and defect C-3 of `docs/spec/counter.md`; the double collect
-//! is that of Afek et al., "Atomic Snapshots of Shared Memory", JACM 40(4), 1993. Checked by the tests
-//! of interleavings, which compile these very files.
+//! Every increment is counted exactly once. A read returns a value that the counter had at some instant during the call
+//! (CTR-S9). Flushed totals never decrease or exceed the counts, and a flush covers every caller that waited for it.
+//! This assumes that no sum grows by 2^64 during one call. See CTR-2, CTR-7 to CTR-10 and defect C-3 in
+//! `docs/spec/counter.md`. The double collect is from Afek et al., "Atomic Snapshots of Shared Memory", JACM 40(4),
+//! 1993. The interleaving tests compile and check these same files.
 //!
-//! A [`Live`] holds what one process life counted, by data key and direction, beside the sums of all
-//! other sub-counters as merges report them. Who counts holds a [`Handle`] or a [`Writer`], who reads
-//! a [`Reader`]. The totals are made durable through [`Flush`], best by a [`GroupCommit`].
+//! A [`Live`] holds one incarnation's counts by data key and direction, and the merged sums of all other sub-counters.
+//! Threads count with a [`Handle`] or a [`Writer`], and read with a [`Reader`]. A [`Flush`] makes the totals durable,
+//! usually through a [`GroupCommit`].
 //!
-//! # Order of memory
+//! # Memory ordering
 //!
-//! Counts are sequentially consistent ([`crate::sync::SeqCstU64`]). Relaxed additions would not lose
-//! any, but two threads that each add and then read could both miss the other's addition, and two
-//! readers could see an increment and a decrement in different orders; no one order of the calls
-//! explains either. The total order of all accesses is what "instant" means here.
+//! Counts are sequentially consistent ([`crate::sync::SeqCstU64`]). Relaxed additions would lose no counts, but two
+//! threads that each add and then read could both miss the other's addition, and two readers could see an increment and
+//! a decrement in different orders. Neither is linearizable. An "instant" here is a point in the total order of all
+//! accesses.
 
 mod cell;
 mod commit;

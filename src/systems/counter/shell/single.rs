@@ -1,4 +1,4 @@
-//! Counts that one thread alone changes: counting takes a load and a store.
+//! Single-writer counts, which are incremented with a load and a store.
 
 use crossbeam_utils::CachePadded;
 
@@ -7,20 +7,19 @@ use crate::sync::{Arc, AtomicU64, OnceLock, Ordering, SingleWriterU64};
 
 use super::counts::Owner;
 
-/// Counts that share a line, and the line beside it, which processors fetch together.
+/// The number of counts in a pair of cache lines, which processors fetch together.
 const LINE: usize = 16;
 
-/// Lines of the largest block.
+/// The maximum number of lines in a block.
 const MOST_LINES: usize = 64;
 
-/// Counts of one thread at a time, beside each other: a flush passes those of a million keys in about the time that it
-/// takes to read them from memory.
+/// Contiguous counts that one thread at a time writes. A flush scans a million of them at about memory speed.
 #[derive(Debug)]
 pub(super) struct Block {
     lines: Box<[CachePadded<[SingleWriterU64; LINE]>]>,
-    /// Of each count, whose it is: see [`Owner`].
+    /// The packed [`Owner`] of each count.
     owners: Box<[AtomicU64]>,
-    /// How many of them somebody has or had, from the first on.
+    /// The number of counts handed out, starting from the first.
     used: AtomicU64,
 }
 
@@ -37,7 +36,7 @@ impl Block {
         self.owners.len()
     }
 
-    /// All counts that somebody has or had.
+    /// Returns the values of all counts that were handed out.
     pub(super) fn counts(&self) -> impl Iterator<Item = u64> {
         let used = self.used.load(Ordering::Acquire);
         let used = usize::try_from(used).expect("a number in memory");
@@ -45,7 +44,7 @@ impl Block {
         counts.take(used).map(SingleWriterU64::load)
     }
 
-    /// Whose one of these counts is.
+    /// Returns the owner of the count at index `at`.
     pub(super) fn owner(&self, at: usize) -> Owner {
         let packed = self.owners[at].load(Ordering::Relaxed);
         let direction = match packed % 2 {
@@ -63,7 +62,7 @@ impl Block {
     }
 }
 
-/// One count of a [`Block`]. Any thread may load it; who adds is the affair of whoever hands it out.
+/// One count of a [`Block`]. Any thread may load it; the code that hands it out must ensure a single writer.
 #[derive(Clone, Debug)]
 pub(super) struct Single {
     block: Arc<Block>,
@@ -87,7 +86,7 @@ impl Single {
     }
 }
 
-/// Where the counts of one thread are made: in blocks that grow with their number.
+/// An allocator for one thread's counts, in blocks of growing size.
 #[derive(Debug, Default)]
 pub(super) struct Arena {
     block: Option<Arc<Block>>,
@@ -95,7 +94,7 @@ pub(super) struct Arena {
 }
 
 impl Arena {
-    /// A count that nobody has, and its block if that is new.
+    /// Allocates a count. Also returns its block if that is new.
     pub(super) fn make(&mut self, owner: Owner) -> (Single, Option<Arc<Block>>) {
         let full = self.block.as_ref().filter(|block| self.used < block.len());
         let (block, new) = match full {
@@ -115,7 +114,7 @@ impl Arena {
     }
 }
 
-/// The counts that threads have to themselves on one side of a data key. The list only grows.
+/// An append-only list of the single-writer counts for one direction of a data key.
 #[derive(Debug)]
 pub(super) struct Singles {
     first: OnceLock<Arc<Node>>,
@@ -124,7 +123,7 @@ pub(super) struct Singles {
 #[derive(Debug)]
 pub(super) struct Node {
     count: Single,
-    /// Whether a thread counts here: 0 or 1.
+    /// Whether a thread owns this count: 0 or 1.
     taken: AtomicU64,
     next: OnceLock<Arc<Node>>,
 }
@@ -136,7 +135,7 @@ impl Singles {
         }
     }
 
-    /// The sum of the first so many.
+    /// Returns the sum of the first `counts` counts.
     #[inline]
     pub(super) fn sum(&self, counts: u64) -> u64 {
         let mut node = &self.first;
@@ -149,14 +148,14 @@ impl Singles {
         sum
     }
 
-    /// A count that some thread left behind. Only one thread at a time may call this.
+    /// Takes over a released count, if any. Only one thread at a time may call this.
     pub(super) fn take(&self) -> Option<Arc<Node>> {
         let left = self.nodes().find(|node| !node.is_taken())?;
         left.taken.store(1, Ordering::Relaxed);
         Some(Arc::clone(left))
     }
 
-    /// Adds a count, taken. Only one thread at a time may call this.
+    /// Appends a count, marked as taken. Only one thread at a time may call this.
     pub(super) fn append(&self, count: Single) -> Arc<Node> {
         let node = Arc::new(Node {
             count,
@@ -181,12 +180,12 @@ impl Node {
         &self.count
     }
 
-    /// What the thread before counted is seen by the one that takes it over.
+    /// Returns whether a thread owns the count. If not, the previous owner's additions are visible.
     fn is_taken(&self) -> bool {
         self.taken.load(Ordering::Acquire) == 1
     }
 
-    /// Leaves the count to whoever takes it next.
+    /// Releases the count for another thread to take.
     pub(super) fn leave(&self) {
         self.taken.store(0, Ordering::Release);
     }

@@ -11,18 +11,17 @@ use crate::sync::on_drop;
 use super::live::Live;
 use super::single::{Arena, Single};
 
-/// Counts any data key by name, for one thread: it remembers its counts of the keys it met, so a known
-/// one costs a hash, a comparison, a load and a store, and no lock.
+/// A single-thread handle that counts any data key by name. It caches its counts, so a known key costs a hash, a
+/// comparison, a load and a store, and no lock.
 ///
-/// Only normal forms are remembered (CTR-2). Another spelling counts the same, but is brought to
-/// normal form every time.
+/// Only keys in normal form are cached (CTR-2). Other spellings count the same, but are normalized on every call.
 #[derive(Debug)]
 pub struct Writer {
     live: Live,
     lane: Lane,
 }
 
-/// What one thread at a time counts by name. It goes to the next writer when its own ends.
+/// A writer's cache of counts by key. When the writer is dropped, the next one reuses it.
 #[derive(Debug, Default)]
 pub(super) struct Lane {
     keys: HashTable<Key>,
@@ -96,7 +95,7 @@ impl Drop for Writer {
     }
 }
 
-/// As `==`, without a call of `memcmp` for keys of the usual lengths.
+/// Compares two keys like `==`, but without calling `memcmp` for common lengths.
 #[inline(always)]
 fn is_same(one: &str, other: &str) -> bool {
     #[inline(always)]
@@ -115,7 +114,7 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
-/// The hash of a data key in normal form, in every table.
+/// Returns the hash that all tables use for a normalized data key.
 #[inline]
 pub(super) fn hash(key: &str) -> u64 {
     let mut hasher = FixedState::default().build_hasher();

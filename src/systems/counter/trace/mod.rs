@@ -1,4 +1,4 @@
-//! Traces of the counter (section 11 of its spec).
+//! Replays counter traces (spec section 11).
 
 mod node;
 
@@ -20,13 +20,13 @@ use super::space::{DataKey, Generation, Text};
 use super::state::State;
 use super::strategy::Strategies;
 
-/// Keys of a replayed trace; blocks are numbered in order of first appearance.
+/// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
 pub type Ids = Text<u32>;
 
-/// Replays a trace on the reference, its disks held in memory.
+/// Replays a trace on the reference implementation, with in-memory disks.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(mut source: impl BufRead + Seek) -> io::Result<Replayed> {
     if replay::configured(&mut source, "profile")? == Some("node".into()) {
         return node::replay(source);
@@ -34,10 +34,10 @@ pub fn replay(mut source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
 }
 
-/// Replays a trace on the reference, with a disk of the caller's for every node.
+/// Replays a trace on the reference implementation. `disk` creates each node's disk.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay_on<B: Backend<Disk<Ids>, Write<Ids>>>(
     source: impl BufRead + Seek,
     disk: impl FnMut(&str) -> Result<B, B::Error>,
@@ -52,7 +52,7 @@ pub fn replay_on<B: Backend<Disk<Ids>, Write<Ids>>>(
     })
 }
 
-/// The vocabulary, with the block names given so far.
+/// The parser state of a trace: its node names, and the block names seen so far.
 #[derive(Debug)]
 pub struct Words {
     nodes: Vec<String>,
@@ -90,7 +90,7 @@ enum Op {
     LoseData,
 }
 
-/// What a writing step says of its block.
+/// The block name and the injected fault of a writing step.
 #[derive(Debug)]
 struct Put {
     /// Index of the block's name, in order of mention.
@@ -228,12 +228,12 @@ impl Words {
     }
 }
 
-/// The reference under replay.
+/// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay<B> {
     nodes: Vec<Replica<State<Ids>, B>>,
     blocks: Interner<Ids>,
-    /// Address of the block that a mentioned name means; absent while the name is unused.
+    /// The address of each block name, by index; absent until the name is used.
     addresses: BTreeMap<usize, u32>,
     /// The first name of each block, by address.
     names: Vec<String>,
@@ -327,7 +327,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
             Some(address)
         };
         let mut returned = None;
-        // Ends with a flaw of the disk, or with none where the process dies.
+        // The error is `Some` for a disk failure, and `None` if the process dies.
         let ended = drive(machine, input, address, |output| {
             match output {
                 Output::Store(merkle::Output::Write(write)) => {
@@ -398,7 +398,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         Ok(Answer::Returns(self.describe(done)))
     }
 
-    /// The blocks that names mean.
+    /// Returns the addresses of the named blocks.
     fn resolve(&self, field: &str, names: &[usize]) -> Result<Vec<u32>, Flaw> {
         let addresses = names.iter().map(|name| {
             let address = self.addresses.get(name).copied();
@@ -446,7 +446,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
     }
 }
 
-/// The code of a failure in traces.
+/// Returns the trace error code of a failure.
 fn code(failure: Failure) -> &'static str {
     match failure {
         // Traces replay on the reference, which commits each bump.

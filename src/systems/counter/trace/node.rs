@@ -1,8 +1,8 @@
-//! Traces of running nodes (section 11, profile `node`): counts are committed in groups, and blocks of others arrive as
-//! what they write.
+//! Replays traces of running nodes (spec section 11, profile `node`), in which counts are committed in groups and
+//! remote blocks appear as the entries that they write.
 //!
-//! What a store holds when a node starts is told by the trace, and judged: everything that was durable must be there,
-//! and of the own counts no more than were made.
+//! The trace records a store's contents at each start. The replay checks that they include everything that was durable,
+//! and no more of the node's own counts than it made.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -52,7 +52,7 @@ enum Op {
         direction: Direction,
         key: DataKey,
         amount: u64,
-        /// Whether the count waits for a later commit, even in a durable life.
+        /// Whether the count waits for a later commit, even in a durable incarnation.
         is_deferred: bool,
         crashes: bool,
     },
@@ -66,7 +66,7 @@ enum Op {
     LoseData,
 }
 
-/// An entry, or a block by what it writes.
+/// A stored entry, or the entry that a block writes.
 struct Written {
     key: Arc<str>,
     value: Bytes,
@@ -115,7 +115,7 @@ impl Vocabulary for Words {
     }
 }
 
-/// Whether the process died in the midst of a request.
+/// Reads whether the process died during a request.
 fn crashes(args: &Args<'_>) -> Result<bool, Flaw> {
     let fault = args.optional_choice("fault", &[("crash", ())])?;
     Ok(fault.is_some())
@@ -142,20 +142,20 @@ struct Node {
     left: Left,
 }
 
-/// A process life.
+/// One incarnation of a node.
 struct Life {
     core: State<Ids>,
     durable: bool,
-    /// Address of the next block; what blocks hold does not matter here.
+    /// The address of the next block. Block contents do not matter here.
     next: u32,
 }
 
-/// What must be on the disk of a node that stopped.
+/// The required contents of a stopped node's disk.
 #[derive(Default)]
 struct Left {
-    /// By key, with their priorities.
+    /// The durable entries by key, with their priorities.
     entries: BTreeMap<Arc<str>, (u64, Bytes)>,
-    /// Least and greatest total of what the last life counted.
+    /// The minimum and maximum total of each sub-counter that the last incarnation wrote.
     own: BTreeMap<Arc<str>, (u64, u64)>,
     generation: Option<Generation>,
 }
@@ -265,7 +265,7 @@ impl Node {
 }
 
 impl Left {
-    /// Whether a store that holds `found` may be the one that was left.
+    /// Checks that `found` is a possible content of the stopped node's store.
     fn judge(&self, node: &Arc<str>, found: &[Written]) -> Result<(), &'static str> {
         let found: BTreeMap<&Arc<str>, &Written> =
             found.iter().map(|entry| (&entry.key, entry)).collect();
@@ -294,7 +294,7 @@ impl Left {
         Ok(())
     }
 
-    /// Whether the last life counted under this key, or could have.
+    /// Returns whether the last incarnation counted, or could have counted, under this key.
     fn wrote(&self, node: &Arc<str>, full: &str) -> bool {
         let (Some(generation), Some((direction, key))) =
             (self.generation, Text::<u32>::counter_of(full))
@@ -310,7 +310,7 @@ impl Life {
     fn new(node: &Arc<str>, generation: Generation, durable: bool, found: Vec<Written>) -> Self {
         let mut disk = Disk::default();
         let top = found.iter().map(|entry| entry.priority).max();
-        // Own counts stand above everything that is there.
+        // The node's new blocks must be higher than all stored entries.
         if let Some(top) = top {
             disk.heads.insert(0, top);
         }
@@ -354,7 +354,7 @@ impl Life {
         let Ok(()) = drive(&mut self.core, input, address, carry);
     }
 
-    /// Merges blocks that stand on each other, so that one announcement names them all.
+    /// Merges the entries as a chain of blocks, so that one announcement covers them all.
     fn merge(&mut self, written: Vec<Written>) {
         let mut blocks: BTreeMap<u32, Arc<Block<Ids>>> = BTreeMap::new();
         for written in written {

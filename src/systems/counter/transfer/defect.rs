@@ -1,4 +1,4 @@
-//! Wrong rules, which the variants of the models switch on.
+//! Seeded bugs, which the variants of the models enable.
 
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
-//! Commits of several atomic steps (D2, C3, C4): the timestamp, the check, the watermark or the write is one of
-//! its own. All are calls of the contract: a check is `latest_commit_ts`, a watermark an empty batch, a write
-//! without check one that starts at the largest number.
+//! Faulty commits, in which choosing the timestamp, the conflict check, raising the watermark and the write are
+//! separate steps (D2, C3, C4). They use only the store contract: the check is `latest_commit_ts`, the watermark is an
+//! empty batch, and an unchecked write starts at the largest timestamp.
 
 use serde::Serialize;
 
@@ -9,10 +9,10 @@ use crate::catalog::error::Error;
 use crate::catalog::store::{CommitAt, Store, rules};
 use crate::catalog::strategy::{ConflictCheck, Strategies, Timestamp, Watermark};
 
-/// What is behind a commit.
+/// The progress of a multi-step commit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Stage {
-    /// Nothing.
+    /// No step was taken.
     Begun,
     /// Its timestamp is fixed (D2).
     Timed,
@@ -22,14 +22,14 @@ pub(super) enum Stage {
     Announced,
 }
 
-/// Whether commits may take several steps.
+/// Returns whether commits may take several steps.
 pub(super) fn is_apart(how: &Strategies) -> bool {
     how.timestamp == Timestamp::BeforeWrite
         || how.conflict_check == ConflictCheck::BeforeWrite
         || how.watermark == Watermark::BeforeWrite
 }
 
-/// One of the steps.
+/// Takes the next step of a multi-step commit.
 pub(super) fn advance<S: Store>(commit: Commit, store: &mut S, how: &Strategies) -> CommitStep {
     let is_split = how.conflict_check == ConflictCheck::BeforeWrite;
     let is_announced = how.watermark == Watermark::BeforeWrite;
