@@ -1,7 +1,7 @@
-//! Deterministic cores.
+//! The deterministic cores of the built-in systems.
 //!
-//! Each system is a plain value and a `step`: no clock, thread, file, socket, global or random source
-//! is reachable from this crate. What is deliberately absent: stateright, runtimes, command lines.
+//! Each system is a plain value with a `step` function. This crate uses no clock, thread, file, socket, global or
+//! source of randomness, and does not depend on stateright, an asynchronous runtime or a command-line parser.
 
 pub mod broadcast;
 pub mod catalog;

@@ -3,17 +3,16 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// A deterministic state machine: a plain value, an input, and the outputs that follow from both.
+/// A deterministic state machine: the next state and the outputs depend only on the current state and the input.
 ///
-/// Nothing else reaches a core: time, random numbers, received bytes and the outcome of a write all
-/// arrive as inputs, and whatever must happen outside leaves as an output. The model checker, the
-/// property tests, the adapters and the trace interpreters are drivers of this same trait.
+/// Time, random numbers, received bytes and the outcomes of writes all arrive as inputs, and every external effect is
+/// an output. The model checker, the property tests, the adapters and the trace interpreters all drive this trait.
 pub trait Machine: Clone + Eq + Hash + Debug {
-    /// What happened: a call, a message, the outcome of an earlier output.
+    /// An event: a call, a message, or the outcome of an earlier output.
     type Input;
-    /// What must be done: a durable write, a message, an answer to a caller.
+    /// An effect to perform: a durable write, a message, or a response to a caller.
     type Output;
 
-    /// Takes one input and appends the outputs, in the order in which they must be carried out.
+    /// Handles one input, and appends its outputs in the order in which they must be performed.
     fn step(&mut self, input: Self::Input, outputs: &mut Vec<Self::Output>);
 }

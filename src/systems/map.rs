@@ -13,10 +13,10 @@ use std::slice;
 
 use serde::{Serialize, Serializer};
 
-/// Largest number of entries kept in the sorted vector.
+/// The maximum number of entries in the sorted vector.
 const FLAT_MAX: usize = 32;
 
-/// An ordered map; equality and hash depend on its entries only, not on how they are held.
+/// An ordered map that is a sorted vector while small. Equality and hashing depend only on its entries.
 #[derive(Clone)]
 pub struct SortedMap<K, V>(Form<K, V>);
 
@@ -30,12 +30,12 @@ enum Form<K, V> {
 pub type SortedSet<K> = SortedMap<K, ()>;
 
 impl<K: Ord, V> SortedMap<K, V> {
-    /// An empty map; allocates nothing.
+    /// Creates an empty map, without allocating.
     pub const fn new() -> Self {
         Self(Form::Flat(Vec::new()))
     }
 
-    /// Number of entries.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         match &self.0 {
             Form::Flat(entries) => entries.len(),
@@ -43,12 +43,12 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Whether there is no entry.
+    /// Returns whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The value under `key`. O(log n).
+    /// Returns the value of `key`. O(log n).
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -62,7 +62,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// The value under `key`, to be changed. O(log n).
+    /// Returns a mutable reference to the value of `key`. O(log n).
     pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         match &mut self.0 {
             Form::Flat(entries) => match entries.binary_search_by(|(k, _)| k.cmp(key)) {
@@ -73,7 +73,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Changes every value, in ascending order of keys.
+    /// Applies `change` to every value, in ascending key order.
     pub fn change_each(&mut self, change: impl FnMut(&mut V)) {
         match &mut self.0 {
             Form::Flat(entries) => entries.iter_mut().map(|(_, value)| value).for_each(change),
@@ -81,7 +81,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// The value under `key`, put there if there was none. O(log n) once large.
+    /// Returns the value of `key`, inserting the default if it is absent. O(log n) once large.
     pub fn or_default(&mut self, key: K) -> &mut V
     where
         V: Default,
@@ -107,7 +107,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Keeps the entries for which `keep` says so, in ascending order of keys; it may change values.
+    /// Keeps the entries for which `keep` returns `true`. It visits them in ascending key order, and may change values.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         match &mut self.0 {
             Form::Flat(entries) => entries.retain_mut(|(key, value)| keep(key, value)),
@@ -115,12 +115,12 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Whether `key` is present. O(log n).
+    /// Returns whether `key` is present. O(log n).
     pub fn contains(&self, key: &K) -> bool {
         self.get(key).is_some()
     }
 
-    /// Puts `value` under `key` and returns what was there before. O(log n) once large.
+    /// Inserts a value, and returns the previous one. O(log n) once large.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         if let Form::Flat(entries) = &mut self.0 {
             match entries.binary_search_by(|(k, _)| k.cmp(&key)) {
@@ -140,7 +140,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Takes out the entry under `key`. O(log n) once large.
+    /// Removes `key`, and returns its value. O(log n) once large.
     pub fn remove(&mut self, key: &K) -> Option<V> {
         match &mut self.0 {
             Form::Flat(entries) => match entries.binary_search_by(|(k, _)| k.cmp(key)) {
@@ -151,7 +151,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// All entries in ascending order of keys.
+    /// Returns all entries in ascending key order.
     pub fn iter(&self) -> Iter<'_, K, V> {
         match &self.0 {
             Form::Flat(entries) => Iter::Flat(entries.iter()),
@@ -159,13 +159,13 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// The entries whose key is at least `from`, in ascending order. O(log n) to the first.
+    /// Returns the entries whose key is at least `from`, in ascending order. Finding the first takes O(log n).
     pub fn iter_from(&self, from: &K) -> Iter<'_, K, V> {
         self.iter_within(Bound::Included(from), Bound::Unbounded)
     }
 
-    /// The entries between two bounds, in ascending order; none if the bounds are inverted. O(log n) to
-    /// the first and to the last.
+    /// Returns the entries between two bounds in ascending order, or none if the bounds are inverted. Finding either
+    /// end takes O(log n).
     pub fn iter_within<Q: Ord + ?Sized>(&self, from: Bound<&Q>, to: Bound<&Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
@@ -176,24 +176,24 @@ impl<K: Ord, V> SortedMap<K, V> {
                 let past = entries.partition_point(|(key, _)| !is_above(key.borrow(), to));
                 Iter::Flat(entries.get(first..past).unwrap_or_default().iter())
             }
-            // A tree panics if asked for these.
+            // `BTreeMap::range` panics on inverted bounds.
             Form::Tree(_) if is_inverted(from, to) => Iter::Flat([].iter()),
             Form::Tree(entries) => Iter::Tree(entries.range((from, to))),
         }
     }
 
-    /// All keys in ascending order.
+    /// Returns all keys in ascending order.
     pub fn keys(&self) -> impl Iterator<Item = &K> {
         self.iter().map(|(key, _)| key)
     }
 
-    /// All values in ascending order of their keys.
+    /// Returns all values in ascending key order.
     pub fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
     }
 }
 
-// Collecting would compile a sort for each type of entry, for what is sorted.
+// `collect` would compile a sort for each entry type, although the input is already sorted.
 fn tree_of<K: Ord, V>(entries: Vec<(K, V)>) -> BTreeMap<K, V> {
     let mut tree = BTreeMap::new();
     for (key, value) in entries {
@@ -204,9 +204,9 @@ fn tree_of<K: Ord, V>(entries: Vec<(K, V)>) -> BTreeMap<K, V> {
 
 /// Iterator over a [`SortedMap`].
 pub enum Iter<'a, K, V> {
-    /// Over the sorted vector.
+    /// An iterator over the sorted vector.
     Flat(slice::Iter<'a, (K, V)>),
-    /// Over the tree.
+    /// An iterator over the tree.
     Tree(btree_map::Range<'a, K, V>),
 }
 
@@ -296,7 +296,7 @@ impl<K: Ord + fmt::Debug, V: fmt::Debug> fmt::Debug for SortedMap<K, V> {
     }
 }
 
-/// As a list of pairs: keys need not be strings.
+/// Serializes as a list of pairs, so keys need not be strings.
 impl<K: Ord + Serialize, V: Serialize> Serialize for SortedMap<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(self.iter())

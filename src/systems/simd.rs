@@ -1,15 +1,15 @@
-//! Arrays of numbers, many at a time.
+//! Vectorized operations on arrays of numbers.
 
 use std::hint::black_box;
 
 use multiversion::multiversion;
 
-/// Raises each value to the other one in its place.
-// Wider vectors than the build assumes, if the processor has them: a quarter of the time, as the
-// narrow ones cannot compare numbers of 64 bits.
+/// Replaces each value with the maximum of itself and the corresponding element of `others`.
+// Uses wider vectors if the processor has them. That takes a quarter of the time, since the narrow ones cannot compare
+// 64-bit numbers.
 #[multiversion(targets("x86_64+avx2"))]
 pub(crate) fn raise(values: &mut [u64], others: &[u64]) {
-    // A compiler that sees values stay as they are stores under a mask, which some processors of AMD do slowly.
+    // Otherwise the compiler emits masked stores for unchanged values, which are slow on some AMD processors.
     let zero = black_box(0);
     for (value, other) in values.iter_mut().zip(others) {
         *value = (*value).max(*other) | zero;

@@ -1,11 +1,13 @@
-//! The primitives that shells take. No other file of this package names any.
+//! The synchronization primitives of the shells. No other file of this package uses any directly.
 //!
-//! Shells are written against this module as `crate::sync`. Loom and shuttle compile the same shell
-//! files in crates whose `sync` holds their own primitives under these names (`tests/loom`,
-//! `tests/shuttle`). What is trusted is that [`let_in`] does here what it does there or less, that
-//! these locks exclude, that the accesses of [`SeqCstU64`] have one total order, that [`fence`] gives one
-//! to those of [`Count`] around it, and that what [`Published`] and [`Cached`] hand out was stored there,
-//! stays alive and is seen with all that was written before.
+//! Shells import this module as `crate::sync`. Loom and shuttle compile the same shell files against their own versions
+//! of these names, called *twins* (`tests/loom`, `tests/shuttle`). Their results rely on these assumptions:
+//!
+//! - [`let_in`] allows no more interleavings than its twin.
+//! - The locks provide mutual exclusion.
+//! - All accesses of [`SeqCstU64`] have one total order, and [`fence`] orders the accesses of [`Count`] around it.
+//! - A value loaded from [`Published`] or [`Cached`] was stored there, stays alive, and makes all earlier writes
+//!   visible.
 
 pub use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 pub use std::sync::{Arc, MutexGuard, OnceLock};
@@ -18,17 +20,17 @@ use std::sync::{PoisonError, TryLockError};
 use arc_swap::{ArcSwap, Cache};
 use crossbeam_utils::CachePadded;
 
-/// A lock that knows whether somebody waits for it.
+/// A mutex that tracks whether any thread is waiting for it.
 #[derive(Debug, Default)]
 pub struct Mutex<T> {
     lock: std::sync::Mutex<T>,
-    /// Threads that found it taken and do not have it yet. On a line of its own: whoever waits must
-    /// not take the line of the lock from its holder.
+    /// The number of waiting threads. It has its own cache line, so that waiters do not take the lock's line from its
+    /// holder.
     waiting: CachePadded<AtomicU32>,
 }
 
 impl<T> Mutex<T> {
-    /// A lock around `value`, free.
+    /// Creates an unlocked mutex around `value`.
     pub const fn new(value: T) -> Self {
         Self {
             lock: std::sync::Mutex::new(value),
@@ -37,35 +39,34 @@ impl<T> Mutex<T> {
     }
 }
 
-/// A lock that takes a tenth of the memory of a [`Mutex`], for where there are many and nobody waits.
+/// A mutex with a tenth of the size of a [`Mutex`], for numerous, uncontended locks.
 #[derive(Debug, Default)]
 pub struct SmallMutex<T>(std::sync::Mutex<T>);
 
 impl<T> SmallMutex<T> {
-    /// A lock around `value`, free.
+    /// Creates an unlocked mutex around `value`.
     pub const fn new(value: T) -> Self {
         Self(std::sync::Mutex::new(value))
     }
 }
 
-/// As [`lock`].
+/// Locks a [`SmallMutex`], ignoring poisoning like [`lock`].
 pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
     mutex.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A number modulo 2^64 whose accesses, with those of all others of its kind, have one total order:
-/// sequential consistency. On x86-64 that costs additions and loads nothing. Loom knows it of fences
-/// only, so its twin has these.
+/// A wrapping atomic number whose accesses are all sequentially consistent. On x86-64 that costs additions and loads
+/// nothing extra. Loom supports sequential consistency only for fences, so its twin uses those.
 #[derive(Debug, Default)]
 pub struct SeqCstU64(AtomicU64);
 
 impl SeqCstU64 {
-    /// Holds `value`.
+    /// Creates a number with this value.
     pub const fn new(value: u64) -> Self {
         Self(AtomicU64::new(value))
     }
 
-    /// The number.
+    /// Returns the current value.
     #[inline]
     pub fn load(&self) -> u64 {
         self.0.load(Ordering::SeqCst)
@@ -77,33 +78,32 @@ impl SeqCstU64 {
         self.0.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// Adds 1 and returns what it is then.
+    /// Adds 1, and returns the new value.
     #[inline]
     pub fn increment(&self) -> u64 {
         self.0.fetch_add(1, Ordering::SeqCst).wrapping_add(1)
     }
 
-    /// Makes it `value`. Only one thread at a time may do so.
+    /// Sets the value. Only one thread at a time may call this.
     #[inline]
     pub fn store(&self, value: u64) {
         self.0.store(value, Ordering::SeqCst);
     }
 }
 
-/// A number modulo 2^64 that one thread alone changes, so that an addition takes no locked instruction. Loads
-/// have one total order with the accesses of [`SeqCstU64`]; an addition has its place in it once its thread
-/// passes a [`fence`].
+/// A wrapping atomic number with a single writer, so that an addition needs no locked instruction. Loads are
+/// sequentially consistent with [`SeqCstU64`]; an addition enters that order when its thread passes a [`fence`].
 #[derive(Debug, Default)]
 pub struct SingleWriterU64(AtomicU64);
 
 impl SingleWriterU64 {
-    /// The number.
+    /// Returns the current value.
     #[inline]
     pub fn load(&self) -> u64 {
         self.0.load(Ordering::SeqCst)
     }
 
-    /// Adds 1. Only one thread at a time may do so: of two, one may lose what it adds; the twin panics.
+    /// Adds 1. Only one thread at a time may call this: concurrent additions can be lost, and the test twin panics.
     #[inline]
     pub fn add_one(&self) {
         let sum = self.0.load(Ordering::Relaxed).wrapping_add(1);
@@ -111,27 +111,26 @@ impl SingleWriterU64 {
     }
 }
 
-/// A number modulo 2^64 that many threads read. A load acquires, everything else releases; there is no
-/// order beyond that but by [`fence`].
+/// A wrapping atomic number with acquire loads and release writes. Any stronger ordering needs a [`fence`].
 #[derive(Debug, Default)]
 pub struct Count(AtomicU64);
 
 impl Count {
-    /// The number.
+    /// Returns the current value.
     #[inline]
     pub fn load(&self) -> u64 {
         self.0.load(Ordering::Acquire)
     }
 
-    /// Adds to it, and returns what it is then.
+    /// Adds `number`, and returns the new value.
     #[inline]
     pub fn add(&self, number: u64) -> u64 {
         let before = self.0.fetch_add(number, Ordering::AcqRel);
         before.wrapping_add(number)
     }
 
-    /// As [`Self::add`], for the one thread that changes it: a load and a store, a fraction of the time. Of
-    /// two threads that do so at once, one may lose what it adds; the twin panics.
+    /// Like [`Self::add`], but several times faster, for a single writer: a load and a store. Concurrent additions can
+    /// be lost, and the test twin panics.
     #[inline]
     pub fn add_alone(&self, number: u64) -> u64 {
         let sum = self.0.load(Ordering::Relaxed).wrapping_add(number);
@@ -139,20 +138,20 @@ impl Count {
         sum
     }
 
-    /// Makes it `value`.
+    /// Sets the value.
     pub fn store(&self, value: u64) {
         self.0.store(value, Ordering::Release);
     }
 }
 
-/// Of two threads that each change a [`Count`], pass this and load that of the other, one at least sees
-/// the change.
+/// Issues a sequentially consistent fence. If two threads each change a [`Count`], call this and load the other's
+/// count, at least one sees the other's change.
 #[inline]
 pub fn fence() {
     std::sync::atomic::fence(Ordering::SeqCst);
 }
 
-/// Equal to its clones only.
+/// A unique token that equals only its clones.
 #[derive(Clone, Debug, Default)]
 pub struct Identity(Arc<()>);
 
@@ -163,40 +162,39 @@ impl PartialEq for Identity {
     }
 }
 
-/// A value that is replaced as a whole and read without locks, by `arc-swap`. Readers never wait, neither
-/// for each other nor for a writer; one who holds a value that was replaced meanwhile may be the one who
-/// frees it.
+/// A value that is replaced as a whole and read without locks, using `arc-swap`. Readers never wait. The last reader of
+/// a replaced value may be the one that frees it.
 ///
-/// A load acquires and a store releases, and a thread never goes back to what was stored earlier: the
-/// twin gives no more than that, so a load that nothing orders behind a store may miss it.
+/// Loads acquire and stores release, and a thread never sees an older value after a newer one. The test twin guarantees
+/// no more, so a load that is not ordered after a store may miss it.
 #[derive(Debug)]
 pub struct Published<T>(Arc<ArcSwap<T>>);
 
 impl<T> Published<T> {
-    /// Holds `value`.
+    /// Publishes an initial value.
     pub fn new(value: T) -> Self {
         Self(Arc::new(ArcSwap::from_pointee(value)))
     }
 
-    /// The value, for as long as it is held.
+    /// Returns a guard that keeps the current value alive.
     #[inline]
     pub fn load(&self) -> Loaded<T> {
         Loaded(self.0.load())
     }
 
-    /// To load it often, for one thread.
+    /// Returns a per-thread cache for frequent loads.
     pub fn cached(&self) -> Cached<T> {
         Cached(Cache::new(Arc::clone(&self.0)))
     }
 
-    /// Replaces the value. Only one thread at a time may do so.
+    /// Replaces the value. Only one thread at a time may call this.
     pub fn store(&self, value: T) {
         self.0.store(Arc::new(value));
     }
 }
 
-/// What a [`Published`] held when it was asked. Threads that hold a few each cost nothing; more make a
-/// load touch a count that all threads share.
+/// A guard for a value loaded from a [`Published`]. A few guards per thread are free; with more, each load updates a
+/// shared reference count.
 #[derive(Debug)]
 pub struct Loaded<T>(arc_swap::Guard<Arc<T>>);
 
@@ -212,56 +210,55 @@ impl<T> Deref for Loaded<T> {
     }
 }
 
-/// Loads a [`Published`] and keeps what it held last, so that a load which finds nothing new writes no memory.
-/// What it keeps stays in memory until it loads again.
+/// A cache of a [`Published`] value, so that a load which finds no new value writes no memory. It keeps the cached
+/// value alive until its next load.
 #[derive(Clone, Debug)]
 pub struct Cached<T>(Cache<Arc<ArcSwap<T>>, Arc<T>>);
 
 impl<T> Cached<T> {
-    /// The value.
+    /// Returns the current value.
     #[inline]
     pub fn load(&mut self) -> &T {
         self.0.load()
     }
 }
 
-/// A variable of condition, to wait for changes of what a [`Mutex`] guards.
+/// A condition variable for use with a [`Mutex`].
 #[derive(Debug, Default)]
 pub struct Condvar(std::sync::Condvar);
 
 impl Condvar {
-    /// Nobody waits yet.
+    /// Creates a condition variable.
     pub const fn new() -> Self {
         Self(std::sync::Condvar::new())
     }
 
-    /// Gives the lock up, waits for a notification and takes it again. May also return without one.
+    /// Releases the lock, waits for a notification and reacquires the lock. Wake-ups may be spurious.
     pub fn wait<'a, T>(&self, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
         self.0.wait(guard).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes everyone who waits.
+    /// Wakes all waiting threads.
     pub fn notify_all(&self) {
         self.0.notify_all();
     }
 }
 
-/// For threads that expect a change at any moment, and have it sooner if they spin for it than if they sleep.
-/// It saves time only: a hint may be missed or come without a change, so whoever waited looks for itself.
-/// The twin gives none.
+/// A notification for spinning threads, which is faster than waking them from sleep. It is only an optimization: hints
+/// can be missed or spurious, so waiters must check their condition. The test twin gives none.
 #[derive(Debug, Default)]
 pub struct Hint(CachePadded<AtomicU32>);
 
 impl Hint {
-    /// How many turns a thread waits for one, at the most.
+    /// The maximum number of spins while waiting for a hint.
     const TURNS: u32 = 200;
 
-    /// Tells those who wait that there is a change. They have it sooner if the lock is free by then.
+    /// Notifies spinning threads of a change. It works best after the lock is released.
     pub fn give(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Gives the lock up until there is a hint, but for a moment only, and takes it again.
+    /// Releases the lock, spins briefly or until a hint arrives, and reacquires the lock.
     pub fn wait<'a, T>(&self, mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
         let before = self.0.load(Ordering::Relaxed);
         drop(guard);
@@ -275,13 +272,12 @@ impl Hint {
     }
 }
 
-/// How often, and for how many turns each time, a thread stands back from a taken lock before it
-/// sleeps. Asking again at once would take the lock's line from a holder that is done in a few
-/// instructions: standing back makes two threads on one queue four times as fast (`benches/broadcast.rs`).
+/// The number of backoffs from a held lock before sleeping, and the spins per backoff. Retrying immediately would take
+/// the lock's cache line from a holder that is about to finish. Backing off makes two threads on one queue four times
+/// as fast (`benches/broadcast.rs`).
 const STANDS_BACK: (u32, u32) = (3, 200);
 
-/// Takes the lock. A holder that panicked leaves it as any other: what it guards is changed by whole
-/// steps only.
+/// Locks the mutex, ignoring poisoning: the guarded data changes only in whole steps.
 #[inline]
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     try_lock(mutex).unwrap_or_else(|| wait(mutex))
@@ -311,14 +307,13 @@ fn wait<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     guard
 }
 
-/// Whether [`let_in`] would give the lock up.
+/// Returns whether any thread waits for the lock, so that [`let_in`] would release it.
 #[inline]
 pub fn is_awaited<T>(mutex: &Mutex<T>) -> bool {
     mutex.waiting.load(Ordering::Relaxed) > 0
 }
 
-/// Lets whoever waits for the lock have it for once, and takes it again. Costs one load if nobody
-/// waits: the holder then keeps the lock, as if it had been given up and taken again in between.
+/// Releases the lock to waiting threads, and reacquires it. Without waiters it keeps the lock, at the cost of one load.
 #[inline]
 pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
     if !is_awaited(mutex) {
@@ -328,8 +323,8 @@ pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuar
     lock(mutex)
 }
 
-/// Does what a value owes others when it is dropped. Under a checker that is nothing once the execution
-/// has failed: its locks are no more.
+/// Runs a destructor's effect on shared state. Under a checker it is skipped once the execution has failed, since the
+/// locks no longer exist.
 #[inline]
 pub fn on_drop(act: impl FnOnce()) {
     act();

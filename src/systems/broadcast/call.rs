@@ -1,8 +1,8 @@
-//! Calls in progress, each a sequence of the atomic steps of section 3.
+//! Calls in progress, each a sequence of atomic steps (spec section 3): R1 to R6 for a Receive, N1 to N4 for a Next.
 //!
-//! A call is a value of the thread that makes it. [`Receive::advance`] and [`Next::advance`] take one
-//! step on the shared [`Channel`]; a driver decides what may come between two steps. The model lets
-//! anything come between; the shell lets others in where the order can matter.
+//! A call is a value owned by the calling thread. [`Receive::advance`] and [`Next::advance`] take one step on the
+//! shared [`Channel`], and a driver decides how steps interleave. The model allows every interleaving; the shell yields
+//! only where the order can matter.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,22 +11,22 @@ use super::faulty;
 use super::message::{Abort, Choice, Reason, Receipt, Stop, Taken};
 use super::strategy::{Overflow, Shutdown, Waiting};
 
-/// What came of one step.
+/// The outcome of one step of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Progress<M, T> {
-    /// The call goes on.
+    /// The call continues.
     More,
-    /// A Receive found the queue full and goes on with R4.
+    /// A Receive found the queue full, and will remove the oldest message next (R4).
     Full,
-    /// A Receive took R4 and removed this message, if there was one.
+    /// A Receive removed this oldest message, if there was one (R4).
     Removed(Option<M>),
-    /// A message was appended: every parked Next must look again.
+    /// A message was appended: every parked Next must be woken.
     Appended,
-    /// The queue was closed: every parked Next must look again.
+    /// The queue was closed: every parked Next must be woken.
     Closed,
     /// A Next waits until it is woken.
     Parked,
-    /// Another call holds what this one needs; nothing was changed.
+    /// The call must wait for another call; nothing was changed.
     Blocked,
     /// No case was chosen, or an impossible one; nothing was changed.
     Undecided,
@@ -36,14 +36,14 @@ pub enum Progress<M, T> {
     Done(T),
 }
 
-/// A Receive in progress (BRC-5).
+/// A call in progress that hands an arriving message to the queue (BRC-5).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Receive<M> {
-    /// Until it is appended. A discarded one goes with the call: what dropping a message does is the
-    /// user's, and must not happen where a shell holds a lock.
+    /// The message, until it is appended. A discarded one is dropped with the call, because its destructor is user code
+    /// and must not run under a shell's lock.
     message: Option<M>,
     at: ReceiveStep,
-    /// Whether it holds the mutex.
+    /// Whether the call holds the mutex.
     holds: bool,
     receipt: Receipt,
 }
@@ -52,22 +52,22 @@ pub struct Receive<M> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiveStep {
-    /// R1.
+    /// Acquire the mutex (R1).
     Lock,
-    /// R2.
+    /// Reject the message if the queue is closed (R2).
     TestClosed,
-    /// R3.
+    /// Append the message, reject it, or find the queue full (R3).
     Decide,
-    /// R4.
+    /// Remove the oldest message (R4).
     Remove,
-    /// R5.
+    /// Append the message after a removal (R5).
     Append,
-    /// R6.
+    /// Release the mutex and return (R6).
     Unlock,
 }
 
 impl<M> Receive<M> {
-    /// A Receive about to take R1.
+    /// Starts a Receive of `message`.
     pub const fn new(message: M) -> Self {
         Self {
             message: Some(message),
@@ -77,17 +77,17 @@ impl<M> Receive<M> {
         }
     }
 
-    /// The step that it takes next.
+    /// Returns the call's next step.
     pub const fn at(&self) -> ReceiveStep {
         self.at
     }
 
-    /// Whether it holds the mutex.
+    /// Returns whether the call holds the mutex.
     pub fn holds_mutex(&self) -> bool {
         self.holds
     }
 
-    /// The cases among which the next step chooses; none if it does not choose.
+    /// Returns the cases among which the next step chooses; empty if it makes no choice.
     pub fn choices(&self, channel: &Channel<M>) -> Choices {
         match self.at {
             ReceiveStep::Decide => channel.intake(),
@@ -95,7 +95,7 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Whether the next step would change nothing.
+    /// Returns whether the next step is blocked.
     pub fn is_blocked(&self, channel: &Channel<M>) -> bool {
         match self.at {
             ReceiveStep::Lock => channel.is_locked(),
@@ -127,8 +127,8 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Takes every step from R1 up to R6, or up to the one at which it stops. As
-    /// [`Receive::advance`] over and over; written out, since here each next step is known.
+    /// Runs from R1 until the call returns or stops. Equivalent to repeated [`Receive::advance`], but unrolled for
+    /// speed.
     #[inline(always)]
     pub fn run(
         &mut self,
@@ -145,8 +145,8 @@ impl<M> Receive<M> {
         self.leave_if_done(channel, progress)
     }
 
-    /// Likewise for one that stands at R4: to the end if there is room by now, else up to R5. What it removes
-    /// goes straight into `removed`, since a message takes longer to copy than to queue.
+    /// Runs a call that is at R4: to the end if there is room by now, otherwise up to R5. The removed message is
+    /// written directly to `removed`, since copying a message costs more than queueing it.
     #[inline(always)]
     pub fn run_from_removal(
         &mut self,
@@ -159,14 +159,14 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Likewise for one that stands at R5.
+    /// Runs a call that is at R5 to its end.
     #[inline(always)]
     pub fn run_from_append(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         let progress = self.append(channel);
         self.leave_if_done(channel, progress)
     }
 
-    /// [`Receive::run`] and what follows it where the queue is full, with nobody in between.
+    /// Like [`Receive::run`], but also handles a full queue, without letting other calls interleave.
     #[inline(always)]
     pub fn run_through(
         &mut self,
@@ -183,7 +183,7 @@ impl<M> Receive<M> {
         }
     }
 
-    /// R6, unless it stopped before that.
+    /// Releases the mutex and returns (R6), unless the call stopped earlier.
     #[inline(always)]
     fn leave_if_done(
         &mut self,
@@ -196,7 +196,7 @@ impl<M> Receive<M> {
         }
     }
 
-    /// R1.
+    /// Acquires the mutex (R1).
     #[inline(always)]
     fn lock(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         if !channel.try_lock() {
@@ -208,7 +208,7 @@ impl<M> Receive<M> {
         Progress::More
     }
 
-    /// R2.
+    /// Rejects the message if the queue is closed (R2).
     #[inline(always)]
     fn test_closed(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         if channel.refuses() {
@@ -219,7 +219,7 @@ impl<M> Receive<M> {
         Progress::More
     }
 
-    /// R6.
+    /// Releases the mutex and returns (R6).
     #[inline(always)]
     fn leave(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         self.unlock(channel);
@@ -242,7 +242,7 @@ impl<M> Receive<M> {
         self.at = ReceiveStep::Unlock;
     }
 
-    /// R3.
+    /// Appends the message, rejects it, or finds the queue full (R3).
     #[inline(always)]
     fn decide(
         &mut self,
@@ -272,7 +272,7 @@ impl<M> Receive<M> {
         Progress::Full
     }
 
-    /// R4. Goes on with R5 if it does not append.
+    /// Makes room by removing the oldest message (R4). Continues with R5 unless it appends directly.
     #[inline(always)]
     fn remove(
         &mut self,
@@ -293,7 +293,7 @@ impl<M> Receive<M> {
         Progress::More
     }
 
-    /// R5, or the append of R3.
+    /// Appends the message (R5, or as part of R3).
     #[inline(always)]
     fn append(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         let message = self.message.take();
@@ -307,7 +307,7 @@ impl<M> Receive<M> {
     }
 }
 
-/// A Next in progress (BRC-6).
+/// A call in progress that takes the next message from the queue (BRC-6).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Next {
     pub(super) at: NextStep,
@@ -317,51 +317,51 @@ pub struct Next {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NextStep {
-    /// N1.
+    /// Choose a ready case (N1).
     Choose,
-    /// N1, having found no case ([`Waiting::Unchecked`] only).
+    /// Park after finding no ready case (N1; [`Waiting::Unchecked`] only).
     Park,
-    /// N1, until woken.
+    /// Wait until woken (N1).
     Parked,
-    /// N2.
+    /// Acquire the mutex, in order to close the queue (N2).
     Lock,
-    /// N3.
+    /// Close the queue (N3).
     Close,
-    /// N4.
+    /// Release the mutex and return (N4).
     Unlock,
 }
 
 impl Next {
-    /// A Next about to take N1.
+    /// Starts a Next.
     pub const fn new() -> Self {
         Self {
             at: NextStep::Choose,
         }
     }
 
-    /// The step that it takes next.
+    /// Returns the call's next step.
     pub const fn at(&self) -> NextStep {
         self.at
     }
 
-    /// Whether it waits to be woken.
+    /// Returns whether the call waits to be woken.
     pub fn is_parked(&self) -> bool {
         self.at == NextStep::Parked
     }
 
-    /// Whether it holds the mutex, or closes without it.
+    /// Returns whether the call is closing the queue, with or without the mutex.
     pub fn is_closing(&self) -> bool {
         matches!(self.at, NextStep::Close | NextStep::Unlock)
     }
 
-    /// Lets it look again, if it is parked.
+    /// Wakes the call, if it is parked.
     pub fn wake(&mut self) {
         if self.is_parked() {
             self.at = NextStep::Choose;
         }
     }
 
-    /// The cases among which the next step chooses; none if it does not choose.
+    /// Returns the cases among which the next step chooses; empty if it makes no choice.
     pub fn choices<M>(&self, channel: &Channel<M>, caller: Option<Reason>) -> Choices {
         match self.at {
             NextStep::Choose => channel.offer().with(Choice::Caller, caller.is_some()),
@@ -369,7 +369,7 @@ impl Next {
         }
     }
 
-    /// Whether the next step would change nothing.
+    /// Returns whether the next step is blocked.
     pub fn is_blocked<M>(&self, channel: &Channel<M>) -> bool {
         self.is_parked() || self.at == NextStep::Lock && channel.is_locked()
     }
@@ -416,7 +416,7 @@ impl Next {
         self.choose(channel, caller, choose)
     }
 
-    /// N1.
+    /// Takes a ready case, or parks (N1).
     #[inline(always)]
     fn choose<M>(
         &mut self,

@@ -1,4 +1,4 @@
-//! The queue, its flags and counts: what the threads share.
+//! The state that threads share: the queue, its flags and its counts.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
@@ -9,28 +9,27 @@ use super::faulty;
 use super::message::{Abort, Choice, Counts};
 use super::strategy::{Drained, Losses, Strategies};
 
-/// A bounded queue that behaves like a Go channel, with a mutex and a parent that may be cancelled
-/// (BRC-2). Each method is one indivisible operation on it; calls ([`super::Receive`],
-/// [`super::Next`]) are sequences of such.
+/// A bounded queue that behaves like a Go channel, with a mutex and a cancellable parent context (BRC-2). Each method
+/// is one atomic operation; calls ([`super::Receive`], [`super::Next`]) are sequences of them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Channel<M> {
-    /// At least one.
+    /// The maximum number of pending messages; at least one.
     capacity: u64,
     pub(super) strategies: Strategies,
-    /// Oldest first; never more than `capacity` (BRC-S2).
+    /// The pending messages, oldest first; never more than `capacity` (BRC-S2).
     pub(super) pending: VecDeque<M>,
-    /// Never set back (BRC-S8), and set only once `cancelled` is (BRC-S10).
+    /// Whether the queue is closed. Never reset (BRC-S8), and set only after `cancelled` (BRC-S10).
     pub(super) closed: bool,
-    /// Never set back.
+    /// Whether the parent is cancelled. Never reset.
     cancelled: bool,
     /// Whether some call holds the mutex.
     locked: bool,
     pub(super) counts: Counts,
-    /// Of the dropped messages, those that consumers know of.
+    /// The number of dropped messages that have been reported to consumers.
     told: u64,
 }
 
-/// A set of cases, of which a call takes one.
+/// A set of ready cases, of which a call takes one, as in Go's `select`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Choices(u8);
 
@@ -44,29 +43,29 @@ impl Choices {
         Choice::Parent,
     ];
 
-    /// With `choice` added, if `possible`.
+    /// Returns the set with `choice` added if `possible` is true.
     #[must_use]
     pub const fn with(self, choice: Choice, possible: bool) -> Self {
         Self(self.0 | ((possible as u8) << choice as u8))
     }
 
-    /// Whether `choice` is possible.
+    /// Returns whether `choice` is possible.
     pub const fn contains(self, choice: Choice) -> bool {
         self.0 & (1 << choice as u8) != 0
     }
 
-    /// Whether no case is possible.
+    /// Returns whether no case is possible.
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The possible cases.
+    /// Returns the possible cases.
     pub fn iter(self) -> impl Iterator<Item = Choice> {
         let all = Self::ALL.into_iter();
         all.filter(move |choice| self.contains(*choice))
     }
 
-    /// The one that is possible, if there are no others.
+    /// Returns the possible case, if there is exactly one.
     pub fn only(self) -> Option<Choice> {
         let mut choices = self.iter();
         choices.next().filter(|_| choices.next().is_none())
@@ -74,12 +73,12 @@ impl Choices {
 }
 
 impl<M> Channel<M> {
-    /// An empty, open channel. Allocates nothing yet.
+    /// Creates an empty, open channel, without allocating.
     pub const fn with_capacity(capacity: NonZeroU64) -> Self {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`Channel::with_capacity`], with a choice of defects.
     pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
             capacity: capacity.get(),
@@ -98,42 +97,42 @@ impl<M> Channel<M> {
         }
     }
 
-    /// Messages not yet taken, oldest first.
+    /// Returns the messages not yet taken, oldest first.
     pub fn pending(&self) -> impl ExactSizeIterator<Item = &M> {
         self.pending.iter()
     }
 
-    /// The most messages that are ever pending (BRC-S2).
+    /// Returns the maximum number of pending messages (BRC-S2).
     pub const fn capacity(&self) -> u64 {
         self.capacity
     }
 
-    /// Whether the queue was closed (BRC-7).
+    /// Returns whether the queue was closed (BRC-7).
     pub const fn is_closed(&self) -> bool {
         self.closed
     }
 
-    /// Whether the parent was cancelled.
+    /// Returns whether the parent was cancelled.
     pub const fn is_cancelled(&self) -> bool {
         self.cancelled
     }
 
-    /// Whether some call holds the mutex.
+    /// Returns whether any call holds the mutex.
     pub const fn is_locked(&self) -> bool {
         self.locked
     }
 
-    /// What has become of all messages so far.
+    /// Returns the message counts so far.
     pub const fn counts(&self) -> Counts {
         self.counts
     }
 
-    /// The choices under which it runs.
+    /// Returns the channel's strategies.
     pub const fn strategies(&self) -> Strategies {
         self.strategies
     }
 
-    /// Cancels the parent (X). Every parked Next must then look again.
+    /// Cancels the parent (step X of the spec). Every parked Next must then be woken.
     pub fn cancel(&mut self) {
         self.cancelled = true;
     }
@@ -143,36 +142,37 @@ impl<M> Channel<M> {
         !std::mem::replace(&mut self.locked, true)
     }
 
-    /// Gives the mutex back.
+    /// Releases the mutex.
     pub fn unlock(&mut self) {
         self.locked = false;
     }
 
-    /// Whether a Receive meets nothing but a queue that may be full: no end, no other call and no defect.
+    /// Returns whether a Receive can take the fast path: the channel is open, not cancelled and unlocked, and has no
+    /// overflow defect.
     #[inline(always)]
     pub fn is_ordinary(&self) -> bool {
         let is_correct = self.strategies.overflow == Strategies::CORRECT.overflow;
         is_correct && !self.closed && !self.cancelled && !self.locked
     }
 
-    /// Whether fewer messages are pending than may be.
+    /// Returns whether the queue is below its capacity.
     pub fn has_room(&self) -> bool {
         (self.pending.len() as u64) < self.capacity
     }
 
-    /// R2.
+    /// Returns whether a Receive sees that the queue is closed (R2).
     pub(super) fn refuses(&self) -> bool {
         self.closed && !faulty::lacks_flag(self)
     }
 
-    /// The cases of R3. Appending to a closed queue is possible, and aborts.
+    /// Returns the ready cases of a Receive (R3). Appending to a closed queue is possible, and aborts.
     pub(super) fn intake(&self) -> Choices {
         let room = self.closed || self.has_room();
         let choices = Choices::default().with(Choice::Queue, room);
         choices.with(Choice::Reject, self.cancelled)
     }
 
-    /// The cases of N1 that do not depend on the caller.
+    /// Returns the ready cases of a Next that do not depend on the caller (N1).
     pub(super) fn offer(&self) -> Choices {
         if self.closed && self.strategies.drained == Drained::NoMessage {
             return faulty::offer_of_closed(self);
@@ -201,14 +201,14 @@ impl<M> Channel<M> {
         Ok(())
     }
 
-    /// R4.
+    /// Removes the oldest message, and counts it as dropped (R4).
     pub(super) fn remove_oldest(&mut self) -> Option<M> {
         let oldest = self.pending.pop_front()?;
         self.count_dropped();
         Some(oldest)
     }
 
-    /// The oldest message, and how many were dropped since one was last taken.
+    /// Takes the oldest message, and returns it with the number dropped since the last one was taken.
     pub(super) fn take(&mut self) -> (Option<M>, u64) {
         let message = self.pending.pop_front();
         if message.is_none() {
@@ -218,7 +218,7 @@ impl<M> Channel<M> {
         (message, self.tell())
     }
 
-    /// How many messages were dropped that no consumer knows of.
+    /// Returns the number of dropped messages not yet reported, and marks them as reported.
     fn tell(&mut self) -> u64 {
         match self.strategies.losses {
             Losses::Silent => 0,
@@ -228,7 +228,7 @@ impl<M> Channel<M> {
         }
     }
 
-    /// N3.
+    /// Closes the queue (N3).
     pub(super) fn close(&mut self) -> Result<(), Abort> {
         if self.closed && faulty::closes_again(self) {
             return Err(Abort::ClosedTwice);

@@ -1,4 +1,4 @@
-//! What only a faulty broadcaster does, kept out of the correct one's way.
+//! The code paths of defective broadcasters, kept separate from the correct code.
 
 use super::call::{Next, NextStep, Progress, Receive};
 use super::channel::{Channel, Choices};
@@ -6,8 +6,7 @@ use super::message::{CallId, Choice, Output, Receipt, Stop};
 use super::state::Broadcast;
 use super::strategy::{Close, Mutation, Overflow};
 
-/// Where a full queue does not simply lead to R4: the message is discarded (B-H2), or the mutex is given
-/// up first.
+/// Handles a full queue defectively, by discarding the new message (B-H2) or by releasing the mutex before R4.
 pub(super) fn full<M>(
     receive: &mut Receive<M>,
     channel: &mut Channel<M>,
@@ -24,35 +23,35 @@ pub(super) fn full<M>(
     None
 }
 
-/// Whether R4 waits for a message that it can remove (B-H4).
+/// Returns whether R4 blocks because there is no message to remove (B-H4).
 pub(super) fn lacks_message<M>(channel: &Channel<M>) -> bool {
     let waits = channel.strategies.overflow == Overflow::OldestBlocking;
     waits && channel.pending().len() == 0
 }
 
-/// A Next that found no case waits by a step of its own, before which one may become ready.
+/// Makes a Next park in a separate step, before which a case can become ready unnoticed.
 pub(super) fn park_later<M, T>(next: &mut Next) -> Progress<M, T> {
     next.at = NextStep::Park;
     Progress::More
 }
 
-/// Whether a Next closes without the mutex (B-H3, B-H5).
+/// Returns whether a Next closes the queue without the mutex (B-H3, B-H5).
 pub(super) fn closes_unlocked<M>(channel: &Channel<M>) -> bool {
     let close = channel.strategies.close;
     matches!(close, Close::Once | Close::Bare | Close::Unlocked)
 }
 
-/// Whether a closed queue is closed again (B-H3).
+/// Returns whether a closed queue is closed again (B-H3).
 pub(super) fn closes_again<M>(channel: &Channel<M>) -> bool {
     matches!(channel.strategies.close, Close::Bare | Close::Repeated)
 }
 
-/// Whether no flag tells a Receive that the queue is closed (B-H3, B-H5).
+/// Returns whether a Receive cannot see that the queue is closed (B-H3, B-H5).
 pub(super) fn lacks_flag<M>(channel: &Channel<M>) -> bool {
     matches!(channel.strategies.close, Close::Once | Close::Bare)
 }
 
-/// The cases of N1 on a closed queue, from which one can always take, be it no message (B-1).
+/// Returns the cases of N1 on a closed queue, where taking is always possible, even without a message (B-1).
 pub(super) fn offer_of_closed<M>(channel: &Channel<M>) -> Choices {
     let choices = Choices::default().with(Choice::Data, true);
     choices.with(Choice::Parent, channel.is_cancelled())
@@ -73,7 +72,7 @@ pub(super) fn lock_broadcast<M>(
     Some(Output::Blocked(call))
 }
 
-/// Does wrong what follows from the outputs of a step ([`Mutation`]).
+/// Applies the configured [`Mutation`] after a step with these outputs.
 pub(super) fn mutate<M: Clone>(channel: &mut Channel<M>, outputs: &[Output<M>]) {
     for output in outputs {
         match (channel.strategies.mutation, output) {

@@ -1,41 +1,40 @@
-//! Inputs and outputs of the broadcaster, and what its calls return.
+//! The inputs and outputs of the broadcaster, and the results of its calls.
 
 use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// The topic, both ways (BRC-1).
+/// The topic for both publishing and subscribing (BRC-1).
 pub const TOPIC: &str = "/warpnet/stats/1.0.0";
 
-/// How many messages upstream keeps (BRC-2).
+/// Upstream's queue capacity (BRC-2).
 pub const CAPACITY: NonZeroU64 = NonZeroU64::new(100).expect("a hundred is not zero");
 
-/// Names a call in progress; chosen by the caller.
+/// The id of a call in progress, chosen by the caller.
 pub type CallId = u32;
 
-/// What happened to a broadcaster. Calls begin with the first four; each then goes on by one atomic
-/// step at a time (section 3) with [`Input::Advance`].
+/// An input to a broadcaster. A call begins with one input, and then takes one atomic step per [`Input::Advance`] (spec
+/// section 3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Input<M> {
     /// A message arrived (BRC-5).
     Receive { call: CallId, message: M },
     /// A consumer wants a message (BRC-6).
     Next { call: CallId },
-    /// Somebody publishes (BRC-4).
+    /// A caller publishes a message (BRC-4).
     Broadcast { call: CallId, message: M },
-    /// The parent is cancelled (X). May be repeated.
+    /// The parent is cancelled (step X of the spec). Idempotent.
     Cancel,
     /// The caller's signal of a Next is set.
     Signal { call: CallId, reason: Reason },
     /// The publication of a Broadcast ended.
     Published {
         call: CallId,
-        /// Whether the publisher took it.
+        /// Whether the publisher accepted the message.
         ok: bool,
     },
-    /// The caller drops a call that waits, as one drops a future. Does nothing once the call has
-    /// changed something.
+    /// The caller abandons a waiting call, like dropping a future. Ignored once the call has changed any state.
     Withdraw {
         /// The Receive or Next.
         call: CallId,
@@ -43,42 +42,41 @@ pub enum Input<M> {
     /// A call takes its next atomic step.
     Advance {
         call: CallId,
-        /// The case taken. Needed where more than one is possible.
+        /// The case to take. Required if more than one is possible.
         choice: Option<Choice>,
     },
 }
 
-/// What a broadcaster wants done, or tells.
+/// An effect that a broadcaster requests, or an event that it reports.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Output<M> {
     /// Publish this message on [`TOPIC`] and answer with [`Input::Published`].
     Publish {
-        /// The call that waits for it.
+        /// The Broadcast call that waits for the publication.
         call: CallId,
         message: M,
     },
     /// A Receive found the queue full: it is between R3 and R4.
     Full(CallId),
-    /// A Receive took R4 and removed this message, if there was one.
+    /// A Receive removed this oldest message, if there was one (R4).
     Removed(CallId, Option<M>),
     /// A Receive returned.
     Received(CallId, Receipt),
     /// A Next returned.
     Taken(CallId, Result<Taken<M>, Stop>),
-    /// A Broadcast returned, having been published or not.
+    /// A Broadcast returned; the flag says whether it was published.
     Broadcast(CallId, bool),
     /// A Next found no case and waits to be woken.
     Parked(CallId),
-    /// The call cannot go on now; nothing was changed.
+    /// The call is blocked; nothing was changed.
     Blocked(CallId),
-    /// More than one case is possible and none was chosen, or one that is not possible; nothing was
-    /// changed.
+    /// No case was chosen although several are possible, or an impossible one was chosen; nothing was changed.
     Undecided(CallId),
     /// The process aborted. Every later input is ignored.
     Aborted(Abort),
 }
 
-/// A case of BRC-5 step 2 or of BRC-6.
+/// A case that a Receive (BRC-5 step 2) or a Next (BRC-6) can select.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Choice {
@@ -94,33 +92,33 @@ pub enum Choice {
     Parent,
 }
 
-/// What became of a received message.
+/// The outcome of receiving a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub enum Receipt {
-    /// It is pending.
+    /// The message was queued.
     Queued,
-    /// It is pending, and the oldest message was dropped for it.
+    /// The message was queued, and the oldest one was dropped to make room.
     DroppedOldest,
-    /// It was discarded: the broadcaster is cancelled or closed.
+    /// The message was discarded, because the broadcaster is cancelled or closed.
     Rejected,
-    /// It was discarded because the queue is full ([`super::Overflow::Newest`] only).
+    /// The message was discarded, because the queue is full ([`super::Overflow::Newest`] only).
     DroppedNewest,
 }
 
 impl Receipt {
-    /// Whether the message was appended.
+    /// Returns whether the message was queued.
     pub const fn is_pending(self) -> bool {
         matches!(self, Self::Queued | Self::DroppedOldest)
     }
 }
 
-/// What a Next took.
+/// The result of a successful Next.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Taken<M> {
     /// The message. Absent only with [`super::Drained::NoMessage`], on a closed queue without
     /// messages.
     pub message: Option<M>,
-    /// How many messages were dropped since the one taken before; 0 with [`super::Losses::Silent`].
+    /// The number of messages dropped since the previous one was taken; 0 with [`super::Losses::Silent`].
     pub missed: u64,
 }
 
@@ -133,7 +131,7 @@ pub enum Stop {
     /// The parent is cancelled ([`super::Shutdown::Cancelled`] only).
     #[error("the broadcaster was cancelled; no message was taken")]
     Cancelled,
-    /// The parent is cancelled; calling again is of no use.
+    /// The parent is cancelled, and no more messages will come.
     #[error("the broadcaster has ended; no message was taken")]
     Ended,
 }
@@ -144,15 +142,15 @@ pub enum Stop {
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
-    /// It was cancelled.
+    /// The call was cancelled.
     #[error("cancelled")]
     Cancelled,
-    /// Its deadline has passed.
+    /// The call's deadline has passed.
     #[error("deadline exceeded")]
     Expired,
 }
 
-/// What the original's runtime answers by ending the process (BRC-S1).
+/// A misuse of the queue on which upstream's runtime aborts the process (BRC-S1).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Error)]
 pub enum Abort {
     /// A message was appended to a closed queue.
@@ -163,10 +161,10 @@ pub enum Abort {
     ClosedTwice,
 }
 
-/// What has become of all messages so far (BRC-8).
+/// The number of messages so far, by outcome (BRC-8).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Counts {
-    /// Messages handed over.
+    /// Messages passed to a Receive.
     pub received: u64,
     /// Messages returned by a Next.
     pub returned: u64,

@@ -1,10 +1,9 @@
 //! The gossip broadcaster between network and replicated store: a mutex and a drop-oldest channel.
 //!
-//! Claim: with the remedies of [`Strategies::CORRECT`] every message received is returned once, in
-//! order, or counted as dropped or rejected; the newest is kept; a message is dropped only while the
-//! queue is full; nobody waits for a publication; and consumers learn of the end (BRC-S1 to S10,
-//! BRC-L1 to L4). Assumed: threads are scheduled fairly. Source: `docs/spec/broadcast.md`. Models:
-//! `broadcast/*`; every interleaving of the shell is explored in `tests/`.
+//! With [`Strategies::CORRECT`], every received message is returned once and in order, or counted as dropped or
+//! rejected. The newest message is kept, and one is dropped only while the queue is full. No other call waits for a
+//! publication, and consumers learn of the shutdown (BRC-S1 to S10, BRC-L1 to L4). This assumes fair scheduling. Spec:
+//! `docs/spec/broadcast.md`. Models: `broadcast/*`; `tests/` explores every interleaving of the shell.
 
 mod call;
 mod channel;

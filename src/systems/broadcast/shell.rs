@@ -1,13 +1,12 @@
-//! The broadcaster for users: threads and tasks around a [`Channel`].
+//! The thread-safe broadcaster: blocking and asynchronous calls on a [`Channel`].
 //!
-//! One lock guards the channel and is held for a few instructions at a time; the mutex of BRC-2 is a
-//! flag under it. Calls that need no one else take all their steps at once. A Receive that finds the
-//! queue full lets others in before R4 and before R5, since a Next may come in between there; what comes
-//! between other steps cannot be told from what comes before or after. Whoever cannot go on waits, and everyone
-//! who waits looks again whenever a case may have become ready: consumers are few, usually one.
+//! One lock guards the channel and is held for a few instructions at a time; the mutex of BRC-2 is a flag under it. A
+//! call that need not wait takes all its steps at once. A Receive that finds the queue full yields the lock before R4
+//! and before R5, the only points where an interleaved Next is observable. All waiters are woken whenever a case may
+//! have become ready, since there are few consumers, usually one.
 //!
-//! Memory is bounded by the capacity. Nothing is allocated per message once the queue has grown to
-//! its capacity, and none for waiting unless more than two tasks wait.
+//! Memory is bounded by the capacity. Nothing is allocated per message once the queue has grown to its capacity, nor
+//! for waiting unless more than two tasks wait.
 
 use std::fmt;
 use std::mem;
@@ -33,37 +32,35 @@ mod signal;
 pub use future::NextMessage;
 pub use signal::Signal;
 
-/// A message that arrives while the parent is cancelled is rejected, so that consumers come to an
-/// end.
+/// A Receive's order of preference: after cancellation it rejects, so that consumers can drain the queue.
 const INTAKE: [Choice; 2] = [Choice::Reject, Choice::Queue];
 
-/// What is pending is delivered first.
+/// A Next's order of preference: pending messages are delivered first.
 const OFFER: [Choice; 3] = [Choice::Data, Choice::Caller, Choice::Parent];
 
 /// A publish/subscribe transport.
 pub trait PubSub<M> {
-    /// Why it failed.
+    /// A transport error.
     type Error;
 
-    /// Passes every message on `topic` to `handler`, on any thread, for as long as the transport
-    /// lives.
+    /// Passes every message on `topic` to `handler`, on any thread, for as long as the transport lives.
     ///
     /// # Errors
-    /// If it cannot; `handler` is then never called.
+    /// If subscribing fails. `handler` is then never called.
     fn subscribe(
         &self,
         topic: &str,
         handler: Box<dyn Fn(M) + Send + Sync>,
     ) -> Result<(), Self::Error>;
 
-    /// Publishes a message on `topic`. That it left does not say that it arrives.
+    /// Publishes a message on `topic`. Success does not guarantee delivery.
     ///
     /// # Errors
-    /// If it is known not to have left.
+    /// If the message is known not to have been sent.
     fn publish(&self, topic: &str, message: M) -> Result<(), Self::Error>;
 }
 
-/// Both ways: publishes what is broadcast, keeps what arrives until it is taken.
+/// Publishes messages through a transport, and queues incoming ones in an [`Inbox`].
 #[derive(Debug)]
 pub struct Broadcaster<P, M> {
     publisher: P,
@@ -71,7 +68,7 @@ pub struct Broadcaster<P, M> {
 }
 
 impl<P: PubSub<M>, M: Send + 'static> Broadcaster<P, M> {
-    /// Subscribes to [`TOPIC`] (BRC-3). Keeps at most `capacity` messages, with every remedy.
+    /// Subscribes to [`TOPIC`] (BRC-3), with the correct strategies and a queue of `capacity` messages.
     ///
     /// # Errors
     /// If the transport cannot subscribe. Nothing is then received.
@@ -87,25 +84,25 @@ impl<P: PubSub<M>, M: Send + 'static> Broadcaster<P, M> {
 }
 
 impl<P, M> Broadcaster<P, M> {
-    /// Around an inbox that somebody else fills.
+    /// Creates a broadcaster around an inbox that the caller fills.
     pub const fn new(publisher: P, inbox: Inbox<M>) -> Self {
         Self { publisher, inbox }
     }
 
-    /// Where messages arrive.
+    /// Returns the queue of incoming messages.
     pub const fn inbox(&self) -> &Inbox<M> {
         &self.inbox
     }
 
-    /// The transport.
+    /// Returns the transport.
     pub const fn publisher(&self) -> &P {
         &self.publisher
     }
 }
 
 impl<P: PubSub<M>, M> Broadcaster<P, M> {
-    /// Publishes a message (BRC-4), after cancellation and close as well. Takes as long as the
-    /// publisher does and holds up nobody else (BRC-L3).
+    /// Publishes a message (BRC-4), even after cancellation or close. Blocks as long as the publisher does, but blocks
+    /// no other call (BRC-L3).
     ///
     /// # Errors
     /// Those of the publisher.
@@ -117,30 +114,30 @@ impl<P: PubSub<M>, M> Broadcaster<P, M> {
     }
 }
 
-/// Where messages arrive and are taken out. Clones share one queue.
+/// A bounded queue of incoming messages that drops the oldest when full. Clones share one queue.
 pub struct Inbox<M> {
     shared: Arc<Shared<M>>,
 }
 
 struct Shared<M> {
-    /// As in the strategies of the channel. A Broadcast must not wait even for the lock.
+    /// A copy of the channel's strategy, so that a Broadcast need not take the lock.
     publication: Publication,
     inner: Mutex<Inner<M>>,
-    /// For threads that spin.
+    /// Notifies spinning threads.
     hint: Hint,
-    /// For threads that sleep.
+    /// Notifies sleeping threads.
     changed: Condvar,
 }
 
 struct Inner<M> {
     channel: Channel<M>,
-    /// Somebody waits for the mutex.
+    /// Whether any call waits for the mutex.
     contended: bool,
-    /// Threads and tasks that wait.
+    /// The number of waiting threads and tasks.
     waiting: usize,
-    /// The threads among them that do not sleep yet.
+    /// The number of waiting threads that are still spinning.
     spinning: usize,
-    /// Tasks that wait, each under its number.
+    /// The waiting tasks, each with its number.
     tasks: SmallVec<[(u64, Waker); 2]>,
     /// The number of the next task that waits.
     numbers: u64,
@@ -166,12 +163,12 @@ impl<M> fmt::Debug for Inbox<M> {
 }
 
 impl<M> Inbox<M> {
-    /// An open, empty inbox that keeps at most `capacity` messages.
+    /// Creates an open, empty inbox that keeps at most `capacity` messages.
     pub fn with_capacity(capacity: NonZeroU64) -> Self {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects: [`Strategies::UPSTREAM`] drops messages in silence.
+    /// Like [`Inbox::with_capacity`], with a choice of defects: [`Strategies::UPSTREAM`] drops messages silently.
     pub fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         let inner = Mutex::new(Inner {
             channel: Channel::new(capacity, strategies),
@@ -191,18 +188,18 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Hands a message over (BRC-5). Waits for nothing but another Receive. If the queue is full the
-    /// oldest message is dropped for it.
+    /// Queues an incoming message (BRC-5), dropping the oldest if the queue is full. Waits only for other Receive
+    /// calls.
     ///
     /// # Panics
-    /// With the historical strategies of closing, where the original aborts.
+    /// With upstream's former closing strategies, where upstream aborts.
     #[inline]
     pub fn receive(&self, message: M) -> Receipt {
         self.receive_choosing(message, preferred(&INTAKE))
     }
 
-    /// As [`Inbox::receive`]; if both cases of step 2 are possible, the one that `order` names first
-    /// is taken.
+    /// Like [`Inbox::receive`]. If both queueing and rejecting are possible, takes the case that comes first in
+    /// `order`.
     ///
     /// # Panics
     /// As [`Inbox::receive`].
@@ -210,17 +207,16 @@ impl<M> Inbox<M> {
         self.receive_choosing(message, preferred(order))
     }
 
-    /// Nearly every call takes all its steps at once.
+    /// Runs a Receive, on the fast path if possible.
     #[inline(always)]
     fn receive_choosing(&self, message: M, choose: impl Fn(Choices) -> Option<Choice>) -> Receipt {
-        // Dropped after the lock, as a discarded message is with its call: what dropping a message
-        // does is the user's.
+        // Declared before the lock guard, so that message destructors, which are user code, run after it is released.
         let mut receive = Receive::new(message);
         let mut removed = None;
         let mut inner = self.lock();
         let is_awaited = is_awaited(&self.shared.inner);
         let channel = &mut inner.channel;
-        // Asked once here, the compiler leaves out what each step would ask.
+        // Checking once here lets the compiler remove the checks of each step.
         if !channel.is_ordinary() || (!channel.has_room() && is_awaited) {
             return self.receive_stepwise(receive, inner, choose);
         }
@@ -232,7 +228,7 @@ impl<M> Inbox<M> {
         receipt
     }
 
-    /// A Receive that may have to wait, or to let others in.
+    /// Runs a Receive that may have to wait or to yield the lock.
     #[cold]
     #[inline(never)]
     fn receive_stepwise<'a>(
@@ -264,20 +260,19 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Takes the oldest message (BRC-6), waiting for one if need be, until `caller` or the parent
-    /// says otherwise. `caller` is a signal of this inbox.
+    /// Takes the oldest message (BRC-6), waiting until one arrives, `caller` is set or the parent is cancelled.
+    /// `caller` must be a signal of this inbox.
     ///
     /// # Errors
-    /// Why no message was taken. After [`Stop::Ended`] there will be none.
+    /// The reason why no message was taken. After [`Stop::Ended`], no more will come.
     ///
     /// # Panics
-    /// With the historical strategies of closing, where the original aborts.
+    /// With upstream's former closing strategies, where upstream aborts.
     pub fn blocking_next(&self, caller: Option<&Signal<M>>) -> Result<Taken<M>, Stop> {
         self.blocking_next_preferring(caller, &OFFER)
     }
 
-    /// As [`Inbox::blocking_next`]; if several cases are possible, the one that `order` names first is
-    /// taken.
+    /// Like [`Inbox::blocking_next`]. If several cases are possible, takes the one that comes first in `order`.
     ///
     /// # Errors
     /// As [`Inbox::blocking_next`].
@@ -316,12 +311,13 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// As [`Inbox::blocking_next`], as a future. Nothing is taken if it is dropped before it is done.
+    /// Like [`Inbox::blocking_next`], as a future. It is cancel-safe: dropping it early takes no message.
     pub fn next<'a>(&'a self, caller: Option<&'a Signal<M>>) -> NextMessage<'a, M> {
         NextMessage::new(self, caller)
     }
 
-    /// Takes the oldest message if there is one, or learns of the cancellation; nothing otherwise.
+    /// Takes the oldest message or reports the cancellation, without waiting for a message. Returns `None` if there is
+    /// neither.
     pub fn try_next(&self) -> Option<Result<Taken<M>, Stop>> {
         let mut next = Next::new();
         let mut inner = self.lock();
@@ -342,25 +338,25 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Cancels the parent (BRC-2): messages are rejected from now on, and consumers learn of it once
-    /// they have taken what is pending. May be repeated.
+    /// Cancels the parent (BRC-2). Further messages are rejected, and consumers see the cancellation after taking the
+    /// pending ones. Idempotent.
     pub fn cancel(&self) {
         let mut inner = self.lock();
         inner.channel.cancel();
         self.finish(inner, true);
     }
 
-    /// A signal for callers of this inbox, not yet set.
+    /// Creates an unset signal, with which a caller can stop waiting on this inbox.
     pub fn signal(&self) -> Signal<M> {
         Signal::new(self.clone())
     }
 
-    /// What has become of all messages so far.
+    /// Returns the message counts so far.
     pub fn counts(&self) -> Counts {
         self.inspect(Channel::counts)
     }
 
-    /// Looks at the channel. Everyone else waits for as long as that takes.
+    /// Calls `look` with the channel under the lock, which blocks all other calls.
     pub fn inspect<T>(&self, look: impl FnOnce(&Channel<M>) -> T) -> T {
         look(&self.lock().channel)
     }
@@ -413,8 +409,8 @@ impl<M> Inbox<M> {
         self.wait(inner)
     }
 
-    /// Waits for a moment only. A message that comes meanwhile costs neither side a wake-up, which takes
-    /// longer than that. Whoever spun looks again before it sleeps.
+    /// Spins briefly, so that a message that arrives meanwhile needs no wake-up, which is slower. The caller must check
+    /// again before sleeping.
     fn spin<'a>(&'a self, mut inner: MutexGuard<'a, Inner<M>>) -> MutexGuard<'a, Inner<M>> {
         inner.waiting += 1;
         inner.spinning += 1;
@@ -431,8 +427,8 @@ impl<M> Inbox<M> {
         inner
     }
 
-    /// Gives the lock up at the end of a call. Wakes whoever waits if a case may have become ready, or
-    /// if somebody waits for the mutex.
+    /// Releases the lock at the end of a call. Wakes the waiters if a case may have become ready or the mutex is
+    /// contended.
     #[inline]
     fn finish(&self, inner: MutexGuard<'_, Inner<M>>, stirs: bool) {
         if inner.waiting > 0 && (stirs || inner.contended) {
@@ -447,7 +443,7 @@ impl<M> Inbox<M> {
         inner.waiting -= tasks.len();
         let spins = inner.spinning > 0;
         let sleeps = inner.waiting > inner.spinning && !faulty::forgets_sleepers(&inner);
-        // Threads that wake need the lock, and wakers run what is not ours.
+        // Woken threads need the lock, and wakers run arbitrary user code.
         drop(inner);
         if spins {
             self.shared.hint.give();
@@ -459,21 +455,21 @@ impl<M> Inbox<M> {
     }
 }
 
-/// What came of a Next that took its steps.
+/// The outcome of running a Next until it returns or must wait.
 enum Advanced<'a, M> {
     Returns(Result<Taken<M>, Stop>),
     Waits(MutexGuard<'a, Inner<M>>, Wait),
 }
 
-/// What a Next waits for.
+/// The event that a Next waits for.
 enum Wait {
     /// The mutex, in order to close.
     Mutex,
-    /// A case of N1.
+    /// A ready case (N1).
     Case,
 }
 
-/// Calls are asked for a case only if there is one, and each kind has its own ways to wait.
+/// The panic message for outcomes that a kind of call cannot have.
 const NEVER: &str = "a call of this kind never answers so";
 
 fn preferred(order: &[Choice]) -> impl Fn(Choices) -> Option<Choice> {

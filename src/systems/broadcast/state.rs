@@ -23,32 +23,32 @@ pub struct State<M> {
 /// A call in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Call<M> {
-    /// BRC-5.
+    /// A call that queues an arriving message (BRC-5).
     Receive(Receive<M>),
-    /// BRC-6, with the reason of the caller's signal once that is set.
+    /// A call that takes a message (BRC-6), with the reason of the caller's signal once that is set.
     Next(Next, Option<Reason>),
-    /// BRC-4.
+    /// A call that publishes a message (BRC-4).
     Broadcast(Broadcast<M>),
 }
 
 /// A Broadcast in progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Broadcast<M> {
-    /// It waits for the mutex ([`super::Publication::Locked`] only).
+    /// The call waits for the mutex ([`super::Publication::Locked`] only).
     Locking(M),
-    /// It is about to publish.
+    /// The call is about to publish.
     Ready(M),
-    /// The publisher is at it.
+    /// The call waits for the publisher.
     Publishing,
 }
 
 impl<M> State<M> {
-    /// A broadcaster without calls.
+    /// Creates a broadcaster without calls.
     pub const fn with_capacity(capacity: NonZeroU64) -> Self {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`State::with_capacity`], with a choice of defects.
     pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
             channel: Channel::new(capacity, strategies),
@@ -57,33 +57,33 @@ impl<M> State<M> {
         }
     }
 
-    /// What the calls share.
+    /// Returns the channel that the calls share.
     pub const fn channel(&self) -> &Channel<M> {
         &self.channel
     }
 
-    /// Why the process aborted, if it did.
+    /// Returns why the process aborted, if it did.
     pub const fn aborted(&self) -> Option<Abort> {
         self.aborted
     }
 
-    /// The calls in progress.
+    /// Returns the calls in progress.
     pub fn calls(&self) -> impl Iterator<Item = (CallId, &Call<M>)> {
         self.calls.iter().map(|(call, state)| (*call, state))
     }
 
-    /// A call in progress.
+    /// Returns the call with this id, if it is in progress.
     pub fn call(&self, call: CallId) -> Option<&Call<M>> {
         self.calls.get(&call)
     }
 
-    /// The cases among which the next step of a call chooses; none if it does not choose.
+    /// Returns the cases among which a call's next step chooses; empty if it makes no choice.
     pub fn choices(&self, call: CallId) -> Choices {
         StateLayout::choices(self, call)
     }
 
-    /// Whether [`super::Input::Advance`] would change something: the call is neither blocked nor
-    /// parked, nor waiting for its publication.
+    /// Returns whether [`super::Input::Advance`] is enabled: the call is not blocked, parked or waiting for its
+    /// publication.
     pub fn can_advance(&self, call: CallId) -> bool {
         StateLayout::can_advance(self, call)
     }

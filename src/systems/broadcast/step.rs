@@ -1,4 +1,4 @@
-//! What a broadcaster does with each input.
+//! How a broadcaster handles each input.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -17,8 +17,8 @@ impl<M: Clone + Eq + Hash + Debug> Machine for State<M> {
     type Input = Input<M>;
     type Output = Output<M>;
 
-    /// Begins a call, or lets one take an atomic step. The name of a call in progress must not be
-    /// given to another. An input for a call that is not in progress is ignored.
+    /// Begins a call, or advances one by an atomic step. The id of a call in progress must not be reused. An input for
+    /// an unknown call is ignored.
     fn step(&mut self, input: Input<M>, outputs: &mut Vec<Output<M>>) {
         apply(self, input, outputs);
     }
@@ -57,7 +57,7 @@ pub(super) fn apply<M: Clone>(
     faulty::mutate(core.channel_mut(), &outputs[before..]);
 }
 
-/// Takes the case that is named, or the only one.
+/// Returns a chooser that takes `choice`, or else the only possible case.
 fn chosen(choice: Option<Choice>) -> impl FnOnce(Choices) -> Option<Choice> {
     move |cases| choice.or_else(|| cases.only())
 }
@@ -126,7 +126,7 @@ fn advance<M>(
     }
 }
 
-/// Says what came of a step, and whether the call returned by it.
+/// Outputs the outcome of a step, and returns whether the call has returned.
 fn tell<M, T>(
     core: &mut impl StateLayout<M>,
     call: CallId,
@@ -158,7 +158,7 @@ fn tell<M, T>(
 }
 
 impl<M> Broadcast<M> {
-    /// Publishes, once.
+    /// Takes the next step of a Broadcast, which publishes its message once.
     fn advance(&mut self, call: CallId, channel: &mut Channel<M>) -> Option<Output<M>> {
         match std::mem::replace(self, Self::Publishing) {
             Self::Locking(message) => faulty::lock_broadcast(self, message, call, channel),

@@ -1,33 +1,34 @@
-//! Where the broadcaster as it was built upstream, its remedies and its history differ.
+//! The choices in which the correct broadcaster differs from upstream's current and former versions, and from seeded
+//! bugs.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 
-/// The choices of one broadcaster. [`Strategies::UPSTREAM`] is upstream, [`Strategies::CORRECT`]
-/// what users should run.
+/// A broadcaster's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
+/// production; [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// B-3, B-H2, B-H4.
+    /// How a Receive handles a full queue (B-3, B-H2, B-H4).
     pub overflow: Overflow,
-    /// B-1.
+    /// The result of a Next on a closed, empty queue (B-1).
     pub drained: Drained,
-    /// B-2.
+    /// How a Next reports that the parent is cancelled (B-2).
     pub shutdown: Shutdown,
-    /// B-5.
+    /// Whether consumers learn of dropped messages (B-5).
     pub losses: Losses,
-    /// B-H3, B-H5.
+    /// How the queue is closed (B-H3, B-H5).
     pub close: Close,
-    /// B-H6.
+    /// Whether a publication holds the mutex (B-H6).
     pub publication: Publication,
     /// How a Next waits.
     pub waiting: Waiting,
-    /// What goes wrong besides.
+    /// An additional seeded bug, if any.
     pub mutation: Mutation,
 }
 
 choices! {
-    /// What a Receive that finds the queue full does (BRC-5 steps 3 and 4).
+    /// How a Receive handles a full queue (BRC-5 steps 3 and 4).
     Overflow {
         /// Removes the oldest message, even if there is room by then (B-3).
         Oldest,
@@ -37,65 +38,64 @@ choices! {
         Newest,
         /// Removes the oldest message and waits for one if there is none (B-H4).
         OldestBlocking,
-        /// Gives the mutex up before it removes the oldest message. A defect of our own.
+        /// Releases the mutex before it removes the oldest message. A seeded bug.
         OldestUnlocked,
     }
-    /// What a Next finds on a closed queue without messages.
+    /// The result of a Next on a closed, empty queue.
     Drained {
-        /// No message, at once and without an error (B-1).
+        /// The call succeeds immediately without a message (B-1).
         NoMessage,
         Cancellation,
     }
-    /// How a Next tells that the parent is cancelled.
+    /// How a Next reports that the parent is cancelled.
     Shutdown {
-        /// As any cancellation, after which the store's loop calls again (B-2).
+        /// As an ordinary cancellation, after which the store's loop calls again (B-2).
         Cancelled,
-        /// As the end, after which nobody calls again.
+        /// As a distinct end, after which consumers stop calling.
         End,
     }
     /// Whether consumers learn of dropped messages.
     Losses {
-        /// No (B-5).
+        /// Drops are not reported (B-5).
         Silent,
-        /// The next message says how many were dropped before it.
+        /// Each message carries the number of messages dropped before it.
         Told,
     }
     /// How the queue is closed (BRC-7).
     Close {
-        /// Under the mutex and once.
+        /// Once, under the mutex.
         Locked,
-        /// Once, without the mutex, and no flag tells Receive (B-H5).
+        /// Once, without the mutex, and without a flag that Receive checks (B-H5).
         Once,
-        /// Without the mutex, as often as it is asked for, and no flag tells Receive (B-H3).
+        /// Repeatedly, without the mutex, and without a flag that Receive checks (B-H3).
         Bare,
-        /// Once, without the mutex. A defect of our own.
+        /// Once, without the mutex. A seeded bug.
         Unlocked,
-        /// Under the mutex, as often as it is asked for. A defect of our own.
+        /// Repeatedly, under the mutex. A seeded bug.
         Repeated,
     }
     /// Whether a publication holds the mutex.
     Publication {
-        /// No (BRC-4).
+        /// Publishing does not take the mutex (BRC-4).
         Unlocked,
-        /// For as long as it takes (B-H6).
+        /// The mutex is held for the whole publication (B-H6).
         Locked,
     }
-    /// What a Next does between finding no case and waiting.
+    /// How a Next goes from finding no ready case to waiting.
     Waiting {
-        /// Nothing can come in between.
+        /// The check and the wait are one atomic step.
         Atomic,
-        /// Something can, and is not looked for again. A defect of our own.
+        /// They are separate steps, so a wake-up can be lost. A seeded bug.
         Unchecked,
-        /// Nothing can, but a thread of the shell that spun for a message then sleeps without another look. A
-        /// defect of our own.
+        /// They are atomic, but in the shell a thread sleeps after spinning without checking again. A seeded bug.
         SpunUnchecked,
-        /// Nothing can, but the shell wakes no thread that sleeps while another one spins. A defect of our own.
+        /// They are atomic, but the shell wakes no sleeping thread while another one spins. A seeded bug.
         SpinnersOnly,
     }
-    /// A step that goes wrong. Defects of our own, for what no known one breaks; only [`super::State`] has
-    /// them, not the shell.
+    /// Seeded bugs for the properties that no known defect violates. Only [`super::State`] implements them, not the
+    /// shell.
     Mutation {
-        /// None does.
+        /// No seeded bug.
         None,
         /// A message that is returned stays pending.
         TakenStays,
@@ -109,7 +109,7 @@ choices! {
 }
 
 impl Strategies {
-    /// With every remedy.
+    /// The correct behaviour.
     pub const CORRECT: Self = Self {
         overflow: Overflow::OldestIfStillFull,
         drained: Drained::Cancellation,
@@ -121,7 +121,7 @@ impl Strategies {
         mutation: Mutation::None,
     };
 
-    /// As upstream.
+    /// Upstream's behaviour, with its known defects.
     pub const UPSTREAM: Self = Self {
         overflow: Overflow::Oldest,
         drained: Drained::NoMessage,

@@ -1,4 +1,4 @@
-//! Traces of the broadcaster (section 7 of its spec).
+//! Replays broadcaster traces (spec section 7).
 
 use std::io::{self, BufRead, Seek};
 use std::num::NonZeroU64;
@@ -17,7 +17,7 @@ use super::strategy::Strategies;
 
 type Message = Vec<u8>;
 
-/// Replays a trace on the reference.
+/// Replays a trace on the reference implementation.
 ///
 /// # Errors
 /// Only those of reading `source`.
@@ -31,7 +31,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     })
 }
 
-/// The vocabulary. Ids are compared when running: they may be used again.
+/// The parser state of a trace. Call ids can be reused, so they are compared during the replay.
 #[derive(Debug)]
 pub struct Words {
     capacity: NonZeroU64,
@@ -123,16 +123,16 @@ impl Vocabulary for Words {
 /// The Receive that stays open between steps.
 const OPEN: CallId = 0;
 
-/// Any call that is over at the end of its step.
+/// The id of any call that ends within its step.
 const BRIEF: CallId = 1;
 
-/// The reference under replay.
+/// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay {
     state: State<Message>,
     /// The name that the trace gives to [`OPEN`], while that is in progress.
     open: Option<String>,
-    /// Empty between steps; kept for its memory.
+    /// A reused buffer, empty between steps.
     outputs: Vec<Output<Message>>,
 }
 
@@ -248,8 +248,8 @@ impl Replay {
         self.state.step(input, &mut self.outputs);
     }
 
-    /// Lets a call take steps until it tells something. `choice` must be possible where the call
-    /// chooses, and may be left out where only one case is.
+    /// Advances a call until it produces an output. `choice` must be a possible case, and can be omitted if there is
+    /// only one.
     fn run(&mut self, call: CallId, choice: Option<Choice>) -> Result<Output<Message>, Flaw> {
         let mut possible = Choices::default();
         loop {
@@ -279,13 +279,13 @@ impl Replay {
         Answer::Returns(json!(receipt))
     }
 
-    /// Takes back a call that would wait.
+    /// Withdraws a call that would block.
     fn withdraw(&mut self, call: CallId) -> Answer {
         self.input(Input::Withdraw { call });
         Answer::Fails("would_block")
     }
 
-    /// Where the open call stands, if it has this name.
+    /// Returns the stage of the open call, if its name is `id`.
     fn stage(&self, id: &str) -> Option<Stage> {
         if self.open.as_deref() != Some(id) {
             return None;
@@ -299,12 +299,12 @@ impl Replay {
     }
 }
 
-/// Where a Receive stands between two steps of a trace.
+/// The position of a Receive between two steps of a trace.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// Before R4.
+    /// Before it removes the oldest message (R4).
     BeforeRemoval,
-    /// Before R5.
+    /// Before it appends its message (R5).
     BeforeAppend,
 }
 

@@ -1,4 +1,4 @@
-//! What a node keeps on disk: the local database (section 2) beside the replicated store.
+//! A node's durable state: the local database (spec section 2) and the replicated store.
 
 use serde::Serialize;
 
@@ -7,16 +7,16 @@ use crate::merkle::{self, Image, SortedMap, SortedSet};
 use super::message::Stat;
 use super::space::Space;
 
-/// Two ids that identify something together.
+/// A composite key of two ids.
 pub type Pair<S> = (<S as Space>::Id, <S as Space>::Id);
 
-/// What survives a crash and goes with a total loss.
+/// A node's durable state. It survives a crash, but not the loss of the disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Disk<S: Space> {
     /// The local database.
     pub local: Local<S>,
-    /// The replicated store; stays there while the node runs without it.
+    /// The replicated store. It stays on disk while the node runs without it.
     pub store: merkle::Disk<S>,
 }
 
@@ -28,9 +28,9 @@ pub struct Local<S: Space> {
     pub likes: SortedSet<Pair<S>>,
     /// Stored retweets: (user, stored id).
     pub retweets: SortedSet<Pair<S>>,
-    /// Replies: (root, id). The parent stands there only for [`super::ReplyParent::Stored`].
+    /// Replies: (root, id). The value is the parent, with [`super::ReplyParent::Stored`] only.
     pub replies: SortedMap<Pair<S>, Option<S::Id>>,
-    /// Local counters. One that was only ever lowered is there and 0 (STA-8).
+    /// Local counters. One that was only ever decremented exists with the value 0 (STA-8).
     pub counters: SortedMap<(Stat, S::Id), u64>,
 }
 
@@ -39,15 +39,15 @@ pub struct Local<S: Space> {
 pub enum Change<I> {
     /// A user likes a tweet.
     Like(I, I),
-    /// A user likes a tweet no longer.
+    /// A user's like of a tweet is removed.
     Unlike(I, I),
     /// A user's retweet is stored under an id.
     Retweet(I, I),
-    /// A user's stored retweet goes.
+    /// A user's stored retweet is removed.
     Unretweet(I, I),
-    /// A reply to a root, perhaps with its parent.
+    /// A reply to a root is stored, optionally with its parent.
     Reply(I, I, Option<I>),
-    /// A reply to a root goes.
+    /// A reply to a root is removed.
     DeleteReply(I, I),
     /// A counter has a new value.
     Counter(Stat, I, u64),
@@ -57,19 +57,19 @@ pub enum Change<I> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Write<S: Space> {
-    /// A transaction on the local database: all of these or none (STA-8).
+    /// An atomic transaction on the local database (STA-8).
     Local(Vec<Change<S::Id>>),
     /// A write of the replicated store.
     Store(merkle::Write<S>),
 }
 
 impl<S: Space> Local<S> {
-    /// The local counter, if there is one.
+    /// Returns the local counter, if there is one.
     pub fn counter(&self, stat: Stat, id: &S::Id) -> Option<u64> {
         self.counters.get(&(stat, id.clone())).copied()
     }
 
-    /// Carries out one transaction.
+    /// Applies one transaction.
     pub fn apply(&mut self, changes: &[Change<S::Id>]) {
         for change in changes {
             match change.clone() {

@@ -1,4 +1,4 @@
-//! What only a faulty node does, kept out of the correct one's way.
+//! The code paths of defective nodes, kept separate from the correct code.
 
 use super::disk::Change;
 use super::message::{Failure, Op, Returns, Stat};
@@ -6,7 +6,7 @@ use super::space::Space;
 use super::state::{Promise, State};
 use super::step::Plan;
 
-/// As [`State::plan`], but what is put is the own entry plus or minus one, a failed read taken for 0 (T-4).
+/// Like [`State::plan`], but puts the node's stored entry plus or minus one, treating a failed read as 0 (T-4).
 pub(super) fn plan<S: Space>(
     state: &State<S>,
     op: Op<S::Id>,
@@ -20,7 +20,7 @@ pub(super) fn plan<S: Space>(
         | Op::DeleteTweet { .. } => false,
     };
     let mut plan = state.plan(op, read_fails)?;
-    // What is put without a change makes up for an earlier call.
+    // A put without a local change repeats the failed put of an earlier call.
     if !plan.changes.is_empty()
         && let Some((key, value)) = &mut plan.put
     {
@@ -33,13 +33,13 @@ pub(super) fn plan<S: Space>(
     Ok(plan)
 }
 
-/// What a like puts that the tweet already has: the own entry plus one (T-14).
+/// Returns the put of a repeated like: the node's stored entry plus one (T-14).
 pub(super) fn raise_entry<S: Space>(state: &State<S>, tweet: &S::Id) -> Option<(S::Key, u64)> {
     let entry = state.own_entry(Stat::Likes, tweet).unwrap_or(0);
     state.publish(Stat::Likes, tweet, entry.wrapping_add(1))
 }
 
-/// The counter of a retweet that is raised by one if it exists, and by one (T-6).
+/// Returns a retweet counter that is raised by two if it exists, and is otherwise 1 (T-6).
 pub(super) fn up_twice<S: Space>(state: &State<S>, tweet: &S::Id) -> u64 {
     let count = state.disk.local.counter(Stat::Retweets, tweet);
     count.map_or(1, |count| count.wrapping_add(2))

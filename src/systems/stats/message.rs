@@ -8,27 +8,27 @@ use crate::merkle;
 use super::disk::Change;
 use super::space::Space;
 
-/// Names a call until it returns; chosen by the caller, unique among the calls of a process life.
+/// The id of a call in progress. The caller chooses it, unique within an incarnation.
 pub type CallId = u32;
 
-/// What is counted (STA-1).
+/// A statistic of a tweet (STA-1).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stat {
-    /// Users who like a tweet.
+    /// The number of users who like the tweet.
     Likes,
     Retweets,
-    /// Replies to it.
+    /// The number of replies to the tweet.
     Replies,
-    /// How often it was seen.
+    /// The number of views of the tweet.
     Views,
 }
 
 impl Stat {
-    /// All of them.
+    /// All statistics.
     pub const ALL: [Self; 4] = [Self::Likes, Self::Retweets, Self::Replies, Self::Views];
 
-    /// The segment of the documented key (STA-2); also its name in traces.
+    /// Returns the statistic's segment in the documented key layout (STA-2), which is also its name in traces.
     pub const fn segment(self) -> &'static str {
         match self {
             Self::Likes => "likes",
@@ -38,7 +38,7 @@ impl Stat {
         }
     }
 
-    /// The fixed part of the data key of the shipped layout (STA-2).
+    /// Returns the fixed part of the data key in the shipped layout (STA-2).
     pub const fn path(self) -> &'static str {
         match self {
             Self::Likes => "/LIKES/INCR",
@@ -48,7 +48,7 @@ impl Stat {
         }
     }
 
-    /// What a node without store answers when it has no local counter (STA-20).
+    /// Returns the error of a node that has neither a store nor a local counter (STA-20).
     pub const fn not_found(self) -> Failure {
         match self {
             Self::Likes => Failure::LikeNotFound,
@@ -59,86 +59,86 @@ impl Stat {
     }
 }
 
-/// A call of the repositories (section 3).
+/// A user's action on a tweet (spec section 3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Op<I> {
-    /// STA-10.
+    /// A user likes a tweet (STA-10).
     Like {
-        /// What is liked.
+        /// The liked tweet.
         tweet: I,
-        /// Who likes it.
+        /// The user who likes it.
         user: I,
     },
-    /// STA-11.
+    /// A user removes a like (STA-11).
     Unlike {
-        /// What is liked no longer.
+        /// The tweet whose like is removed.
         tweet: I,
-        /// Who liked it.
+        /// The user who liked it.
         user: I,
     },
-    /// STA-12.
+    /// A user retweets a tweet (STA-12).
     Retweet {
-        /// What is retweeted.
+        /// The retweeted tweet.
         tweet: I,
-        /// Who wrote it.
+        /// The tweet's author.
         author: I,
-        /// Who retweets it.
+        /// The user who retweets it.
         by: Option<I>,
     },
-    /// STA-13.
+    /// A user removes a retweet (STA-13).
     Unretweet {
-        /// The stored id.
+        /// The id under which the retweet was stored.
         tweet: I,
-        /// Who retweeted it.
+        /// The user who retweeted it.
         by: I,
     },
-    /// STA-14.
+    /// A user replies to a tweet (STA-14).
     Reply {
-        /// Where the conversation began.
+        /// The first tweet of the conversation.
         root: I,
-        /// What is replied to.
+        /// The tweet that is replied to.
         parent: Option<I>,
         id: I,
     },
-    /// STA-15.
+    /// A user deletes a reply (STA-15).
     DeleteReply {
-        /// Where the conversation began.
+        /// The first tweet of the conversation.
         root: I,
-        /// What was replied to, says the caller.
+        /// The reply's parent, according to the caller.
         parent: I,
         id: I,
     },
-    /// STA-16.
+    /// A user views a tweet (STA-16).
     View {
-        /// What is seen.
+        /// The viewed tweet.
         tweet: I,
     },
-    /// The author deletes a tweet, which takes the author's like of it back (T-12). Not in traces.
+    /// The author deletes a tweet, which removes the author's like of it (T-12). Traces do not have this action.
     DeleteTweet {
-        /// What is deleted.
+        /// The deleted tweet.
         tweet: I,
         user: I,
     },
 }
 
-/// A question that changes nothing.
+/// A read-only request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Query<I> {
     /// One of the four counts (STA-17, STA-20).
     Count(Stat, I),
-    /// All four of them (STA-7).
+    /// All four counts of a tweet (STA-7).
     TweetStats(I),
     /// The replicated sum alone (STA-5).
     Aggregate(Stat, I),
 }
 
-/// What a call returned.
+/// The result of a successful call.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Returns<I> {
-    /// Nothing but success.
+    /// Success without a value.
     Nothing,
     Count(u64),
     /// The id under which a retweet was stored.
@@ -157,21 +157,21 @@ pub struct TweetStats<I> {
     pub views: u64,
 }
 
-/// What happened to a node.
+/// An input to a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// A user acts: the local transaction, and nothing more yet.
+    /// A user acts. This step only commits the local transaction.
     Call {
         call: CallId,
-        /// What is done.
+        /// The user's action.
         op: Op<S::Id>,
         /// Whether store queries of this call fail.
         read_fails: bool,
     },
     /// The put of a committed call goes to the store. Ignored if none waits.
     Flush { call: CallId },
-    /// Write any value under the own key of any counter (STA-4).
+    /// Write any value under this node's key of any counter (STA-4).
     Put {
         call: CallId,
         tweet: S::Id,
@@ -187,31 +187,31 @@ pub enum Input<S: Space> {
     /// The publication of a put ended.
     Published {
         call: CallId,
-        /// Whether the network took it; that is not yet delivery.
+        /// Whether the network accepted the announcement, which does not imply delivery.
         ok: bool,
     },
-    /// Something for the replicated store. Ignored by a node without one.
+    /// An input to the replicated store. Ignored by a node without one.
     Store(merkle::Input<S>),
 }
 
-/// What a node wants done, in order.
+/// An effect that a node requests. Effects must be performed in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<S: Space> {
     /// Make this transaction durable, atomically, before anything after the next
     /// [`merkle::Output::Sync`] happens (STA-8).
     Commit(Vec<Change<S::Id>>),
-    /// Something from the replicated store.
+    /// An output of the replicated store.
     Store(merkle::Output<S>),
     /// The local change is durable; the put waits for [`Input::Flush`].
     Committed {
         call: CallId,
-        /// What a caller is told who does not wait for the put.
+        /// The result for a caller that does not wait for the put.
         result: Result<Returns<S::Id>, Failure>,
     },
     /// Announce this block and answer with [`Input::Published`].
     Publish {
-        /// The call that waits for it.
+        /// The call that waits for the announcement.
         call: CallId,
         block: S::Address,
     },
@@ -223,8 +223,8 @@ pub enum Output<S: Space> {
 }
 
 impl<S: Space> Output<S> {
-    /// The answer of a driver that flushes at once, on a network that does or does not take a
-    /// publication. None if nothing of the node's own is asked.
+    /// Returns the input with which a driver that flushes immediately answers this output. `published` says whether the
+    /// network accepts announcements. Returns `None` for other outputs.
     pub fn answer(self, published: bool) -> Option<Input<S>> {
         match self {
             Self::Committed { call, .. } => Some(Input::Flush { call }),
@@ -243,56 +243,56 @@ impl<S: Space> From<merkle::Output<S>> for Output<S> {
     }
 }
 
-/// Why a call failed, and whether it changed anything.
+/// The reason why a call failed, which also says whether it changed anything.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Failure {
-    /// STA-10, 11, 16, 17.
+    /// The tweet id is empty (STA-10, 11, 16, 17).
     #[error("the tweet id is empty; nothing was changed")]
     EmptyTweetId,
-    /// STA-10, 11.
+    /// The user id is empty (STA-10, 11).
     #[error("the user id is empty; nothing was changed")]
     EmptyUserId,
-    /// STA-12.
+    /// A retweet names no retweeting user (STA-12).
     #[error("nobody is named as retweeting; nothing was changed")]
     RetweetByUnknown,
-    /// STA-13.
+    /// The tweet id or the user id of an unretweet is empty (STA-13).
     #[error("the tweet id or the user id is empty; nothing was changed")]
     EmptyTweetOrUserId,
-    /// STA-14.
+    /// The root id of a reply is empty (STA-14).
     #[error("the root id is empty; nothing was changed")]
     EmptyRoot,
-    /// STA-14.
+    /// The parent of a reply is absent or empty (STA-14).
     #[error("the parent is absent or empty; nothing was changed")]
     EmptyParent,
-    /// STA-14.
+    /// A reply is its own root (STA-14).
     #[error("a reply cannot be its own root; nothing was changed")]
     TweetNotReply,
-    /// STA-15.
+    /// An id of the reply to delete is empty (STA-15).
     #[error("one of the ids of the reply is empty; nothing was changed")]
     EmptyReplyIds,
-    /// STA-13, 15.
+    /// The retweet or reply to remove is not stored (STA-13, 15).
     #[error("there is nothing stored to take back; nothing was changed")]
     NotFound,
-    /// STA-20.
+    /// The node has no counter for the tweet's likes (STA-20).
     #[error("likes of the tweet were never counted here; nothing was changed")]
     LikeNotFound,
-    /// STA-20.
+    /// The node has no counter for the tweet's retweets (STA-20).
     #[error("retweets of the tweet were never counted here; nothing was changed")]
     TweetNotFound,
-    /// STA-20.
+    /// The node has no counter for the tweet's replies (STA-20).
     #[error("replies to the tweet were never counted here; nothing was changed")]
     ReplyNotFound,
-    /// STA-20.
+    /// The node has no counter for the tweet's views (STA-20).
     #[error("views of the tweet were never counted here; nothing was changed")]
     ViewsNotFound,
     /// The call needs a store.
     #[error("the node runs without a replicated store; nothing was changed")]
     NoCrdt,
-    /// CTR-17 step 2 failed.
+    /// The block could not be stored (CTR-17 step 2).
     #[error("the store took nothing; the local change, if any, stays")]
     WriteFailed,
-    /// CTR-17 step 6 failed.
+    /// The block could not be announced (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement")]
     PublishFailed,
     /// The store could not be queried ([`super::QueryFailure::FallsBack`] only).
@@ -301,7 +301,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The code in traces.
+    /// Returns the error code used in traces.
     pub const fn code(self) -> &'static str {
         match self {
             Self::EmptyTweetId => "empty_tweet_id",

@@ -1,11 +1,10 @@
 //! Per-node counters for tweet statistics on a Merkle-CRDT key-value store: the design before
 //! generations.
 //!
-//! Claim: none that survives its own section 6. With [`Strategies::CORRECT`], layout
-//! [`Layout::Documented`] and no data loss, each node's entry follows its local counter and sums are
-//! sums of nodes (STA-S1 to S6, S8 to S10, L1, L2); one total loss breaks that (T-3), which is why
-//! `counter` has generations. Assumed: peers are honest, and what the replicated store assumes.
-//! Source: `docs/spec/stats.md`. Models: `stats/*`.
+//! This design is flawed (spec section 6). With [`Strategies::CORRECT`], [`Layout::Documented`] and no data loss, each
+//! node's entry follows its local counter, and a sum is the sum over the nodes (STA-S1 to S6, S8 to S10, L1, L2). The
+//! loss of one disk breaks that (T-3), which is why `counter` has generations. Peers must be honest, and the
+//! assumptions of the replicated store apply. Spec: `docs/spec/stats.md`. Models: `stats/*`.
 
 mod disk;
 mod faulty;

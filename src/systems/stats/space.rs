@@ -1,4 +1,4 @@
-//! Keys of counters: as the text of the spec, or as small integers.
+//! The keys of counters: text as in the spec, or small integers for models.
 
 use std::borrow::Cow;
 use std::fmt::{self, Debug};
@@ -17,61 +17,60 @@ use super::strategy::Isolation;
 
 pub use crate::counter::Text;
 
-/// Where the parts of a key stand (STA-2).
+/// The order of a key's parts (STA-2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Layout {
     /// Tweet, statistic, node, as in upstream's README.
     Documented,
-    /// Written with the node first and read without it: no read finds a write (T-1).
+    /// Keys are written with the node first and read without it, so no read finds a write (T-1).
     Shipped,
 }
 
-/// How keys are made from their parts and found again (STA-2), and values as bytes.
+/// A key space: how keys are built and matched (STA-2), and how counts are encoded.
 pub trait Space: Ids {
-    /// Names a tweet, a reply or a user.
+    /// The id of a tweet, a reply or a user.
     type Id: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// Names a node.
+    /// The name of a node.
     type Node: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// A read prefix, made once per query.
+    /// The key prefix of a read, built once per query.
     type View;
 
-    /// Whether this is the id that names nothing.
+    /// Returns whether `id` is the empty id.
     fn is_empty(id: &Self::Id) -> bool;
 
-    /// The id under which a retweet of an own tweet is stored ([`super::OwnRetweet::Prefixed`]).
+    /// Returns the id under which a retweet of the user's own tweet is stored ([`super::OwnRetweet::Prefixed`]).
     fn own_retweet(tweet: &Self::Id) -> Self::Id;
 
-    /// Whether `id` begins with the text of `start` ([`super::Listing::StringPrefix`]).
+    /// Returns whether the text of `id` begins with that of `start` ([`super::Listing::StringPrefix`]).
     fn begins_with(id: &Self::Id, start: &Self::Id) -> bool;
 
-    /// The key that `node` writes.
+    /// Returns the key under which `node` writes a statistic.
     fn key(format: Format, stat: Stat, id: &Self::Id, node: &Self::Node) -> Self::Key;
 
-    /// The prefix that is read.
+    /// Returns the prefix under which a statistic is read.
     fn view(format: Format, stat: Stat, id: &Self::Id) -> Self::View;
 
-    /// The least key that can lie below a prefix. All that do follow it in the order of keys without
-    /// a gap.
+    /// Returns the smallest possible key under a prefix. All keys under the prefix follow it contiguously.
     fn floor(view: &Self::View) -> Self::Key;
 
-    /// How many segments `key` lies below a prefix: 1 for an entry of the very counter, more for
-    /// those of nested ids (T-18), 0 if it does not lie below it.
+    /// Returns the number of segments of `key` below a prefix: 1 for an entry of that counter, more for nested ids
+    /// (T-18), and 0 if it is not under the prefix.
     fn depth(view: &Self::View, key: &Self::Key) -> usize;
 
-    /// A value that holds `count` (STA-3).
+    /// Encodes a count as a value (STA-3).
     fn encode(count: u64) -> Self::Value;
 
-    /// The count that a value holds (STA-3).
+    /// Decodes the count in a value (STA-3).
     fn decode(value: &Self::Value) -> u64;
 }
 
-/// What the keys of a node look like.
+/// The format of a node's keys.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Format {
-    /// The order of their parts.
+    /// The order of a key's parts.
     pub layout: Layout,
-    /// Whether ids are escaped in them.
+    /// Whether ids in keys are escaped.
     pub isolation: Isolation,
 }
 
@@ -83,7 +82,7 @@ impl Format {
         }
     }
 
-    /// The data key of the shipped layout, in normal form.
+    /// Returns the data key of the shipped layout, in normal form.
     fn data_key(self, stat: Stat, id: &str) -> String {
         norm(&format!("{}/{}", stat.path(), self.segment(id)))
     }
@@ -149,16 +148,16 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Small;
 
-/// The key of a counter over [`Small`], ordered so that what stands below another key follows it.
+/// The key of a counter over [`Small`]. Nested keys sort directly after their prefix.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct SmallKey {
-    /// The layout that it was written in.
+    /// The layout in which the key was written.
     pub layout: Layout,
-    /// The tweet, without the bits that nest.
+    /// The tweet id, without its nesting bits.
     pub tweet: u8,
-    /// The statistic of that tweet below which the key stands.
+    /// The statistic of `tweet` whose prefix the key is under.
     pub under: Stat,
-    /// The bits that nest.
+    /// The nesting bits of the id.
     pub nested: u8,
     pub stat: Stat,
     pub node: u8,
@@ -197,7 +196,7 @@ impl Space for Small {
         tweet | 0x80
     }
 
-    /// As decimal numbers.
+    /// Compares the ids as decimal strings.
     fn begins_with(id: &u8, start: &u8) -> bool {
         [*id, id / 10, id / 100].contains(start) && (*start != 0 || *id == 0)
     }
@@ -252,7 +251,7 @@ impl Space for Small {
 
 /// The address of a block over [`Small`]: a hash of its content.
 impl Block<Small> {
-    /// 64 bits mixed from the content word by word. Equal content gives equal addresses.
+    /// Returns a 64-bit hash of the block's contents, as its address.
     pub fn small_address(&self) -> u64 {
         let key = [
             self.key.layout as u64,

@@ -1,4 +1,4 @@
-//! The data of a node.
+//! The state of a node.
 
 use std::collections::VecDeque;
 
@@ -12,24 +12,24 @@ use super::message::{CallId, Failure, Input, Op, Output, Query, Returns, Stat, T
 use super::space::{Format, Layout, Space};
 use super::strategy::{History, Isolation, LikeResult, Listing, QueryFailure, Strategies};
 
-/// One running node: everything but its disk image is gone after a crash.
+/// A running node. Only its disk image survives a crash.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct State<S: Space> {
     pub(super) node: S::Node,
     pub(super) layout: Layout,
     pub(super) strategies: Strategies,
-    /// The image that results when every write so far is carried out.
+    /// The disk image with all writes so far applied.
     pub(super) disk: Disk<S>,
     /// The replicated store, if the node was started with one. Its image is that in `disk`.
     pub(super) store: Option<Store<S>>,
-    /// Puts of committed calls that nobody has flushed yet; empty without a store.
+    /// The puts of committed calls that are not yet flushed; empty without a store.
     pub(super) committed: SortedMap<CallId, Put<S>>,
     /// The put that holds the store's write lock, until its publication has ended (STA-4).
     pub(super) holder: Option<Holder<S>>,
-    /// Puts that wait for the lock, oldest first; empty while nobody holds it.
+    /// Puts that wait for the write lock, oldest first; empty while it is free.
     pub(super) puts: VecDeque<(CallId, Put<S>)>,
-    /// Queries that wait for the lock, oldest first; empty while nobody holds it (STA-5).
+    /// Queries that wait for the write lock, oldest first; empty while it is free (STA-5).
     pub(super) queries: VecDeque<(CallId, Question<S::Id>)>,
     /// Calls that have not begun, oldest first ([`super::Calls::OneAtATime`] only).
     pub(super) calls: VecDeque<(CallId, Op<S::Id>, bool)>,
@@ -41,7 +41,7 @@ pub struct State<S: Space> {
 pub(super) struct Put<S: Space> {
     pub(super) key: S::Key,
     pub(super) value: u64,
-    /// What its call returns when it is done.
+    /// The result of the call once the put is done.
     pub(super) result: Promise<S::Id>,
 }
 
@@ -55,11 +55,11 @@ pub(super) struct Holder<S: Space> {
     pub(super) block: Option<S::Address>,
 }
 
-/// What a call returns if nothing fails.
+/// The result of a call if nothing fails.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Promise<I> {
     Known(Returns<I>),
-    /// The answer to a question that is put when the call has nothing else left to do.
+    /// The result of a query that runs as the call's last step.
     Asked(Question<I>),
 }
 
@@ -71,12 +71,12 @@ pub(super) struct Question<I> {
 }
 
 impl<S: Space> State<S> {
-    /// Starts a node on what its disk holds, with its replicated store or without.
+    /// Starts a node from its disk. `crdt` says whether it runs with its replicated store.
     pub fn new(node: S::Node, layout: Layout, disk: Disk<S>, crdt: bool) -> Self {
         Self::open(node, layout, disk, crdt, Strategies::CORRECT)
     }
 
-    /// Likewise, with a choice of defects.
+    /// Like [`State::new`], with a choice of defects.
     pub fn open(
         node: S::Node,
         layout: Layout,
@@ -88,7 +88,7 @@ impl<S: Space> State<S> {
         Self::on(node, layout, disk, store, strategies)
     }
 
-    /// Likewise, with a replicated store if there is a second image of that on the disk.
+    /// Like [`State::open`], with a replicated store if `store` holds a second copy of its image.
     pub(super) fn on(
         node: S::Node,
         layout: Layout,
@@ -110,65 +110,65 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The node.
+    /// Returns the node's name.
     pub fn node(&self) -> &S::Node {
         &self.node
     }
 
-    /// Gives another name to a node that has written nothing, so that models can compare such nodes.
+    /// Renames a node that has written nothing, so that models can compare such nodes.
     #[doc(hidden)]
     pub fn rename(&mut self, node: S::Node) {
         self.node = node;
     }
 
-    /// The image that results when every write so far is carried out.
+    /// Returns the disk image with all writes so far applied.
     pub fn disk(&self) -> &Disk<S> {
         &self.disk
     }
 
-    /// The local database.
+    /// Returns the local database.
     pub fn local(&self) -> &Local<S> {
         &self.disk.local
     }
 
-    /// The replicated store, if the node was started with one.
+    /// Returns the replicated store, if the node was started with one.
     pub fn store(&self) -> Option<&Store<S>> {
         self.store.as_ref()
     }
 
-    /// Committed calls whose puts nobody has flushed, with the values they would write.
+    /// Returns the committed calls whose puts are not yet flushed, with the keys and values that they would write.
     pub fn committed(&self) -> impl Iterator<Item = (CallId, &S::Key, u64)> {
         let committed = self.committed.iter();
         committed.map(|(call, put)| (*call, &put.key, put.value))
     }
 
-    /// Whether the put of this committed call waits for [`Input::Flush`].
+    /// Returns whether the put of this committed call waits for [`Input::Flush`].
     pub fn is_committed(&self, call: CallId) -> bool {
         self.committed.contains(&call)
     }
 
-    /// The publication whose end is awaited.
+    /// Returns the publication in progress, as its call and block.
     pub fn publication(&self) -> Option<(CallId, S::Address)> {
         let holder = self.holder.as_ref()?;
         Some((holder.call, holder.block?))
     }
 
-    /// Whether no call is in progress (STA-S2).
+    /// Returns whether no call is in progress (STA-S2).
     pub fn is_idle(&self) -> bool {
         self.committed.is_empty() && self.holder.is_none() && self.calls.is_empty()
     }
 
-    /// The key that this node writes.
+    /// Returns the key under which this node writes a statistic.
     pub fn own_key(&self, stat: Stat, id: &S::Id) -> S::Key {
         S::key(self.format(), stat, id, &self.node)
     }
 
-    /// What the own entry of a counter says, if the node has a store and an entry in it.
+    /// Returns the count in this node's entry of a counter, if it has a store and such an entry.
     pub fn own_entry(&self, stat: Stat, id: &S::Id) -> Option<u64> {
         self.entry(&self.own_key(stat, id))
     }
 
-    /// The sum of all entries of a counter (STA-5). Linear in the entries below its prefix.
+    /// Returns the sum of all entries of a counter (STA-5). Linear in the entries under its prefix.
     ///
     /// # Errors
     /// [`Failure::NoCrdt`] without a store; [`Failure::QueryFailed`] if `fails`, with
@@ -193,7 +193,7 @@ impl<S: Space> State<S> {
         Ok(sum)
     }
 
-    /// A count as users see it (STA-17, STA-20). Linear in the entries below its prefix.
+    /// Returns a count as users see it (STA-17, STA-20). Linear in the entries under its prefix.
     ///
     /// # Errors
     /// If the id is empty, or if the node has neither store nor local counter.
@@ -212,7 +212,7 @@ impl<S: Space> State<S> {
         Ok(sum)
     }
 
-    /// The statistics of a tweet (STA-7).
+    /// Returns the statistics of a tweet (STA-7).
     ///
     /// # Errors
     /// If the id is empty.
@@ -230,7 +230,7 @@ impl<S: Space> State<S> {
         })
     }
 
-    /// Users who like a tweet, as the local database lists them (T-19).
+    /// Returns the users who like a tweet, as the local database lists them (T-19).
     pub fn likers(&self, tweet: &S::Id) -> Vec<S::Id> {
         let found = |liked: &S::Id| match self.strategies.listing {
             Listing::StringPrefix => S::begins_with(liked, tweet),
@@ -257,7 +257,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// What a like or unlike of `tweet` promises that left its local counter at `count`.
+    /// Returns the result of a like or unlike of `tweet` that left its local counter at `count`.
     pub(super) fn like_result(&self, tweet: S::Id, count: u64, fails: bool) -> Promise<S::Id> {
         match self.strategies.like_result {
             LikeResult::LocalCount => Promise::Known(Returns::Count(count)),

@@ -1,4 +1,4 @@
-//! What a node does with each input.
+//! How a node handles each input.
 
 use std::sync::Arc;
 
@@ -68,16 +68,16 @@ fn returned<S: Space>(call: CallId, result: Result<Returns<S::Id>, Failure>) -> 
     Output::Returned { call, result }
 }
 
-/// What a call does: its transaction, its put, its result.
+/// The effects of a call: its local transaction, its put and its result.
 pub(super) struct Plan<S: Space> {
     pub(super) changes: Vec<Change<S::Id>>,
-    /// Key and value; none if nothing is to be published.
+    /// The key and value to publish, if any.
     pub(super) put: Option<(S::Key, u64)>,
     pub(super) result: Promise<S::Id>,
 }
 
 impl<S: Space> State<S> {
-    /// Whether the oldest call that waits may begin.
+    /// Returns whether the oldest waiting call may begin.
     fn may_begin(&self) -> bool {
         match self.strategies.calls {
             Calls::Overlap => true,
@@ -122,7 +122,7 @@ impl<S: Space> State<S> {
         outputs.push(Output::Committed { call, result });
     }
 
-    /// Checks a call and says what it does (section 3).
+    /// Validates a call, and returns its effects (spec section 3).
     pub(super) fn plan(&self, op: Op<S::Id>, read_fails: bool) -> Result<Plan<S>, Failure> {
         let local = &self.disk.local;
         match op {
@@ -222,7 +222,7 @@ impl<S: Space> State<S> {
                 if S::is_empty(&root) {
                     return Err(Failure::EmptyRoot);
                 }
-                // Upstream dies of a parent that is there and empty (T-11).
+                // Upstream crashes on a parent that is present but empty (T-11).
                 let parent = parent.filter(|parent| !S::is_empty(parent));
                 let parent = parent.ok_or(Failure::EmptyParent)?;
                 if id == root {
@@ -295,13 +295,13 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// A local counter plus one (STA-8).
+    /// Returns a local counter plus one (STA-8).
     fn up(&self, stat: Stat, id: &S::Id) -> u64 {
         let count = self.disk.local.counter(stat, id).unwrap_or(0);
         count.wrapping_add(1)
     }
 
-    /// A local counter minus one (STA-8).
+    /// Returns a local counter minus one (STA-8).
     fn down(&self, stat: Stat, id: &S::Id) -> u64 {
         let count = self.disk.local.counter(stat, id).unwrap_or(0);
         match self.strategies.subtraction {
@@ -310,13 +310,13 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The put that publishes a local counter that moved to `count`; none without a store.
+    /// Returns the put that publishes a local counter's new value, or `None` without a store.
     pub(super) fn publish(&self, stat: Stat, id: &S::Id, count: u64) -> Option<(S::Key, u64)> {
         self.store.as_ref()?;
         Some((self.own_key(stat, id), count))
     }
 
-    /// The put of an earlier like or unlike that failed, if it can be told and repeated.
+    /// Returns the failed put of an earlier like or unlike, if it can be detected and repeated.
     fn missing_put(&self, tweet: &S::Id) -> Option<(S::Key, u64)> {
         if self.strategies.put_failure != PutFailure::Repeatable || self.store.is_none() {
             return None;
@@ -353,7 +353,7 @@ impl<S: Space> State<S> {
         self.store_step(merkle::Input::Put { key, value }, outputs);
     }
 
-    /// Hands an input to the store and goes on with what comes back.
+    /// Steps the store with an input, and handles its outputs.
     fn store_step(&mut self, input: merkle::Input<S>, outputs: &mut Vec<Output<S>>) {
         let Some(store) = &mut self.store else {
             return;
@@ -382,7 +382,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// The local steps of CTR-17 are done, or step 2 failed.
+    /// Handles the end of a put (CTR-17). `block` is `None` if it could not be stored.
     fn put_done(&mut self, block: Option<S::Address>, outputs: &mut Vec<Output<S>>) {
         let holder = self.holder.as_mut();
         let holder = holder.expect("a put is made by the holder of the lock");
@@ -396,7 +396,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// A publication ended. One that is not awaited is ignored.
+    /// Handles the end of a publication. An unexpected one is ignored.
     fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<S>>) {
         if self.publication().is_some_and(|(of, _)| of == call) {
             let outcome = if ok {
@@ -408,7 +408,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Ends the put that holds the lock, and answers whoever waited for it.
+    /// Ends the put that holds the lock, and answers the calls that waited for it.
     fn release(&mut self, outcome: Result<(), Failure>, outputs: &mut Vec<Output<S>>) {
         let holder = self.holder.take();
         let Holder { call, result, .. } = holder.expect("only the holder of the lock releases it");
@@ -424,7 +424,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// Ends a call that has nothing left to do but to learn its result.
+    /// Ends a call by computing its result.
     fn fulfil(&mut self, call: CallId, result: Promise<S::Id>, outputs: &mut Vec<Output<S>>) {
         match result {
             Promise::Known(result) => outputs.push(returned(call, Ok(result))),
@@ -432,7 +432,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Answers a question, once no put holds the lock (STA-5).
+    /// Answers a query once no put holds the lock (STA-5).
     fn ask(&mut self, call: CallId, question: Question<S::Id>, outputs: &mut Vec<Output<S>>) {
         if self.holder.is_some() {
             self.queries.push_back((call, question));
@@ -442,7 +442,7 @@ impl<S: Space> State<S> {
     }
 }
 
-/// A call that changes nothing locally.
+/// Returns the plan of a call that changes nothing locally.
 fn idle<S: Space>(put: Option<(S::Key, u64)>, result: Promise<S::Id>) -> Plan<S> {
     Plan {
         changes: Vec::new(),
@@ -451,7 +451,7 @@ fn idle<S: Space>(put: Option<(S::Key, u64)>, result: Promise<S::Id>) -> Plan<S>
     }
 }
 
-/// The checks of STA-10 and STA-11.
+/// Validates the ids of a like or an unlike (STA-10, STA-11).
 fn check_like<S: Space>(tweet: &S::Id, user: &S::Id) -> Result<(), Failure> {
     if S::is_empty(tweet) {
         return Err(Failure::EmptyTweetId);

@@ -1,84 +1,83 @@
-//! Where the statistics as they were built upstream, their remedies and their history differ.
+//! The choices in which the correct node differs from upstream's current and former versions, and from seeded bugs.
 //!
-//! The key layout (T-1) is no strategy but a format: see [`super::Layout`]. Total loss (T-3) has no
-//! remedy in this design.
+//! The key layout (T-1) is a format, not a strategy: see [`super::Layout`]. The loss of a disk (T-3) has no fix in this
+//! design.
 
 use serde::Serialize;
 
 use crate::choices::choices;
 use crate::merkle;
 
-/// The choices of one node. [`Strategies::UPSTREAM`] is upstream with retweets corrected,
-/// [`Strategies::CORRECT`] what users of this design should run.
+/// A node's choice between correct and defective behaviour, for each defect. [`Strategies::CORRECT`] is the best that
+/// this design allows; [`Strategies::UPSTREAM`] reproduces upstream, with retweets corrected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// T-2.
+    /// The result of a failed store query (T-2).
     pub query_failure: QueryFailure,
-    /// T-4.
+    /// Whether a node's calls overlap (T-4).
     pub calls: Calls,
-    /// T-4, section 6 items 2 and 3; T-15.
+    /// The value that a call puts (T-4, T-15; spec section 6, items 2 and 3).
     pub put_value: PutValue,
-    /// T-5.
+    /// Whether counts made without a store are visible (T-5).
     pub history: History,
-    /// T-6.
+    /// How a retweet raises the local counter (T-6).
     pub retweets: RetweetCounter,
-    /// T-7.
+    /// Whether repeated retweets and replies count again (T-7).
     pub repeats: Repeats,
-    /// T-8.
+    /// The result of a like or an unlike (T-8).
     pub like_result: LikeResult,
-    /// T-9.
+    /// The counter that a deleted reply lowers (T-9).
     pub reply_parent: ReplyParent,
-    /// T-10.
+    /// The id under which a retweet of the user's own tweet is stored (T-10).
     pub own_retweet: OwnRetweet,
-    /// T-12.
+    /// Whether deleting a tweet removes its author's like (T-12).
     pub deletion: Deletion,
-    /// T-13.
+    /// The handling of a put that fails after the commit (T-13).
     pub put_failure: PutFailure,
-    /// T-14.
+    /// The effect of a repeated like on the store (T-14).
     pub repeated_like: RepeatedLike,
-    /// T-17.
+    /// The id under which replies are counted in the store (T-17).
     pub replies_under: RepliesUnder,
-    /// T-18.
+    /// Whether a sum includes the entries of nested ids (T-18).
     pub isolation: Isolation,
-    /// T-19.
+    /// How a listing of likers matches the tweet id (T-19).
     pub listing: Listing,
     /// Whether a local counter stops at 0 (STA-8).
     pub subtraction: Subtraction,
-    /// Those of the replicated store.
+    /// The strategies of the replicated store.
     pub store: merkle::Strategies,
 }
 
 choices! {
-    /// What a failing query of the store gives.
+    /// The result of a failed store query.
     QueryFailure {
-        /// 0, without any error (T-2).
+        /// The query returns 0 without an error (T-2).
         TakenForZero,
-        /// An error of the store, and the local counter for a count (the fallback of STA-20).
+        /// The query fails, and a count falls back to the local counter (STA-20).
         FallsBack,
     }
     /// Whether calls of one node overlap.
     Calls {
-        /// They do, so puts may reach the store in another order than commits (T-4).
+        /// Calls overlap, so puts can reach the store in a different order than their commits (T-4).
         Overlap,
-        /// A call begins when the put of the one before has ended.
+        /// A call begins when the previous call's put has ended.
         OneAtATime,
     }
     /// Which value a call puts.
     PutValue {
         /// The local counter after the change.
         LocalCounter,
-        /// The own entry as it is at the commit, a failed read taken for 0, plus or minus one
-        /// (2e2a521b, e212f5b4; section 6 items 2 and 3).
+        /// The node's stored entry at the commit, plus or minus one; a failed read counts as 0 (upstream 2e2a521b,
+        /// e212f5b4; spec section 6, items 2 and 3).
         ReadModifyWrite,
-        /// A sum that is asked for under the write lock and waits for that very lock, so that the put
-        /// never comes (T-15, 542dfa89).
+        /// A sum that is queried under the write lock, which deadlocks (T-15, upstream 542dfa89).
         SumUnderLock,
     }
-    /// What of a count came about while the node had no store.
+    /// Whether counts made while the node had no store are visible.
     History {
-        /// It is hidden until the next action on the tweet (T-5).
+        /// They are hidden until the next action on the tweet (T-5).
         Hidden,
-        /// A local counter that has no own entry yet is added to the sum.
+        /// A local counter without an entry of this node is added to the sum.
         Added,
     }
     /// How a retweet raises the local counter.
@@ -87,91 +86,91 @@ choices! {
         Counted,
         /// By one only if it exists, and published under the retweeter (T-6, v0.5.158).
         OnlyIfExists,
-        /// By one if it exists, and by one: 1, 3, 5, … (T-6, d4c6023b and v0.5.165 to v0.6.146).
+        /// By two if it exists, and otherwise to 1: 1, 3, 5, … (T-6, d4c6023b and v0.5.165 to v0.6.146).
         Twice,
     }
-    /// What the same user's second retweet and a reply id given twice do.
+    /// The effect of a user's second retweet, and of a repeated reply id.
     Repeats {
-        /// They count again (T-7).
+        /// Repeats count again (T-7).
         Counted,
-        /// They change nothing.
+        /// Repeats change nothing.
         Ignored,
     }
-    /// What a like or unlike that changed something returns.
+    /// The result of a like or an unlike that changed something.
     LikeResult {
-        /// The local counter, though one that changed nothing returns the sum (STA-19, T-8).
+        /// The local counter, although a call that changed nothing returns the sum (STA-19, T-8).
         LocalCount,
-        /// The count, always, as the README promises.
+        /// Always the count over all nodes, as upstream's README promises.
         Sum,
     }
     /// Which counter a deleted reply lowers.
     ReplyParent {
-        /// That of the parent that the caller names (T-9).
+        /// The counter of the parent that the caller names (T-9).
         Given,
-        /// That of the parent stored with the reply.
+        /// The counter of the parent stored with the reply.
         Stored,
     }
-    /// Under which id a retweet of an own tweet is stored.
+    /// The id under which a retweet of the user's own tweet is stored.
     OwnRetweet {
-        /// `RT:` and the id, by which nobody takes it back (T-10).
+        /// The id prefixed with `RT:`, which an unretweet of the tweet does not find (T-10).
         Prefixed,
-        /// The id, as any other retweet.
+        /// The plain id, as for any other retweet.
         Plain,
     }
-    /// How deleting a tweet takes its author's like back.
+    /// How deleting a tweet removes its author's like.
     Deletion {
         /// With tweet and user swapped, so the like stays (T-12).
         Swapped,
         /// As an unlike of the tweet by the user.
         Straight,
     }
-    /// What a put that fails after the commit means to the caller.
+    /// The handling of a put that fails after the commit.
     PutFailure {
         /// The call fails, and repeating a like changes nothing (T-13).
         FailsCall,
-        /// Nothing: it is only logged, as in later releases (C-10).
+        /// The failure is only logged, as in later upstream releases (C-10).
         Logged,
-        /// The call fails, and repeating a like puts what is still missing.
+        /// The call fails, and repeating a like retries the put.
         Repeatable,
     }
-    /// What a like by a user who likes the tweet already does to the store.
+    /// The effect on the store of a like by a user who already likes the tweet.
     RepeatedLike {
-        /// Nothing.
+        /// The store is unchanged.
         Idle,
-        /// It raises the own entry by one (T-14, d4c6023b).
+        /// The node's entry is raised by one (T-14, d4c6023b).
         RaisesEntry,
     }
     /// Under which id replies are counted in the store.
     RepliesUnder {
-        /// The parent's, as in the local database.
+        /// The parent's id, as in the local database.
         Parent,
-        /// The root's (T-17, d4c6023b and 2e2a521b).
+        /// The root's id (T-17, d4c6023b and 2e2a521b).
         Root,
     }
-    /// Which entries below the read prefix a sum takes in, and whether ids are escaped.
+    /// Which entries under the read prefix a sum includes, and whether ids are escaped.
     Isolation {
-        /// Those at any depth, other ids' included, and ids stand in keys as they are (T-18).
+        /// Entries at any depth, including those of other ids; ids are not escaped (T-18).
         AnyDepth,
-        /// Those exactly one segment below, and ids are escaped.
+        /// Only entries exactly one segment below the prefix; ids are escaped.
         OwnEntries,
     }
-    /// Which likes of a tweet a listing of its likers finds.
+    /// How a listing of a tweet's likers matches the tweet id.
     Listing {
-        /// Those of every tweet whose id begins like its own (T-19).
+        /// By string prefix, so it includes the likes of other tweets (T-19).
         StringPrefix,
         Exact,
     }
-    /// What subtracting one from a local counter of 0 gives.
+    /// The result of decrementing a local counter of 0.
     Subtraction {
-        /// 0 (STA-8).
+        /// The counter stays 0 (STA-8).
         StopsAtZero,
-        /// 2^64 - 1. A defect of our own.
+        /// The counter wraps to 2^64 - 1. A seeded bug.
         Wraps,
     }
 }
 
 impl Strategies {
-    /// With every remedy.
+    /// The correct behaviour.
     pub const CORRECT: Self = Self {
         query_failure: QueryFailure::FallsBack,
         calls: Calls::OneAtATime,
@@ -192,7 +191,7 @@ impl Strategies {
         store: merkle::Strategies::CORRECT,
     };
 
-    /// As upstream, v0.5.158, with retweets corrected (T-6).
+    /// The behaviour of upstream v0.5.158, with retweets corrected (T-6).
     pub const UPSTREAM: Self = Self {
         query_failure: QueryFailure::TakenForZero,
         calls: Calls::Overlap,

@@ -1,4 +1,4 @@
-//! Traces of the statistics (section 10 of the spec).
+//! Replays traces of the statistics (spec section 10).
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Seek};
@@ -17,15 +17,15 @@ use super::space::{Layout, Text};
 use super::state::State;
 use super::strategy::Strategies;
 
-/// Keys of a replayed trace; blocks are numbered in order of first appearance.
+/// The identifier types of a replay: text keys, and blocks numbered in order of first appearance.
 pub type Ids = Text<u32>;
 
 type Write = disk::Write<Ids>;
 
-/// The call of every step that does not defer its put: it ends within the step.
+/// The call id of every step that does not defer its put, and so ends within the step.
 const UNDEFERRED: CallId = CallId::MAX;
 
-/// Replays a trace on the reference, its disks held in memory.
+/// Replays a trace on the reference implementation, with in-memory disks.
 ///
 /// # Errors
 /// Only those of reading `source`.
@@ -33,7 +33,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
 }
 
-/// Replays a trace on the reference, with a disk of the caller's for every node.
+/// Replays a trace on the reference implementation. `disk` creates each node's disk.
 ///
 /// # Errors
 /// Only those of reading `source`.
@@ -51,7 +51,7 @@ pub fn replay_on<B: Backend<Disk<Ids>, Write>>(
     })
 }
 
-/// The vocabulary, with the tokens of `defer` given so far.
+/// The parser state of a trace: its layout, its node names, and the `defer` tokens seen so far.
 #[derive(Debug)]
 pub struct Words {
     layout: Layout,
@@ -77,7 +77,7 @@ enum Action {
         defer: Option<CallId>,
     },
     Flush {
-        /// None if the token was not given before: then nothing can wait under it.
+        /// The deferred call; `None` if the token has not occurred before.
         token: Option<CallId>,
         fault: Option<Fault>,
     },
@@ -237,13 +237,13 @@ fn query(query: Query<Arc<str>>, args: &Args<'_>) -> Result<Action, Flaw> {
     Ok(Action::Query(query, fault))
 }
 
-/// The reference under replay.
+/// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay<B> {
     layout: Layout,
     nodes: Vec<Replica<State<Ids>, B>>,
-    /// For each node a second image of the store on its disk, if its last life left one: the next life needs two, and
-    /// copying one at every start would take time by the square.
+    /// For each node, a second copy of its store's image, left by its last incarnation. The next one needs two, and
+    /// copying at every start would take quadratic time.
     left: Vec<Option<merkle::Disk<Ids>>>,
     blocks: Interner<Ids>,
 }
@@ -269,7 +269,7 @@ impl<B: Backend<Disk<Ids>, Write>> Interpreter for Replay<B> {
             Action::Flush { token, fault } => {
                 let machine = self.nodes[node].machine();
                 match token.filter(|call| machine.is_committed(*call)) {
-                    // What the call returns was told at its commit.
+                    // The call's result was already reported at its commit.
                     Some(call) => {
                         Ok(match self.run(node, Input::Flush { call }, fault, false)? {
                             Answer::Returns(_) => Answer::Returns(Value::Null),

@@ -1,5 +1,4 @@
-//! What only a faulty shell does: a publication that holds the mutex (B-H6), and threads that
-//! sleep through what they wait for.
+//! The code paths of defective shells: a publication that holds the mutex (B-H6), and lost wake-ups.
 
 use crate::broadcast::{TOPIC, Waiting};
 use crate::sync::MutexGuard;
@@ -30,7 +29,7 @@ fn unlock_mutex<M>(inbox: &Inbox<M>) {
     inbox.finish(inner, false);
 }
 
-/// With [`Waiting::SpunUnchecked`], sleeps as soon as it has spun.
+/// With [`Waiting::SpunUnchecked`], sleeps after spinning without checking again.
 pub(super) fn sleep_unchecked<'a, M>(
     inbox: &'a Inbox<M>,
     inner: MutexGuard<'a, Inner<M>>,
@@ -41,7 +40,7 @@ pub(super) fn sleep_unchecked<'a, M>(
     }
 }
 
-/// Whether threads that sleep are left so for one that spins.
+/// Returns whether sleeping threads are wrongly left asleep because another thread is spinning.
 pub(super) fn forgets_sleepers<M>(inner: &Inner<M>) -> bool {
     let forgets = inner.channel.strategies().waiting == Waiting::SpinnersOnly;
     forgets && inner.spinning > 0

@@ -1,4 +1,4 @@
-//! Waiting for a message without a thread.
+//! Asynchronous waiting for a message.
 
 use std::future::Future;
 use std::mem;
@@ -9,14 +9,14 @@ use crate::broadcast::{Next, Stop, Taken};
 
 use super::{Advanced, Inbox, Inner, OFFER, Signal, Wait, preferred};
 
-/// A Next that waits without a thread.
+/// The future returned by [`Inbox::next`].
 #[derive(Debug)]
 #[must_use = "futures do nothing unless polled"]
 pub struct NextMessage<'a, M> {
     inbox: &'a Inbox<M>,
     caller: Option<&'a Signal<M>>,
     next: Next,
-    /// Under which it waits among the tasks.
+    /// The task's number in the list of waiters, once registered.
     number: Option<u64>,
 }
 
@@ -41,7 +41,7 @@ impl<M> Future for NextMessage<'_, M> {
         let choose = preferred(&OFFER);
         match this.inbox.go_on(&mut this.next, this.caller, choose, inner) {
             Advanced::Returns(result) => {
-                // Polled again it is another call, which must not go on where this one ended.
+                // A later poll starts a new call.
                 this.next = Next::new();
                 Poll::Ready(result)
             }
@@ -59,7 +59,7 @@ impl<M> Future for NextMessage<'_, M> {
 }
 
 impl<M> Inner<M> {
-    /// Puts a task among those that wait, once: its number, and the waker that it replaces.
+    /// Registers a waiting task, or updates its waker. Returns its number and the replaced waker.
     fn enlist(&mut self, number: Option<u64>, waker: &Waker) -> (u64, Option<Waker>) {
         let mut tasks = self.tasks.iter_mut();
         if let Some((number, known)) = tasks.find(|(known, _)| Some(*known) == number) {
@@ -73,7 +73,7 @@ impl<M> Inner<M> {
         (number, None)
     }
 
-    /// Takes a task out of those that wait.
+    /// Removes a task from the list of waiters.
     fn dismiss(&mut self, number: u64) -> Option<Waker> {
         let at = self.tasks.iter().position(|(task, _)| *task == number)?;
         self.waiting -= 1;

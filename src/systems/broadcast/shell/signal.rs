@@ -1,4 +1,4 @@
-//! The signals by which callers give up waiting.
+//! Cancellation signals for waiting callers.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ const UNSET: u8 = 0;
 const CANCELLED: u8 = 1;
 const EXPIRED: u8 = 2;
 
-/// The signal of a caller, by which it gives up waiting. Clones are one signal.
+/// A cancellation signal that ends a caller's wait for a message. Clones share it.
 pub struct Signal<M> {
     inbox: Inbox<M>,
     reason: Arc<AtomicU8>,
@@ -33,13 +33,13 @@ impl<M> fmt::Debug for Signal<M> {
 }
 
 impl<M> Signal<M> {
-    /// Not yet set.
+    /// Creates an unset signal.
     pub(super) fn new(inbox: Inbox<M>) -> Self {
         let reason = Arc::new(AtomicU8::new(UNSET));
         Self { inbox, reason }
     }
 
-    /// Sets it. The first reason stays.
+    /// Sets the signal. If it is already set, the first reason is kept.
     pub fn set(&self, reason: Reason) {
         let inner = self.inbox.lock();
         if self.reason().is_none() {
@@ -53,7 +53,7 @@ impl<M> Signal<M> {
         self.inbox.finish(inner, true);
     }
 
-    /// Its reason, once set.
+    /// Returns the reason, if the signal is set.
     pub fn reason(&self) -> Option<Reason> {
         match self.reason.load(Ordering::Relaxed) {
             CANCELLED => Some(Reason::Cancelled),
