@@ -58,7 +58,7 @@ fn follow(file: &str) -> (Child, BufReader<impl Read>) {
     let mut errors = BufReader::new(child.stderr.take().unwrap());
     let mut note = String::new();
     errors.read_line(&mut note).unwrap();
-    assert!(note.contains("while it is written"), "{note}");
+    assert!(note.contains("press Ctrl-C to stop"), "{note}");
     (child, errors)
 }
 

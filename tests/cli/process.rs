@@ -58,7 +58,7 @@ fn a_divergence_shows_what_was_expected() {
     let people = concord(&["replay", "counter", path(&trace)], b"").output;
     let text = "diverges at line 2: start\n  the trace says       {\"returns\":7}\n  the reference gives  {\"returns\":null}";
     assert!(people.contains(text), "{people}");
-    let judge = "\ncounter is judged as upstream built it, known defects included\n";
+    let judge = "\ncounter is compared with upstream's behaviour, known defects included\n";
     assert!(people.ends_with(judge), "{people}");
 }
 

@@ -29,10 +29,10 @@ use crate::error::Error;
 
 /// A key and a timestamp. redb compares tuples element by element, so the versions of a key are adjacent. In one
 /// concatenated byte string they would interleave with the versions of longer keys.
-type Place = (&'static [u8], u64);
+type VersionKey = (&'static [u8], u64);
 
 /// All versions, encoded by [`record`].
-const VERSIONS: TableDefinition<'_, Place, &[u8]> = TableDefinition::new("versions");
+const VERSIONS: TableDefinition<'_, VersionKey, &[u8]> = TableDefinition::new("versions");
 
 /// The two global numbers by name; a missing number is 0.
 const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
@@ -72,7 +72,7 @@ impl MvccStore {
     /// If the file is not an intact store, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>, cache: usize) -> Result<Self, Error> {
         let path = path.as_ref();
-        let (redb, ()) = file::open(path, &Versions { cache })?;
+        let (redb, ()) = file::open(path, &MvccFile { cache })?;
         Ok(Self::new(path.display().to_string(), redb))
     }
 
@@ -85,7 +85,7 @@ impl MvccStore {
         storage: impl StorageBackend,
         cache: usize,
     ) -> Result<Self, Error> {
-        let (redb, ()) = file::with_backend(name, storage, &Versions { cache })?;
+        let (redb, ()) = file::with_backend(name, storage, &MvccFile { cache })?;
         Ok(Self::new(name.to_owned(), redb))
     }
 
@@ -118,12 +118,15 @@ impl MvccStore {
         })
     }
 
-    fn read<T>(&self, read: impl FnOnce(&Reading) -> Result<T, Stop>) -> Result<T, StoreError> {
+    fn read<T>(
+        &self,
+        read: impl FnOnce(&ReadTables) -> Result<T, AbortReason>,
+    ) -> Result<T, StoreError> {
         self.refuse_if_failed()?;
         let begun = self.0.redb.begin_read().map_err(Flaw::from);
         let read = begun
-            .and_then(|from| Reading::new(&from))
-            .map_err(Stop::from)
+            .and_then(|from| ReadTables::new(&from))
+            .map_err(AbortReason::from)
             .and_then(|from| read(&from));
         read.map_err(|stop| self.told(stop))
     }
@@ -131,7 +134,7 @@ impl MvccStore {
     /// Runs `write` in one transaction and commits it; if `write` fails, nothing changes. `note` updates the summary.
     fn write<T>(
         &self,
-        write: impl FnOnce(&mut Writing<'_>) -> Result<T, Stop>,
+        write: impl FnOnce(&mut WriteTables<'_>) -> Result<T, AbortReason>,
         note: impl FnOnce(&mut Option<Summary>, &T),
     ) -> Result<T, StoreError> {
         let begun = begin(&self.0.redb, Durability::Immediate);
@@ -139,16 +142,16 @@ impl MvccStore {
         self.refuse_if_failed()?;
         let written = begun
             .map_err(Flaw::from)
-            .map_err(Stop::from)
+            .map_err(AbortReason::from)
             .and_then(|to| {
-                let told = write(&mut Writing::new(&to)?)?;
+                let told = write(&mut WriteTables::new(&to)?)?;
                 let mut summary = self.summary();
                 to.commit().map_err(Flaw::from)?;
                 note(&mut summary, &told);
                 Ok(told)
             });
         written.map_err(|stop| {
-            let has_failed = matches!(stop, Stop::Failed(_));
+            let has_failed = matches!(stop, AbortReason::Failed(_));
             let error = self.told(stop);
             match has_failed {
                 true => self.0.failure.get_or_init(|| error).clone(),
@@ -184,12 +187,12 @@ impl MvccStore {
         self.failure().cloned().map_or(Ok(()), Err)
     }
 
-    fn told(&self, stop: Stop) -> StoreError {
+    fn told(&self, stop: AbortReason) -> StoreError {
         let file = &self.0.file;
         let reason = match stop {
-            Stop::Refused(error) => return error,
-            Stop::Failed(Flaw::Database(error)) => format_smolstr!("{file}: {error}"),
-            Stop::Failed(Flaw::Record(record)) => format_smolstr!("{file}: {record}"),
+            AbortReason::Refused(error) => return error,
+            AbortReason::Failed(Flaw::Database(error)) => format_smolstr!("{file}: {error}"),
+            AbortReason::Failed(Flaw::Record(record)) => format_smolstr!("{file}: {record}"),
         };
         StoreError::Backend { reason }
     }
@@ -201,7 +204,7 @@ impl Store for MvccStore {
     fn get_at(&self, key: &[u8], ts: u64) -> Result<Bytes, StoreError> {
         self.read(|from| {
             from.visible(key, ts)?
-                .ok_or(Stop::Refused(StoreError::KeyNotFound))
+                .ok_or(AbortReason::Refused(StoreError::KeyNotFound))
         })
     }
 
@@ -298,7 +301,7 @@ impl Store for MvccStore {
                 to.raise(MIN_RETAINED_TS, min_ts)?;
                 // There is no other writer, so this is the state at the start of the transaction.
                 let before = self.0.redb.begin_read().map_err(Flaw::from)?;
-                Ok(to.drop_shadowed(&Reading::new(&before)?, min_ts)?)
+                Ok(to.drop_shadowed(&ReadTables::new(&before)?, min_ts)?)
             },
             |summary, ()| {
                 // The unsound versions may have been removed.
@@ -314,12 +317,12 @@ impl Store for MvccStore {
     fn checkpoint(&mut self) -> Result<Checkpoint, StoreError> {
         self.refuse_if_failed()?;
         let begun = self.0.redb.begin_read().map(Checkpoint);
-        begun.map_err(|error| self.told(Stop::Failed(error.into())))
+        begun.map_err(|error| self.told(AbortReason::Failed(error.into())))
     }
 
     fn rollback(&mut self, to: &Checkpoint) -> Result<(), StoreError> {
         self.write(
-            |tables| Ok(tables.become_as(&Reading::new(&to.0)?)?),
+            |tables| Ok(tables.become_as(&ReadTables::new(&to.0)?)?),
             |summary, ()| *summary = None,
         )
     }
@@ -342,20 +345,20 @@ impl fmt::Debug for Checkpoint {
 }
 
 /// The reason why a transaction is aborted.
-enum Stop {
+enum AbortReason {
     /// The store contract rejects it.
     Refused(StoreError),
     /// The database failed or is corrupt.
     Failed(Flaw),
 }
 
-impl From<StoreError> for Stop {
+impl From<StoreError> for AbortReason {
     fn from(error: StoreError) -> Self {
         Self::Refused(error)
     }
 }
 
-impl From<Flaw> for Stop {
+impl From<Flaw> for AbortReason {
     fn from(flaw: Flaw) -> Self {
         Self::Failed(flaw)
     }
@@ -389,15 +392,16 @@ struct Tables<V, N> {
     numbers: N,
 }
 
-type Reading = Tables<ReadOnlyTable<Place, &'static [u8]>, ReadOnlyTable<&'static str, u64>>;
-type Writing<'t> = Tables<Table<'t, Place, &'static [u8]>, Table<'t, &'static str, u64>>;
+type ReadTables =
+    Tables<ReadOnlyTable<VersionKey, &'static [u8]>, ReadOnlyTable<&'static str, u64>>;
+type WriteTables<'t> = Tables<Table<'t, VersionKey, &'static [u8]>, Table<'t, &'static str, u64>>;
 
 /// A row of the versions table.
-type Entry<'a> = (AccessGuard<'a, Place>, AccessGuard<'a, &'static [u8]>);
+type Entry<'a> = (AccessGuard<'a, VersionKey>, AccessGuard<'a, &'static [u8]>);
 
 impl<V, N> Tables<V, N>
 where
-    V: ReadableTable<Place, &'static [u8]>,
+    V: ReadableTable<VersionKey, &'static [u8]>,
     N: ReadableTable<&'static str, u64>,
 {
     fn number(&self, name: &str) -> Result<u64, Flaw> {
@@ -418,7 +422,7 @@ where
         Ok(newest.map(|(place, _)| place.value().1))
     }
 
-    fn visible(&self, key: &[u8], ts: u64) -> Result<Option<Bytes>, Stop> {
+    fn visible(&self, key: &[u8], ts: u64) -> Result<Option<Bytes>, AbortReason> {
         rules::check_read(ts, self.number(MIN_RETAINED_TS)?)?;
         match self.newest(key, ts)? {
             Some(entry) => Ok(value_at(&entry, ts)?),
@@ -453,7 +457,7 @@ where
         range: KeyRange<'_>,
         limit: usize,
         ts: u64,
-    ) -> Result<Vec<Pair>, Stop> {
+    ) -> Result<Vec<Pair>, AbortReason> {
         rules::check_read(ts, self.number(MIN_RETAINED_TS)?)?;
         if range.is_empty() {
             return Ok(Vec::new());
@@ -470,7 +474,7 @@ where
     }
 }
 
-impl Reading {
+impl ReadTables {
     fn new(from: &ReadTransaction) -> Result<Self, Flaw> {
         Ok(Self {
             versions: from.open_table(VERSIONS)?,
@@ -479,7 +483,7 @@ impl Reading {
     }
 }
 
-impl<'t> Writing<'t> {
+impl<'t> WriteTables<'t> {
     fn new(to: &'t WriteTransaction) -> Result<Self, Flaw> {
         Ok(Self {
             versions: to.open_table(VERSIONS)?,
@@ -505,12 +509,12 @@ impl<'t> Writing<'t> {
         start_ts: u64,
         at: CommitAt,
         build: impl FnOnce(u64) -> Result<B, StoreError>,
-    ) -> Result<Batch<B>, Stop> {
+    ) -> Result<Batch<B>, AbortReason> {
         let last = self.number(LAST_COMMIT_TS)?;
         let commit_ts = at.choose(last)?;
         let batch = build(commit_ts)?;
         let mutations = batch.as_ref();
-        rules::check_conflicts::<Stop>(mutations, start_ts, |key| Ok(self.latest(key)?))?;
+        rules::check_conflicts::<AbortReason>(mutations, start_ts, |key| Ok(self.latest(key)?))?;
         self.raise(LAST_COMMIT_TS, commit_ts)?;
         for (index, mutation) in mutations.iter().enumerate() {
             let version = rules::version(index, mutation, commit_ts)?;
@@ -525,8 +529,8 @@ impl<'t> Writing<'t> {
 
     /// Drops, for each key, the versions older than the newest one at or below `min_ts`. `before` is a snapshot of the
     /// table.
-    fn drop_shadowed(&mut self, before: &Reading, min_ts: u64) -> Result<(), Flaw> {
-        let mut older: Option<AccessGuard<'_, Place>> = None;
+    fn drop_shadowed(&mut self, before: &ReadTables, min_ts: u64) -> Result<(), Flaw> {
+        let mut older: Option<AccessGuard<'_, VersionKey>> = None;
         for entry in before.versions.iter()? {
             let (place, _) = entry?;
             let (key, ts) = place.value();
@@ -543,7 +547,7 @@ impl<'t> Writing<'t> {
     }
 
     /// Replaces the contents of the tables with those of `other`.
-    fn become_as(&mut self, other: &Reading) -> Result<(), Flaw> {
+    fn become_as(&mut self, other: &ReadTables) -> Result<(), Flaw> {
         self.versions.retain(|_, _| false)?;
         for entry in other.versions.iter()? {
             let (place, record) = entry?;
@@ -609,11 +613,11 @@ fn value_at((place, record): &Entry<'_>, ts: u64) -> Result<Option<Bytes>, Flaw>
 }
 
 /// The file [`Kind`] of a multi-version store.
-struct Versions {
+struct MvccFile {
     cache: usize,
 }
 
-impl Kind for Versions {
+impl Kind for MvccFile {
     type Opened = ();
 
     fn format(&self) -> String {

@@ -37,16 +37,16 @@ pub struct Database<S: Schema> {
     redb: redb::Database,
     /// The image that was loaded on opening, kept until the first write or until it is requested.
     opened: Option<S::Disk>,
-    image: Image<S>,
+    image: ImageFile<S>,
     unsynced: bool,
     stopped: bool,
-    last: Option<Last>,
+    last: Option<PendingWrite>,
 }
 
 /// The last write before a sync, not committed.
-struct Last(WriteTransaction);
+struct PendingWrite(WriteTransaction);
 
-impl fmt::Debug for Last {
+impl fmt::Debug for PendingWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Last")
     }
@@ -61,15 +61,15 @@ impl<S: Schema> Database<S> {
     /// # Errors
     /// If the file is not an intact database of this schema, or is in use. The file is then unchanged.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, Error> {
-        Self::open_as(path.as_ref(), Image::whole())
+        Self::open_as(path.as_ref(), ImageFile::whole())
     }
 
     /// Like [`Database::open`], but loads only the working set: see [`Schema::load_working`].
     pub(crate) fn open_working(path: &Path) -> Result<Self, Error> {
-        Self::open_as(path, Image::working())
+        Self::open_as(path, ImageFile::working())
     }
 
-    fn open_as(path: &Path, image: Image<S>) -> Result<Self, Error> {
+    fn open_as(path: &Path, image: ImageFile<S>) -> Result<Self, Error> {
         let (redb, opened) = file::open(path, &image)?;
         Ok(Self::new(path.display().to_string(), redb, opened, image))
     }
@@ -79,12 +79,12 @@ impl<S: Schema> Database<S> {
     /// # Errors
     /// As [`Database::open`].
     pub fn with_backend(name: &str, storage: impl StorageBackend) -> Result<Self, Error> {
-        let image = Image::whole();
+        let image = ImageFile::whole();
         let (redb, opened) = file::with_backend(name, storage, &image)?;
         Ok(Self::new(name.to_owned(), redb, opened, image))
     }
 
-    fn new(file: String, redb: redb::Database, opened: S::Disk, image: Image<S>) -> Self {
+    fn new(file: String, redb: redb::Database, opened: S::Disk, image: ImageFile<S>) -> Self {
         Self {
             file,
             redb,
@@ -218,7 +218,7 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
             Ok(transaction)
         });
         let written = written.map_err(|source| self.not_written(source))?;
-        self.last = Some(Last(written));
+        self.last = Some(PendingWrite(written));
         Ok(())
     }
 
@@ -226,7 +226,7 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
         self.refuse_if_stopped()?;
         if self.unsynced {
             let synced = match self.last.take() {
-                Some(Last(last)) => self.commit(last),
+                Some(PendingWrite(last)) => self.commit(last),
                 None => self.transact(Durability::Immediate, |_| Ok(())),
             };
             synced.map_err(|error| self.stop(&error))?;
@@ -253,14 +253,14 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
 
 /// The file [`Kind`] that holds the disk image of schema `S`.
 #[derive(Debug)]
-struct Image<S> {
+struct ImageFile<S> {
     schema: PhantomData<fn() -> S>,
     /// Whether only the working set is loaded.
     is_working: bool,
     failure: Failure,
 }
 
-impl<S> Image<S> {
+impl<S> ImageFile<S> {
     fn whole() -> Self {
         Self {
             schema: PhantomData,
@@ -277,7 +277,7 @@ impl<S> Image<S> {
     }
 }
 
-impl<S: Schema> Kind for Image<S> {
+impl<S: Schema> Kind for ImageFile<S> {
     type Opened = S::Disk;
 
     fn format(&self) -> String {

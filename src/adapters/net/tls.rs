@@ -330,7 +330,7 @@ where
 {
     let result = (|| {
         socket.set_nodelay(true)?;
-        let mut limited = Limited {
+        let mut limited = DeadlineSocket {
             socket: &socket,
             deadline: Instant::now() + timeouts.handshake,
         };
@@ -359,12 +359,12 @@ fn explained(error: io::Error) -> io::Error {
 }
 
 /// A socket with one deadline for all reads and writes, so that a peer cannot hold it forever by trickling bytes.
-struct Limited<'a> {
+struct DeadlineSocket<'a> {
     socket: &'a TcpStream,
     deadline: Instant,
 }
 
-impl Limited<'_> {
+impl DeadlineSocket<'_> {
     fn left(&self) -> io::Result<Option<Duration>> {
         let left = self.deadline.saturating_duration_since(Instant::now());
         match left.is_zero() {
@@ -374,14 +374,14 @@ impl Limited<'_> {
     }
 }
 
-impl Read for Limited<'_> {
+impl Read for DeadlineSocket<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.socket.set_read_timeout(self.left()?)?;
         self.socket.read(buffer)
     }
 }
 
-impl Write for Limited<'_> {
+impl Write for DeadlineSocket<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.socket.set_write_timeout(self.left()?)?;
         self.socket.write(bytes)

@@ -29,14 +29,14 @@ impl Calls {
 
     /// Marks a peer as subscribed to, until the result is dropped.
     pub(super) fn heard<'a>(&'a self, peer: &'a str) -> impl Drop + 'a {
-        struct Heard<'a>(&'a Calls, &'a str);
-        impl Drop for Heard<'_> {
+        struct SubscriptionGuard<'a>(&'a Calls, &'a str);
+        impl Drop for SubscriptionGuard<'_> {
             fn drop(&mut self) {
                 locked(&self.0.heard).remove(self.1);
             }
         }
         locked(&self.heard).insert(peer.to_owned());
-        Heard(self, peer)
+        SubscriptionGuard(self, peer)
     }
 }
 

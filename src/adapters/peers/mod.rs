@@ -139,7 +139,7 @@ pub(crate) trait Upgrade: Send + Sync + 'static {
     fn take_over(&self, question: &[u8], link: &mut Link) -> bool;
 }
 
-type Tell = dyn Fn(Event<'_>) + Send + Sync;
+type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
 /// The connections of a node, until [`Peers::stop`].
@@ -156,7 +156,7 @@ struct Shared {
     limits: Limits,
     served: Box<dyn Served>,
     upgrade: Option<Box<dyn Upgrade>>,
-    tell: Box<Tell>,
+    tell: Box<EventHandler>,
     listeners: Listeners,
     calls: Calls,
     outgoing: Arc<Sockets>,
@@ -181,7 +181,7 @@ impl Peers {
         config: Config,
         served: Box<dyn Served>,
         upgrade: Option<Box<dyn Upgrade>>,
-        tell: Box<Tell>,
+        tell: Box<EventHandler>,
     ) -> Result<Self, PeersError> {
         let address = config.listener.local_addr().map_err(PeersError::Listen)?;
         for name in config.peers.keys().chain([&config.name]) {

@@ -29,14 +29,14 @@ Examples:
     --dir a --ca pki/root.pem --cert pki/a.pem --key pki/a.key";
 
 const REQUESTS: &str = "\
-Standard input has one request per line, in the words of a trace without `node`:
+Standard input has one request per line, in the format of a trace step without `node`:
   {\"op\":\"create\",\"args\":{\"user\":\"u\",\"mailbox\":\"M\",\"tag\":\"t1\"}}
 Operations: create, delete, append, expunge, store, send; clock, log, send_log, orset, values;
 and status. Each is answered by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}.
-The first line is {\"ready\":{\"name\":...,\"listen\":...}}. The node stops in order at the end of
-the input, and when it is interrupted or terminated.";
+The first line is {\"ready\":{\"name\":...,\"listen\":...}}. The node shuts down gracefully at the end
+of the input and when it is interrupted or terminated.";
 
-/// Runs nodes of `causal`, framed profile, over TLS.
+/// Run `causal` nodes (framed profile) over TLS.
 #[derive(Subcommand)]
 #[command(after_help = EXAMPLES)]
 pub(crate) enum Causal {
@@ -44,19 +44,19 @@ pub(crate) enum Causal {
     Certificates(Certificates),
 }
 
-/// Runs one node of a group.
+/// Run one node of a group.
 #[derive(Args)]
 #[command(after_help = REQUESTS)]
 pub(crate) struct NodeArguments {
-    /// Its name in the group.
+    /// Node name within the group.
     #[arg(long)]
     name: String,
 
-    /// Host and port where peers reach it; port 0 is any free one.
+    /// Host and port to listen on for peers; port 0 picks a free port.
     #[arg(long, value_name = "ADDRESS")]
     listen: String,
 
-    /// Another member, and the name in its certificate if that is not the host.
+    /// Another member, and the name in its certificate if that differs from the host.
     #[arg(
         long = "peer",
         value_name = "NAME=HOST:PORT[,SERVER_NAME]",
@@ -65,23 +65,23 @@ pub(crate) struct NodeArguments {
     #[arg(value_parser = parse_peer)]
     peers: Vec<(String, Peer)>,
 
-    /// Directory of its files; made if there is none.
+    /// Data directory; created if it does not exist.
     #[arg(long, value_name = "DIRECTORY")]
     dir: PathBuf,
 
-    /// The root that signed every member's certificate, in PEM.
+    /// Root certificate that signed every member's certificate (PEM).
     #[arg(long, value_name = "FILE")]
     ca: PathBuf,
 
-    /// Its own certificate, in PEM.
+    /// This node's certificate (PEM).
     #[arg(long, value_name = "FILE")]
     cert: PathBuf,
 
-    /// The key of its certificate, in PEM.
+    /// Private key of this node's certificate (PEM).
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
 
-    /// Records what it does as a trace `concord/1`, which goes on after a crash.
+    /// Write a `concord/1` trace to this file; it is continued after a crash.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
 
@@ -89,13 +89,13 @@ pub(crate) struct NodeArguments {
     metrics: Metrics,
 }
 
-/// Makes a root, and a certificate with its key for each node.
+/// Generate a root certificate, and a certificate and key for each node.
 ///
-/// Certificates are for the name of the node, if it can be one of a host, and for localhost and
-/// 127.0.0.1. The root's key is not kept.
+/// Each certificate is valid for localhost, 127.0.0.1 and the node's name, if that is a valid host name. The root's key
+/// is not kept.
 #[derive(Args)]
 pub(crate) struct Certificates {
-    /// Where root.pem, NAME.pem and NAME.key are written.
+    /// Directory for root.pem, NAME.pem and NAME.key.
     #[arg(long, value_name = "DIRECTORY")]
     out: PathBuf,
 
@@ -152,7 +152,7 @@ impl NodeArguments {
         let group = Group::new(peers.keys().cloned().chain([name.clone()]))?;
         let me = group
             .node(&name)
-            .context("the node is no member of its group")?;
+            .context("the node is not a member of its group")?;
         let listener = TcpListener::bind(&self.listen)
             .with_context(|| format!("{}: cannot listen; nothing was changed", self.listen))?;
         let settings = Settings {
@@ -181,7 +181,7 @@ impl Running for Node {
     }
 }
 
-/// Diagnostics. A node that cannot write its files is of no use to anybody.
+/// Logs an event to standard error. Exits the process if the node cannot write its files.
 fn tell(event: &Event<'_>, owns_process: bool) {
     match event {
         Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
@@ -189,12 +189,12 @@ fn tell(event: &Event<'_>, owns_process: bool) {
         Event::Lost { peer, error } => eprintln!("note: peer {peer}: {error}"),
         Event::Reached { peer } => eprintln!("note: peer {peer} is reached again"),
         Event::Late { peer } => eprintln!(
-            "warning: more than 64 MiB of messages wait for peer {peer}: it gets the state of this node \
+            "warning: more than 64 MiB of messages wait for peer {peer}: it will be sent this node's state \
              instead, once it is reached"
         ),
         Event::Unnamed => eprintln!(
-            "warning: the certificate names no member of the group, so that any other under its root can \
-             speak for this node"
+            "warning: the certificate names no member of the group, so any certificate under the same root \
+             can impersonate this node"
         ),
         Event::Behind => eprintln!(
             "note: a peer has messages of this member that its directory lacks (lost, restored or \
@@ -255,11 +255,11 @@ fn perform(
     }
 }
 
-/// What several looks show, in short.
+/// Returns the response to `status`: a summary of the node's clock, logs and peers.
 fn status(requests: &Requests) -> Result<Value, Failure> {
     let look = |look| match requests.look(look)? {
         Answer::Returns(value) => Ok(value),
-        Answer::Fails(code) => Err(Failure::new(code, "the node cannot be looked at")),
+        Answer::Fails(code) => Err(Failure::new(code, "the node's state cannot be read")),
     };
     let clock = look(Look::Clock)?;
     let log = look(Look::Log)?;
@@ -288,7 +288,7 @@ fn status(requests: &Requests) -> Result<Value, Failure> {
     }}))
 }
 
-/// Nothing once the node has ended.
+/// Returns the node's metrics, or none once it has stopped.
 fn gather(requests: &Requests) -> Vec<Metric> {
     let Ok(Value::Object(status)) = status(requests).map(|mut status| status["returns"].take())
     else {
@@ -315,12 +315,12 @@ fn gather(requests: &Requests) -> Vec<Metric> {
         ),
         Metric::one(
             "concord_causal_unsent_messages",
-            "Own messages that some peer has not confirmed.",
+            "Messages of this node that some peer has not acknowledged.",
             number(&status["send_log"]),
         ),
         Metric::each(
             "concord_causal_peer_lag_messages",
-            "Own messages that this peer has not confirmed.",
+            "Messages of this node that this peer has not acknowledged.",
             "peer",
             of_each("acked").map(|(peer, acked)| (peer, sent.saturating_sub(acked))),
         ),

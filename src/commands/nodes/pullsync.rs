@@ -39,72 +39,72 @@ const REQUESTS: &str = "\
 Standard input has one request per line: {\"op\":\"upload\",\"args\":{\"file\":\"picture.png\"}}
   put       mode (upload, sync, cache), chunks: a list of {address, data, stamp}
   upload    payload or file, batch: cut into chunks of 4096 bytes, stamped with the batch
-  generate  count, seed, order, batch: so many new chunks of proximity order and above
+  generate  count, seed, order, batch: `count` new chunks with proximity of at least `order`
   get, delete  address
-  evict     addresses: deletes what was synced, so that it may be synced again
-  depth     depth: below which chunks are not pulled
+  evict     addresses: deletes synced chunks, so that they can be synced again
+  depth     depth: bins below it are not pulled
   interval  peer, bin
   cursors, status
 Byte strings are in hex. An upload without batch takes the first of --batch. Peers never pull bin 0, about half of
 all chunks: the status counts them as not_pulled, and generate leaves them out with order 1. Each request is answered
 by one line: {\"returns\":...} or {\"fails\":\"code\",\"message\":...}. The first line is
-{\"ready\":{\"overlay\":...,\"listen\":...}}. The node stops in order at the end of the input, and when it
-is interrupted or terminated; with exit code 70 when its disk is full.
+{\"ready\":{\"overlay\":...,\"listen\":...}}. The node shuts down gracefully at the end of the input and when it
+is interrupted or terminated. It exits with code 70 if its disk is full.
 
-Without --ca, --cert and --key peers are not authenticated: whoever connects is trusted. With them, peers must show
-a certificate under the same root. `concord causal certificates` makes such files.";
+Without --ca, --cert and --key peers are not authenticated: every client is trusted. With them, peers must present
+a certificate under the same root. `concord causal certificates` generates these files.";
 
-/// The batch of nodes that are given none: they accept what others of them upload.
+/// The default postage batch, so that nodes without `--batch` accept each other's uploads.
 const USUAL_BATCH: [u8; 32] = [0; 32];
 
-/// Chunks that are put at once.
+/// The number of chunks per put.
 const BATCH: usize = 256;
 
-/// Runs nodes of pullsync over TCP.
+/// Run pullsync nodes over TCP.
 #[derive(Subcommand)]
 #[command(after_help = EXAMPLES)]
 pub(crate) enum Pullsync {
     Node(NodeArguments),
 }
 
-/// Runs one node.
+/// Run one node.
 #[derive(Arguments)]
 #[command(after_help = REQUESTS)]
 pub(crate) struct NodeArguments {
-    /// Its overlay: 64 hex digits.
+    /// Overlay address of the node: 64 hex digits.
     #[arg(long, value_name = "HEX", value_parser = parse_hash)]
     overlay: [u8; 32],
 
-    /// File of its chunk store; made if there is none.
+    /// Chunk store file; created if it does not exist.
     #[arg(long, value_name = "FILE")]
     store: PathBuf,
 
-    /// Host and port where peers reach it; port 0 is any free one.
+    /// Host and port to listen on for peers; port 0 picks a free port.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:0")]
     listen: String,
 
-    /// Another node to which it keeps a connection, and the name in its certificate if that is not the host.
+    /// A peer to stay connected to, and the name in its certificate if that differs from the host.
     #[arg(long = "peer", value_name = "HOST:PORT[,SERVER_NAME]")]
     peers: Vec<String>,
 
-    /// Chunks of bins below it are not pulled, nor those of bin 0.
+    /// Do not pull chunks in bins below this depth. Bin 0 is never pulled.
     #[arg(long, value_name = "DEPTH", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u8).range(..i64::from(BINS)))]
     depth: u8,
 
-    /// A batch whose stamps it accepts: 64 hex digits. Nodes that are given none have one in common.
+    /// Accept stamps of this batch: 64 hex digits. Nodes without this option share a default batch.
     #[arg(long = "batch", value_name = "HEX", value_parser = parse_hash)]
     batches: Vec<[u8; 32]>,
 
-    /// Memory for pages of the store.
+    /// Size of the store's page cache.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     cache: Option<usize>,
 
-    /// How long a message may take, to be read or to be written, before the exchange is given up.
+    /// Timeout for reading or writing one message, after which the exchange is aborted.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     deadline: Option<Duration>,
 
-    /// How long the offer of a live exchange may take; as long as it likes if not given.
+    /// Timeout for the offer of a live exchange (default: none).
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     live_deadline: Option<Duration>,
 
@@ -186,7 +186,7 @@ impl Running for Node {
     }
 }
 
-/// Diagnostics. A node that cannot use its store is of no use to anybody.
+/// Logs an event to standard error. Exits the process if the node cannot use its store.
 fn tell(event: &Event<'_>, owns_process: bool) {
     match event {
         Event::Incoming { from, error } => eprintln!("note: connection from {from}: {error}"),
@@ -194,10 +194,10 @@ fn tell(event: &Event<'_>, owns_process: bool) {
         Event::Lost { peer, error } => eprintln!("note: peer {peer}: {error}"),
         Event::Connected { peer } => eprintln!("note: connected to {peer:?}"),
         Event::Exposed { address } => eprintln!(
-            "warning: {address} is no loopback address, and whoever reaches the node is trusted; give it certificates"
+            "warning: {address} is not a loopback address, and every client is trusted; give the node certificates"
         ),
         Event::Rejected { peer } => eprintln!(
-            "note: chunks of {peer:?} are left out, for their stamps are of no batch of this node; start it with \
+            "note: skipping chunks of {peer:?}, because this node does not accept their stamps; start it with \
              their --batch, too"
         ),
         Event::Cloned { peer, alias } => eprintln!(
@@ -235,7 +235,7 @@ impl From<Flaw> for Failure {
     }
 }
 
-/// As [`Requests::messages`] has them.
+/// The metric labels, in the order of [`Requests::messages`].
 const MESSAGES: [&str; 6] = [
     "offer_sent",
     "want_sent",
@@ -245,7 +245,7 @@ const MESSAGES: [&str; 6] = [
     "delivery_received",
 ];
 
-/// Nothing once the node has ended.
+/// Returns the node's metrics, or none once it has stopped.
 fn gather(requests: &Requests) -> Vec<Metric> {
     let Ok(status) = requests.status() else {
         return Vec::new();
@@ -265,7 +265,7 @@ fn gather(requests: &Requests) -> Vec<Metric> {
         ),
         Metric::each(
             "concord_pullsync_exchanges_total",
-            "Exchanges that this node began, by their end.",
+            "Exchanges that this node began, by outcome.",
             "outcome",
             [
                 ("sealed", exchanges.sealed),
@@ -284,7 +284,7 @@ fn gather(requests: &Requests) -> Vec<Metric> {
         ),
         Metric::each(
             "concord_pullsync_messages_total",
-            "Messages of exchanges, by what they are and their direction.",
+            "Messages of exchanges, by kind and direction.",
             "message",
             MESSAGES
                 .into_iter()
@@ -292,7 +292,7 @@ fn gather(requests: &Requests) -> Vec<Metric> {
         ),
         Metric::each(
             "concord_pullsync_peer_lag_chunks",
-            "Chunks that a peer told of when it was last connected, and that are not dealt with.",
+            "Chunks that a peer reported when it was last connected, and that are not yet synced.",
             "peer",
             peers.iter().map(|peer| {
                 let lag = lag(peer, status.depth, &status.intervals);
@@ -317,7 +317,7 @@ fn gather(requests: &Requests) -> Vec<Metric> {
     ]
 }
 
-/// Numbers up to the cursors of a peer that are missing in the sets. Bin 0 is never pulled, nor are bins below the depth.
+/// Counts the ids up to a peer's cursors that are missing from `sets`, in the bins that this node pulls.
 fn lag(peer: &Peer, depth: u8, sets: &[Intervals]) -> u64 {
     let cursors = peer.cursors.iter().flatten().zip(0..);
     let pulled = cursors.filter(|(_, bin)| *bin >= depth.max(1));
@@ -332,7 +332,7 @@ fn lag(peer: &Peer, depth: u8, sets: &[Intervals]) -> u64 {
     missing.sum()
 }
 
-/// What a request returns.
+/// Performs a request, and returns its result.
 fn perform(
     requests: &Requests,
     overlay: Address,
@@ -368,14 +368,17 @@ fn perform(
         "cursors" => Ok(json!(requests.inspect(Storage::cursors)?)),
         "status" => status(requests),
         _ => {
-            let flaw = Flaw::of("op", format!("{op:?}, expected one of those of --help"));
+            let flaw = Flaw::of(
+                "op",
+                format!("{op:?}, expected an operation listed in --help"),
+            );
             Err(flaw.into())
         }
     }
 }
 
-/// With what says why two nodes do not have the same chunks: those that nobody pulls from this node, and
-/// numbers of each peer that this node does not pull.
+/// Returns the node's status. Its `not_pulled` counts explain why two nodes differ: this node's chunks that no peer
+/// pulls, and each peer's chunks that this node does not pull.
 fn status(requests: &Requests) -> Result<Value, Failure> {
     let status = requests.status()?;
     let mut told = json!(status);
@@ -404,7 +407,7 @@ fn put(requests: &Requests, args: &Args<'_>) -> Result<Value, Failure> {
             stamp: args.hex("stamp")?.into(),
         };
         if chunk::kind(&chunk.address.0, &chunk.data) == chunk::Kind::Invalid {
-            let why = format!("the data are not those of {:?}", chunk.address);
+            let why = format!("the data does not match the address {:?}", chunk.address);
             let message = format!("{why}; nothing was changed");
             return Err(Failure::new("invalid_chunk", message));
         }
@@ -420,7 +423,7 @@ fn get(requests: &Requests, address: Address) -> Result<Value, Failure> {
     Ok(json!({"address": address, "data": data, "stamp": stamp}))
 }
 
-/// The stamp of chunks to be made: the verifier does not look at the signature (2.4).
+/// Returns the stamp for new chunks. Its signature is blank, since the verifier ignores it (spec 2.4).
 fn stamp(args: &Args<'_>, batch: [u8; 32]) -> Result<Bytes, Failure> {
     let batch = match args.optional_string("batch")? {
         Some(_) => args.array("batch")?,
@@ -429,15 +432,15 @@ fn stamp(args: &Args<'_>, batch: [u8; 32]) -> Result<Bytes, Failure> {
     Ok([batch.as_slice(), &[0; SIGNATURE_SIZE]].concat().into())
 }
 
-/// Cuts a payload or a file into chunks of 4096 bytes, the last one shorter, and puts them. There is no
-/// chunk that leads to them: the addresses are the answer.
+/// Splits a payload or a file into chunks of up to 4096 bytes, stores them, and returns their addresses. There is no
+/// root chunk that references them.
 fn upload(requests: &Requests, stamp: Bytes, args: &Args<'_>) -> Result<Value, Failure> {
     let mut payload: Box<dyn Read> = match args.optional_string("file")? {
         Some(file) => Box::new(File::open(file).map_err(|error| unread(file, &error))?),
         None => Box::new(std::io::Cursor::new(args.hex("payload")?)),
     };
     let mut addresses = Vec::new();
-    let mut uploading = Uploading::new(requests, stamp);
+    let mut uploading = UploadBuffer::new(requests, stamp);
     loop {
         let mut part = Vec::with_capacity(CHUNK_SIZE);
         let read = (&mut payload)
@@ -457,7 +460,7 @@ fn unread(what: &str, error: &std::io::Error) -> Failure {
     Failure::new("unreadable", format!("{what}: {error}"))
 }
 
-/// Puts chunks that are drawn from a seed, small ones and now and then a full one, the same every time.
+/// Stores pseudo-random chunks that the seed determines: mostly small ones, and occasionally a full one.
 fn generate(
     requests: &Requests,
     overlay: Address,
@@ -467,7 +470,7 @@ fn generate(
     let count = args.u64("count")?;
     let mut rng = ChaCha8Rng::seed_from_u64(args.u64("seed")?);
     let order = args.optional_u64("order", 0..=u64::from(BINS) - 1)?;
-    let mut uploading = Uploading::new(requests, stamp);
+    let mut uploading = UploadBuffer::new(requests, stamp);
     let mut made = 0;
     while made < count {
         let length = match rng.random_ratio(1, 16) {
@@ -490,14 +493,14 @@ fn new_chunk(payload: &[u8]) -> (Address, Bytes) {
     chunk::new(payload).expect("payloads are cut at 4096 bytes, and none is empty")
 }
 
-/// Chunks on their way into the store, many at once.
-struct Uploading<'a> {
+/// A buffer that puts chunks into the store in batches.
+struct UploadBuffer<'a> {
     requests: &'a Requests,
     stamp: Bytes,
     chunks: Vec<Chunk<Real>>,
 }
 
-impl<'a> Uploading<'a> {
+impl<'a> UploadBuffer<'a> {
     const fn new(requests: &'a Requests, stamp: Bytes) -> Self {
         Self {
             requests,

@@ -230,8 +230,7 @@ fn stop_on_signal(running: Arc<Mutex<Option<impl Running>>>) -> Result<()> {
 
 /// Returns the next line that is not blank. The rest of an oversized line is skipped, not buffered.
 fn next_line(input: &mut dyn BufRead) -> io::Result<Option<Result<Vec<u8>, Failure>>> {
-    const TOO_LONG: &str =
-        "the request exceeds the maximum of 64 MiB; nothing was changed";
+    const TOO_LONG: &str = "the request exceeds the maximum of 64 MiB; nothing was changed";
     loop {
         let mut line = Vec::new();
         // Leaves room for CRLF.

@@ -12,14 +12,14 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A reader that follows a growing file, like `tail -f`.
-pub(super) struct Growing {
+pub(super) struct GrowingFile {
     file: File,
     interrupt: Arc<AtomicBool>,
     /// Whether any data was read. Until then an interrupt is deferred, or the file would be reported as empty.
     was_read: bool,
 }
 
-impl Growing {
+impl GrowingFile {
     pub(super) fn new(file: File, interrupt: Arc<AtomicBool>) -> Self {
         Self {
             file,
@@ -29,7 +29,7 @@ impl Growing {
     }
 }
 
-impl Read for Growing {
+impl Read for GrowingFile {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let is_interrupted = self.interrupt.load(Ordering::Relaxed);
@@ -54,13 +54,13 @@ impl Read for Growing {
 }
 
 /// An interruptible pipe reader. It reads on a separate thread, since an interrupt does not end a blocking read.
-pub(super) struct Piped {
+pub(super) struct PipeReader {
     blocks: Receiver<io::Result<Vec<u8>>>,
     block: Cursor<Vec<u8>>,
     interrupt: Arc<AtomicBool>,
 }
 
-impl Piped {
+impl PipeReader {
     pub(super) fn new(mut pipe: impl Read + Send + 'static, interrupt: Arc<AtomicBool>) -> Self {
         let (sender, blocks) = sync_channel(16);
         thread::spawn(move || {
@@ -86,7 +86,7 @@ impl Piped {
     }
 }
 
-impl Read for Piped {
+impl Read for PipeReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while !self.interrupt.load(Ordering::Relaxed) {
             match self.block.read(buffer)? {

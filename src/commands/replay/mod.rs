@@ -19,8 +19,8 @@ use concord_cli::{Console, exit};
 
 use crate::models::registry::{Source, System};
 use crate::systems::replay::{Flaw, Live, Outcome, Replayed, configured};
-use follow::{Growing, Piped};
-use spool::{Unspooled, spooled};
+use follow::{GrowingFile, PipeReader};
+use spool::{SpoolError, spooled};
 use together::Together;
 
 const EXAMPLES: &str = "\
@@ -89,16 +89,11 @@ impl Replay {
         }
         if self.follow {
             if self.files.len() > 1 {
-                bail!(
-                    "--follow takes one trace, got {}",
-                    self.files.len()
-                );
+                bail!("--follow takes one trace, got {}", self.files.len());
             }
             console.catch_signals()?;
             let file = self.files[0].display();
-            console.note(format_args!(
-                "following {file}; press Ctrl-C to stop"
-            ));
+            console.note(format_args!("following {file}; press Ctrl-C to stop"));
         }
         let together = self.together.then(|| Together::new(system, &self.files));
         let mut together = together.transpose()?;
@@ -112,8 +107,8 @@ impl Replay {
             };
             let (judge, replayed) = match judged {
                 Ok(judged) => judged,
-                Err(Unspooled::Input(error)) => (reference(system), unreadable(&error)),
-                Err(Unspooled::NoRoom(error)) => {
+                Err(SpoolError::Input(error)) => (reference(system), unreadable(&error)),
+                Err(SpoolError::NoRoom(error)) => {
                     console.error(format_args!("{:#}", anyhow::Error::from(error)));
                     return Ok(exit::INTERNAL);
                 }
@@ -177,20 +172,24 @@ fn is_input(file: &OsStr) -> bool {
 }
 
 /// The name of the reference implementation, and the result of the replay.
-type Judged = (&'static str, Replayed);
+type ReplayResult = (&'static str, Replayed);
 
 /// Replays a file.
-fn replay(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Judged, Unspooled> {
-    judge(system, &mut open(file, console)?).map_err(Unspooled::Input)
+fn replay(
+    system: &System,
+    file: &OsStr,
+    console: &mut Console<'_>,
+) -> Result<ReplayResult, SpoolError> {
+    judge(system, &mut open(file, console)?).map_err(SpoolError::Input)
 }
 
 /// Opens a file so that it can be read twice.
-fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, Unspooled> {
+fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, SpoolError> {
     let source = match is_input(file) {
         true => spooled(&mut *console.input)?,
         false => {
-            let mut file = File::open(file).map_err(Unspooled::Input)?;
-            match is_regular(&file).map_err(Unspooled::Input)? {
+            let mut file = File::open(file).map_err(SpoolError::Input)?;
+            match is_regular(&file).map_err(SpoolError::Input)? {
                 true => file,
                 // A pipe can be read only once, and a trace is read twice.
                 false => spooled(&mut file)?,
@@ -201,23 +200,28 @@ fn open(file: &OsStr, console: &mut Console<'_>) -> Result<BufReader<File>, Unsp
 }
 
 /// Replays a log while it is being written.
-fn follow(system: &System, file: &OsStr, console: &mut Console<'_>) -> Result<Judged, Unspooled> {
+fn follow(
+    system: &System,
+    file: &OsStr,
+    console: &mut Console<'_>,
+) -> Result<ReplayResult, SpoolError> {
     let interrupt = &console.interrupt;
     let source: io::Result<Box<dyn Read>> = match is_input(file) {
-        true if console.owns_process => {
-            Ok(Box::new(Piped::new(io::stdin(), Arc::clone(interrupt))))
-        }
+        true if console.owns_process => Ok(Box::new(PipeReader::new(
+            io::stdin(),
+            Arc::clone(interrupt),
+        ))),
         true => Ok(Box::new(&mut *console.input)),
         false => File::open(file).and_then(|file| {
             let interrupt = Arc::clone(interrupt);
             Ok(match is_regular(&file)? {
-                true => Box::new(Growing::new(file, interrupt)) as Box<dyn Read>,
-                false => Box::new(Piped::new(file, interrupt)),
+                true => Box::new(GrowingFile::new(file, interrupt)) as Box<dyn Read>,
+                false => Box::new(PipeReader::new(file, interrupt)),
             })
         }),
     };
     let judged = source.and_then(|source| judge(system, &mut Live::new(buffered(source))?));
-    let (judge, mut replayed) = judged.map_err(Unspooled::Input)?;
+    let (judge, mut replayed) = judged.map_err(SpoolError::Input)?;
     // After an interrupt, a partial last line is not an error: the writer is still writing it.
     if interrupt.load(Ordering::Relaxed) && replayed.is_incomplete() {
         replayed.outcome = Outcome::Conforms;
@@ -241,7 +245,7 @@ fn reference(system: &System) -> &'static str {
     }
 }
 
-fn judge(system: &System, mut source: &mut dyn Source) -> io::Result<Judged> {
+fn judge(system: &System, mut source: &mut dyn Source) -> io::Result<ReplayResult> {
     let judge = match configured(&mut source, "profile")? {
         // Traces of concord's own nodes do not have upstream's defects.
         Some(profile) if profile == "node" => "correct",

@@ -22,22 +22,22 @@ pub(super) struct NoRoom {
 
 /// The reason why an input could not be spooled.
 #[derive(Debug)]
-pub(super) enum Unspooled {
+pub(super) enum SpoolError {
     /// The input cannot be read, or is too long.
     Input(io::Error),
     NoRoom(NoRoom),
 }
 
 /// Copies `source` to an anonymous temporary file, which is deleted when it is closed.
-pub(super) fn spooled(source: &mut dyn Read) -> Result<File, Unspooled> {
-    let no_room = |source| Unspooled::NoRoom(NoRoom { source });
+pub(super) fn spooled(source: &mut dyn Read) -> Result<File, SpoolError> {
+    let no_room = |source| SpoolError::NoRoom(NoRoom { source });
     let mut file = tempfile::tempfile().map_err(no_room)?;
     copy(source, &mut file, MOST)?;
     file.rewind().map_err(no_room)?;
     Ok(file)
 }
 
-fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Unspooled> {
+fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), SpoolError> {
     let mut block = vec![0; 1 << 16];
     let mut length = 0;
     // Bytes since the last line end, not counting zeros: a killed writer can leave any number of them.
@@ -48,7 +48,7 @@ fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Un
             Ok(0) => break,
             Ok(read) => read,
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => return Err(Unspooled::Input(error)),
+            Err(error) => return Err(SpoolError::Input(error)),
         };
         length += read as u64;
         if length > most {
@@ -56,10 +56,10 @@ fn copy(source: &mut dyn Read, kept: &mut dyn Write, most: u64) -> Result<(), Un
                 "piped input exceeds {} GiB: save the trace as a file, or use --follow",
                 most >> 30
             );
-            return Err(Unspooled::Input(io::Error::other(message)));
+            return Err(SpoolError::Input(io::Error::other(message)));
         }
         let written = kept.write_all(&block[..read]);
-        written.map_err(|source| Unspooled::NoRoom(NoRoom { source }))?;
+        written.map_err(|source| SpoolError::NoRoom(NoRoom { source }))?;
         let mut open = &block[..read];
         if let Some(end) = open.iter().rposition(|byte| b"\r\n".contains(byte)) {
             open = &open[end..];
@@ -97,7 +97,7 @@ mod tests {
         let text = [b'x'; 100];
         assert!(copy(&mut &text[..], &mut Small(100), 1000).is_ok());
         match copy(&mut &text[..], &mut Small(99), 1000) {
-            Err(Unspooled::NoRoom(error)) => {
+            Err(SpoolError::NoRoom(error)) => {
                 let folder = env::temp_dir().display().to_string();
                 assert!(error.to_string().contains(&folder), "{error}");
             }
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn input_without_end_is_refused() {
         match copy(&mut io::repeat(b'\n'), &mut io::sink(), 1 << 30) {
-            Err(Unspooled::Input(error)) => assert!(error.to_string().contains("1 GiB")),
+            Err(SpoolError::Input(error)) => assert!(error.to_string().contains("1 GiB")),
             other => panic!("{other:?}"),
         }
     }

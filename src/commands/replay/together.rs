@@ -8,8 +8,8 @@ use concord_cli::Console;
 use concord_cli::internal::{Format, GREEN, RED, YELLOW, counted};
 use serde_json::json;
 
-use super::spool::Unspooled;
-use super::{Judged, Rank, open, reference};
+use super::spool::SpoolError;
+use super::{Rank, ReplayResult, open, reference};
 use crate::models::readable::visible;
 use crate::models::registry::System;
 use crate::systems::causal::trace::together::{self, Finding, History, Place, Rule};
@@ -40,9 +40,9 @@ impl<'a> Together<'a> {
         &mut self,
         file: &OsStr,
         console: &mut Console<'_>,
-    ) -> Result<Judged, Unspooled> {
+    ) -> Result<ReplayResult, SpoolError> {
         let replayed = together::replay(&file.to_string_lossy(), open(file, console)?);
-        let (replayed, history) = replayed.map_err(Unspooled::Input)?;
+        let (replayed, history) = replayed.map_err(SpoolError::Input)?;
         self.histories.extend(history);
         Ok((reference(self.system), replayed))
     }

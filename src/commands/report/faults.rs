@@ -4,17 +4,17 @@ use std::fmt::{self, Write as _};
 
 use concord_cli::internal::{WRITABLE, counted, origin};
 
-use super::{Checked, VariantRun};
+use super::{CheckedModel, VariantRun};
 use crate::models::checker::{Counterexample, PropertyVerdict, Verdict};
 use crate::models::registry::System;
 
-pub(super) fn render(systems: &[System], checked: &[Checked]) -> String {
+pub(super) fn render(systems: &[System], checked: &[CheckedModel]) -> String {
     let mut text = String::new();
     write(&mut text, systems, checked).expect(WRITABLE);
     text
 }
 
-fn write(out: &mut String, systems: &[System], checked: &[Checked]) -> fmt::Result {
+fn write(out: &mut String, systems: &[System], checked: &[CheckedModel]) -> fmt::Result {
     writeln!(out, "# Variants\n")?;
     writeln!(
         out,

@@ -58,7 +58,7 @@ struct VariantRun {
 }
 
 /// The outcomes of a correct model and all its variants.
-struct Checked {
+struct CheckedModel {
     model: &'static str,
     correct: Outcome,
     faults: Vec<VariantRun>,
@@ -153,9 +153,9 @@ fn read(file: &Path) -> Result<Option<String>> {
 }
 
 /// Checks all models and variants. Returns `None` if interrupted.
-fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Vec<Checked>>> {
+fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Vec<CheckedModel>>> {
     let selected = registry.select(&[], Which::All)?;
-    let mut checked: Vec<Checked> = Vec::new();
+    let mut checked: Vec<CheckedModel> = Vec::new();
     let is_complete = check_quick(&selected, console, &mut |_, selected, variant, outcome| {
         let subject = &selected.subject;
         let mut faults = subject.faults().iter();
@@ -165,7 +165,7 @@ fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Ve
                 fault: *fault,
                 outcome,
             }),
-            _ => checked.push(Checked {
+            _ => checked.push(CheckedModel {
                 model: subject.name(),
                 correct: outcome,
                 faults: Vec::new(),
@@ -176,7 +176,7 @@ fn check_all(registry: &Registry, console: &mut Console<'_>) -> Result<Option<Ve
 }
 
 /// Prints each run that did not pass, and returns the exit code. The reports are written regardless.
-fn report_failures(program: &str, checked: &[Checked], console: &mut Console<'_>) -> u8 {
+fn report_failures(program: &str, checked: &[CheckedModel], console: &mut Console<'_>) -> u8 {
     let mut worst = exit::HOLDS;
     for model in checked {
         let faults = model.faults.iter().map(|variant| &variant.outcome);

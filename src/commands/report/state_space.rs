@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::Checked;
+use super::CheckedModel;
 use crate::models::checker::Bounds;
 
 #[derive(Serialize)]
@@ -22,7 +22,7 @@ struct StateSpace<'a> {
     depth: usize,
 }
 
-pub(super) fn render(checked: &[Checked]) -> String {
+pub(super) fn render(checked: &[CheckedModel]) -> String {
     let models = checked.iter().map(|model| {
         let run = &model.correct.run;
         let space = StateSpace {

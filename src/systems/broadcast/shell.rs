@@ -298,9 +298,9 @@ impl<M> Inbox<M> {
         let mut has_spun = false;
         loop {
             inner = match self.go_on(&mut next, caller, preferred(order), inner) {
-                Advanced::Returns(result) => return result,
-                Advanced::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
-                Advanced::Waits(inner, Wait::Case) => {
+                NextOutcome::Returns(result) => return result,
+                NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
+                NextOutcome::Waits(inner, Wait::Case) => {
                     next.wake();
                     match mem::replace(&mut has_spun, true) {
                         false => self.spin(inner),
@@ -331,9 +331,9 @@ impl<M> Inbox<M> {
         }
         loop {
             inner = match self.go_on(&mut next, None, preferred(&OFFER), inner) {
-                Advanced::Returns(result) => return Some(result),
-                Advanced::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
-                Advanced::Waits(_, Wait::Case) => return None,
+                NextOutcome::Returns(result) => return Some(result),
+                NextOutcome::Waits(inner, Wait::Mutex) => self.wait_for_mutex(inner),
+                NextOutcome::Waits(_, Wait::Case) => return None,
             };
         }
     }
@@ -376,7 +376,7 @@ impl<M> Inbox<M> {
         caller: Option<&Signal<M>>,
         choose: impl Fn(Choices) -> Option<Choice>,
         mut inner: MutexGuard<'a, Inner<M>>,
-    ) -> Advanced<'a, M> {
+    ) -> NextOutcome<'a, M> {
         let mut stirs = false;
         loop {
             if next.at() == NextStep::Park {
@@ -386,11 +386,11 @@ impl<M> Inbox<M> {
             match next.advance(&mut inner.channel, reason, &choose) {
                 Progress::More => {}
                 Progress::Closed => stirs = true,
-                Progress::Parked => return Advanced::Waits(inner, Wait::Case),
-                Progress::Blocked => return Advanced::Waits(inner, Wait::Mutex),
+                Progress::Parked => return NextOutcome::Waits(inner, Wait::Case),
+                Progress::Blocked => return NextOutcome::Waits(inner, Wait::Mutex),
                 Progress::Done(result) => {
                     self.finish(inner, stirs);
-                    return Advanced::Returns(result);
+                    return NextOutcome::Returns(result);
                 }
                 Progress::Aborted(abort) => panic!("{abort}"),
                 Progress::Full
@@ -456,7 +456,7 @@ impl<M> Inbox<M> {
 }
 
 /// The outcome of running a Next until it returns or must wait.
-enum Advanced<'a, M> {
+enum NextOutcome<'a, M> {
     Returns(Result<Taken<M>, Stop>),
     Waits(MutexGuard<'a, Inner<M>>, Wait),
 }

@@ -13,7 +13,7 @@ use super::step::returned;
 use super::strategy::{Acknowledged, Commit, FlushedTotal};
 
 /// A sub-counter of this generation.
-type Own<S> = (Direction, <S as Space>::DataKey);
+type SubCounter<S> = (Direction, <S as Space>::DataKey);
 
 impl<S: Space> State<S> {
     /// Returns this generation's total of a counter, flushed or not. O(log n).
@@ -79,7 +79,7 @@ impl<S: Space> State<S> {
     pub(super) fn count_bump(
         &mut self,
         call: CallId,
-        own: Own<S>,
+        own: SubCounter<S>,
         acknowledged: Acknowledged,
         outputs: &mut Vec<Output<S>>,
     ) {
@@ -95,7 +95,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    pub(super) fn count(&mut self, own: Own<S>, total: u64) {
+    pub(super) fn count(&mut self, own: SubCounter<S>, total: u64) {
         assert_ne!(
             self.strategies.commit,
             Commit::EachBump,

@@ -42,7 +42,7 @@ use crate::peers::{self, Identity, Link, Peer, Peers, PeersError, Served, Upgrad
 use crate::threads::{Stop, locked, spawn};
 use blocks::announcement;
 use recorder::Recorder;
-use requests::Recorded;
+use requests::TracedCounter;
 use wire::Handshake;
 
 pub use posts::{PostError, Posts};
@@ -277,10 +277,10 @@ struct Shared {
     late: Mutex<BTreeMap<String, Vec<Address>>>,
     limits: Limits,
     stop: Stop,
-    tell: Arc<Tell>,
+    tell: Arc<EventHandler>,
 }
 
-type Tell = dyn Fn(Event<'_>) + Send + Sync;
+type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
 
 impl Node {
     /// Starts a node. `tell` receives its events on any thread; it must return quickly and must not call the node.
@@ -307,7 +307,11 @@ impl Node {
     }
 
     /// Not generic, so that the node is compiled once rather than in every calling crate.
-    fn start_dyn(config: Config, options: Options, tell: Arc<Tell>) -> Result<Self, NodeError> {
+    fn start_dyn(
+        config: Config,
+        options: Options,
+        tell: Arc<EventHandler>,
+    ) -> Result<Self, NodeError> {
         let limits = config.limits;
         let service = Service::default();
         // Peers that connect while the store is opened wait here.
@@ -420,8 +424,8 @@ impl Node {
         Ok(Arc::clone(self.posts.get_or_init(|| Arc::new(posts))))
     }
 
-    fn recorded(&self) -> Recorded {
-        Recorded {
+    fn recorded(&self) -> TracedCounter {
+        TracedCounter {
             counter: Arc::clone(&self.shared.counter),
             trace: self.shared.trace.clone(),
         }
@@ -477,7 +481,7 @@ fn open(
     announcer: &Announcer,
     durability: Durability,
     options: Options,
-    tell: &Tell,
+    tell: &EventHandler,
 ) -> Result<(NodeCounter, Option<Arc<Recorder>>), NodeError> {
     let had_store = store.exists();
     let open = if options.resume {

@@ -16,7 +16,7 @@ use concord_systems::stats::{
 };
 use thiserror::Error;
 
-use super::requests::{Recorded, RequestError};
+use super::requests::{RequestError, TracedCounter};
 use crate::counter::archive::ExtraWrite;
 use crate::counter::network::Ids;
 use crate::error::Error;
@@ -39,11 +39,11 @@ pub enum PostError {
 #[derive(Debug)]
 pub struct Posts {
     local: Mutex<State<Ids>>,
-    recorded: Recorded,
+    recorded: TracedCounter,
 }
 
 impl Posts {
-    pub(super) fn open(node: &str, recorded: Recorded) -> Result<Self, Error> {
+    pub(super) fn open(node: &str, recorded: TracedCounter) -> Result<Self, Error> {
         let local = recorded.counter.locked().storage.disk.read(load_local)?;
         let disk = Disk {
             local,

@@ -21,11 +21,11 @@ use crate::threads::locked;
 #[derive(Debug)]
 pub(super) struct Recorder {
     node: String,
-    writing: Mutex<Writing>,
+    writing: Mutex<TraceFile>,
 }
 
 #[derive(Debug)]
-struct Writing {
+struct TraceFile {
     trace: File,
     /// Whether recording has ended, after a failed write or at shutdown.
     is_broken: bool,
@@ -48,7 +48,7 @@ impl Recorder {
         }
         let mut recorder = Self {
             node: node.to_owned(),
-            writing: Mutex::new(Writing {
+            writing: Mutex::new(TraceFile {
                 trace,
                 is_broken: false,
             }),
@@ -183,7 +183,7 @@ impl Recorder {
     }
 }
 
-impl Writing {
+impl TraceFile {
     fn write(&mut self, text: &str) -> io::Result<()> {
         if self.is_broken {
             return Err(io::Error::other(

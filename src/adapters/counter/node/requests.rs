@@ -40,7 +40,7 @@ pub enum RequestError {
 #[derive(Debug)]
 pub struct Requests {
     pub(super) writer: SharedWriter<Store>,
-    pub(super) recorded: Recorded,
+    pub(super) recorded: TracedCounter,
     /// Whether a staged request must be committed before it is acknowledged.
     pub(super) needs_commit: bool,
 }
@@ -138,12 +138,12 @@ impl Requests {
 
 /// A counter, and the trace of its node if there is one.
 #[derive(Clone, Debug)]
-pub(super) struct Recorded {
+pub(super) struct TracedCounter {
     pub(super) counter: Arc<NodeCounter>,
     pub(super) trace: Option<Arc<Recorder>>,
 }
 
-impl Recorded {
+impl TracedCounter {
     /// Runs a request that returns nothing.
     fn request<E>(
         &self,

@@ -80,7 +80,7 @@ pub(super) fn find(
     let Some(chunk) = of_run(table, run, key)?.next().transpose()? else {
         return Ok(None);
     };
-    let found = Place::seek(&chunk, key)?;
+    let found = RecordSpan::seek(&chunk, key)?;
     Ok((chunk[found.key] == *key).then(|| chunk[found.value].to_vec()))
 }
 
@@ -103,12 +103,12 @@ pub(super) fn remove_before(
 }
 
 /// The position of a record in its chunk.
-pub(super) struct Place {
+pub(super) struct RecordSpan {
     pub(super) key: Range<usize>,
     pub(super) value: Range<usize>,
 }
 
-impl Place {
+impl RecordSpan {
     /// Locates the record that begins at offset `start`.
     pub(super) fn at(chunk: &[u8], start: usize) -> Result<Self, redb::Error> {
         let place = part(chunk, start).and_then(|key| {
@@ -162,7 +162,7 @@ mod tests {
     fn fuzz_chunks() {
         let sample = [of_record(b"a", b"one"), of_record(b"z", b"")].concat();
         crate::fuzzer([sample]).run(|chunk| {
-            let Ok(Place { key, value }) = Place::seek(chunk, b"m") else {
+            let Ok(RecordSpan { key, value }) = RecordSpan::seek(chunk, b"m") else {
                 return false;
             };
             let record = &chunk[key.start - LENGTH..value.end];

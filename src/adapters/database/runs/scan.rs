@@ -1,6 +1,6 @@
 //! Merges the records of several runs into one sorted sequence.
 
-use super::chunk::Place;
+use super::chunk::RecordSpan;
 
 /// A cursor over records in key order. For duplicate keys, the source that was added first wins.
 #[derive(Default)]
@@ -12,7 +12,7 @@ pub(crate) struct Scan<'a> {
 struct Cursor<'a> {
     rank: usize,
     chunk: Vec<u8>,
-    place: Place,
+    place: RecordSpan,
     rest: Box<dyn Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a>,
 }
 
@@ -26,7 +26,7 @@ impl<'a> Scan<'a> {
         if let Some(chunk) = chunks.next().transpose()? {
             self.insert(Cursor {
                 rank: self.cursors.len(),
-                place: Place::seek(&chunk, first)?,
+                place: RecordSpan::seek(&chunk, first)?,
                 chunk,
                 rest: Box::new(chunks),
             });
@@ -59,7 +59,7 @@ impl<'a> Scan<'a> {
             };
             (cursor.chunk, start) = (chunk?, 0);
         }
-        cursor.place = Place::at(&cursor.chunk, start)?;
+        cursor.place = RecordSpan::at(&cursor.chunk, start)?;
         self.insert(cursor);
         Ok(())
     }

@@ -12,12 +12,12 @@ use crate::commands::nodes::metrics::{Metric, times};
 
 /// The number of answered requests per operation, and the latency of write requests.
 #[derive(Clone)]
-pub(super) struct Answered {
+pub(super) struct RequestMetrics {
     counts: Arc<[AtomicU64; OPERATIONS.len()]>,
     durable: Histogram,
 }
 
-impl Answered {
+impl RequestMetrics {
     pub(super) fn new() -> Self {
         Self {
             counts: Arc::default(),
@@ -42,7 +42,7 @@ impl Answered {
 
 pub(super) fn gather(
     node: &Node,
-    answered: &Answered,
+    answered: &RequestMetrics,
 ) -> impl Fn() -> Vec<Metric> + Send + 'static {
     let (counter, peers) = (Arc::clone(node.counter()), Arc::clone(node.peers()));
     let (traffic, answered) = (Arc::clone(node.traffic()), answered.clone());

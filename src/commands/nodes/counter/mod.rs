@@ -21,7 +21,7 @@ use super::serving::{self, Running};
 use crate::adapters::Durability;
 use crate::adapters::counter::{Config, Event, Limits, Node, Options};
 use crate::adapters::peers::{self, Peer};
-use metrics::{Answered, gather};
+use metrics::{RequestMetrics, gather};
 use requests::CounterHandler;
 
 const EXAMPLES: &str = "\
@@ -132,7 +132,7 @@ impl NodeArguments {
         options.trace.clone_from(&self.trace);
         let (config, metrics) = self.config()?;
         let node = Node::start_with(config, options, move |event| tell(&event, owns_process))?;
-        let answered = Answered::new();
+        let answered = RequestMetrics::new();
         let gather = gather(&node, &answered);
         let mut ready = json!({"name": name, "listen": node.address().to_string()});
         if let Some(address) = metrics.serve(gather)? {

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use serde_json::{Map, Value, json};
 
-use super::metrics::Answered;
+use super::metrics::RequestMetrics;
 use crate::adapters::counter::{Node, NodeCounter, PostError, Posts, RequestError, Requests};
 use crate::adapters::peers::Peers;
 use crate::commands::nodes::serving::{Failure, Handler};
@@ -43,7 +43,7 @@ pub(super) struct CounterHandler {
     peers: Arc<Peers>,
     requests: Requests,
     posts: Arc<Posts>,
-    answered: Answered,
+    answered: RequestMetrics,
     /// The successful requests of the current group: the index of the operation, and the start time.
     group: Vec<(usize, Instant)>,
     warned: BTreeSet<String>,
@@ -85,7 +85,7 @@ impl Handler for CounterHandler {
 }
 
 impl CounterHandler {
-    pub(super) fn new(name: String, node: &Node, answered: Answered) -> anyhow::Result<Self> {
+    pub(super) fn new(name: String, node: &Node, answered: RequestMetrics) -> anyhow::Result<Self> {
         Ok(Self {
             name,
             counter: Arc::clone(node.counter()),

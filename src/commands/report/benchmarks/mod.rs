@@ -265,9 +265,9 @@ fn write_legend(out: &mut String) -> fmt::Result {
         out,
         "\n## Goals\n\n\
              `≥`: the baseline's time divided by concord's; `≤`: concord's time (or memory, where the row\n\
-         says so) divided by the baseline's. The median of the runs decides.\n\
+             says so) divided by the baseline's. The median of the runs decides.\n\
              Where two threads have to run at once, (kept/tries) counts the samples in which they did; a run with\n\
-         too few is not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
+             too few is not valid. `docs/internals/speed.md` says where the time goes if a goal is missed.\n"
     )
 }
 

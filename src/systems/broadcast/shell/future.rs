@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 
 use crate::broadcast::{Next, Stop, Taken};
 
-use super::{Advanced, Inbox, Inner, OFFER, Signal, Wait, preferred};
+use super::{Inbox, Inner, NextOutcome, OFFER, Signal, Wait, preferred};
 
 /// The future returned by [`Inbox::next`].
 #[derive(Debug)]
@@ -40,12 +40,12 @@ impl<M> Future for NextMessage<'_, M> {
         let inner = this.inbox.lock();
         let choose = preferred(&OFFER);
         match this.inbox.go_on(&mut this.next, this.caller, choose, inner) {
-            Advanced::Returns(result) => {
+            NextOutcome::Returns(result) => {
                 // A later poll starts a new call.
                 this.next = Next::new();
                 Poll::Ready(result)
             }
-            Advanced::Waits(mut inner, wait) => {
+            NextOutcome::Waits(mut inner, wait) => {
                 inner.contended |= matches!(wait, Wait::Mutex);
                 let (number, replaced) = inner.enlist(this.number, context.waker());
                 this.number = Some(number);

@@ -24,7 +24,7 @@ pub(super) struct Heads {
     /// All keys agree before this position.
     agreed: usize,
     /// The keys' shared bytes from `agreed` to the last position; empty if they share none.
-    common: Vec<Common>,
+    common: Vec<SharedBytes>,
 }
 
 /// A run of consecutive positions.
@@ -37,7 +37,7 @@ struct Run {
 
 /// The bytes that all keys share within eight consecutive positions.
 #[derive(Clone, Copy, Debug)]
-struct Common {
+struct SharedBytes {
     /// The shared bytes, with 0 where the keys differ.
     bytes: u64,
     /// All ones in the bytes where the keys agree.
@@ -61,8 +61,8 @@ impl Heads {
         let decided = positions.last().map_or(agreed, |last| last + 1);
         let first = keys.key_or_empty(range.start);
         let words = (agreed..decided).step_by(BYTES);
-        let common = words.map(|from| Common::new(first, from, decided, &positions));
-        let common: Vec<Common> = common.collect();
+        let common = words.map(|from| SharedBytes::new(first, from, decided, &positions));
+        let common: Vec<SharedBytes> = common.collect();
         let agrees_somewhere = common.iter().any(|common| common.mask != 0);
         Self {
             runs: runs(&positions),
@@ -147,7 +147,7 @@ impl Heads {
     }
 }
 
-impl Common {
+impl SharedBytes {
     fn new(key: &[u8], from: usize, decided: usize, positions: &[usize]) -> Self {
         let mut common = Self { bytes: 0, mask: 0 };
         for at in from..from + BYTES {

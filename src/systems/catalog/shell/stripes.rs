@@ -68,7 +68,7 @@ impl Stripe {
 /// The counts of some slots, stripe by stripe, followed by the load that refused splits subtracted from each slot.
 #[derive(Debug)]
 pub(super) struct Stripes {
-    blocks: Vec<CachePadded<[Counted; BLOCK]>>,
+    blocks: Vec<CachePadded<[StripeCount; BLOCK]>>,
     /// The number of blocks per stripe.
     stride: usize,
     /// The number of stripes, including the shared one; 0 if nothing is counted.
@@ -78,7 +78,7 @@ pub(super) struct Stripes {
 
 /// The count of one stripe in one slot.
 #[derive(Debug, Default)]
-struct Counted {
+struct StripeCount {
     count: Count,
     /// The count at which this stripe next checks the load. Other threads may see a stale value.
     look: AtomicU64,
@@ -109,7 +109,7 @@ impl Stripes {
     }
 
     #[inline]
-    fn at(&self, stripe: usize, slot: usize) -> &Counted {
+    fn at(&self, stripe: usize, slot: usize) -> &StripeCount {
         &self.blocks[stripe * self.stride + slot / BLOCK][slot % BLOCK]
     }
 
@@ -134,7 +134,7 @@ impl Stripes {
         if self.stripes == 0 {
             return None;
         }
-        let Counted { count, look } = self.at(stripe.0, slot);
+        let StripeCount { count, look } = self.at(stripe.0, slot);
         let counted = match how.counting {
             _ if stripe != Stripe::SHARED => count.add_alone(1),
             Counting::Add => count.add(1),

@@ -8,7 +8,7 @@ use crate::catalog::{Delta, Route, codec, floor, keys};
 use crate::replay::{Args, Flaw};
 
 use super::json::{self, bytes, hex, read_delta, read_route, read_routes};
-use super::{Fields, Told};
+use super::{Fields, StepResult};
 
 /// One call of a codec, or a function of keys.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
 }
 
 impl Call {
-    pub(super) fn perform(self, settings: &Settings) -> Told {
+    pub(super) fn perform(self, settings: &Settings) -> StepResult {
         Ok(match self {
             Self::VersionKey => hex(keys::VERSION),
             Self::NextRouteIdKey => hex(keys::NEXT_ROUTE_ID),

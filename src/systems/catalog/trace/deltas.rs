@@ -8,7 +8,7 @@ use crate::catalog::strategy::{Level, Settings};
 use crate::catalog::{Delta, Store};
 use crate::replay::{Args, Flaw};
 
-use super::Told;
+use super::StepResult;
 use super::json::{self, bytes, int, read_delta};
 use super::node::{self, Node, Read};
 use super::store::Shared;
@@ -83,7 +83,12 @@ fn call(call: Call) -> Result<node::Call, Flaw> {
 }
 
 impl Node {
-    pub(super) fn deltas(&mut self, call: Call, shared: &Shared, settings: &Settings) -> Told {
+    pub(super) fn deltas(
+        &mut self,
+        call: Call,
+        shared: &Shared,
+        settings: &Settings,
+    ) -> StepResult {
         let (engine, store) = (&mut self.engine, &shared.store);
         Ok(match call {
             Call::Floor => {

@@ -12,7 +12,7 @@ use super::code::Code;
 use super::json::{self, bytes, read_routes};
 use super::node::{self, Node, Plan, Read, plan};
 use super::store::Shared;
-use super::{Fields, Told};
+use super::{Fields, StepResult};
 
 /// One operation on the catalog.
 #[derive(Debug)]
@@ -26,8 +26,8 @@ pub(super) enum Call {
     PrepareSave { plan: SmolStr, save: Save },
     PickTs(SmolStr),
     ApplySave(SmolStr),
-    Split(SplitOf),
-    PrepareSplit { plan: SmolStr, split: SplitOf },
+    Split(SplitArgs),
+    PrepareSplit { plan: SmolStr, split: SplitArgs },
     ApplySplit(SmolStr),
     Bootstrap,
     ReadBootstrap(SmolStr),
@@ -43,7 +43,7 @@ pub(super) struct Save {
 
 /// The arguments of a split.
 #[derive(Debug)]
-pub(super) struct SplitOf {
+pub(super) struct SplitArgs {
     expected: u64,
     route_id: u64,
     key: Bytes,
@@ -64,9 +64,9 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
         },
         ("save_pick_ts", _) => |of, _| call(Call::PickTs(plan(of)?)),
         ("save_apply", _) => |of, _| call(Call::ApplySave(plan(of)?)),
-        ("split_range", _) => |of, _| call(Call::Split(SplitOf::read(of)?)),
+        ("split_range", _) => |of, _| call(Call::Split(SplitArgs::read(of)?)),
         ("split_prepare", Level::One) => |of, _| {
-            let (plan, split) = (plan(of)?, SplitOf::read(of)?);
+            let (plan, split) = (plan(of)?, SplitArgs::read(of)?);
             call(Call::PrepareSplit { plan, split })
         },
         ("split_apply", Level::One) => |of, _| call(Call::ApplySplit(plan(of)?)),
@@ -99,7 +99,7 @@ impl Save {
     }
 }
 
-impl SplitOf {
+impl SplitArgs {
     fn read(of: &mut Fields<'_, '_>) -> Result<Self, Flaw> {
         Ok(Self {
             expected: of.read("expected_version", Args::u64)?,
@@ -125,7 +125,12 @@ impl SplitOf {
 }
 
 impl Node {
-    pub(super) fn durable(&mut self, call: Call, shared: &mut Shared, settings: &Settings) -> Told {
+    pub(super) fn durable(
+        &mut self,
+        call: Call,
+        shared: &mut Shared,
+        settings: &Settings,
+    ) -> StepResult {
         let level = settings.level;
         Ok(match call {
             Call::Version => {

@@ -8,7 +8,7 @@ use crate::catalog::Route;
 use crate::catalog::strategy::Level;
 use crate::replay::{Args, Flaw};
 
-use super::Told;
+use super::StepResult;
 use super::json::{self, bytes, nullable_bytes, read_routes};
 use super::node::{self, Node, Plan, Read, plan};
 
@@ -80,7 +80,7 @@ fn call(call: Call) -> Result<node::Call, Flaw> {
 }
 
 impl Node {
-    pub(super) fn engine(&mut self, call: Call) -> Told {
+    pub(super) fn engine(&mut self, call: Call) -> StepResult {
         let engine = &mut self.engine;
         Ok(match call {
             Call::UpdateRoute { start, end, group } => {

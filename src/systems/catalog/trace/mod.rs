@@ -63,7 +63,7 @@ enum Step {
 type Fields<'a, 'b> = Exact<'a, 'b>;
 
 /// The result of a step.
-type Told = Result<Value, Code>;
+type StepResult = Result<Value, Code>;
 
 const ADMISSIONS: &[(&str, Admission)] = &[
     ("strict", Admission::Strict),

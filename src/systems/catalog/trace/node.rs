@@ -12,7 +12,7 @@ use crate::replay::{Args, Flaw};
 
 use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
-use super::{Fields, Told, deltas, durable, engine, watcher};
+use super::{Fields, StepResult, deltas, durable, engine, watcher};
 
 /// The nodes that the header declares; `None` while a node is down.
 #[derive(Debug)]
@@ -91,7 +91,7 @@ impl Nodes {
         call: Call,
         shared: &mut Shared,
         settings: &Settings,
-    ) -> Told {
+    ) -> StepResult {
         let place = &mut self.0[node];
         match (call, place.as_mut()) {
             (Call::Start { .. }, Some(_)) => Err(NODE_RUNNING),

@@ -12,7 +12,7 @@ use crate::replay::{Args, Flaw};
 
 use super::code::{Code, INJECTED_FAULT, UNKNOWN_CHECKPOINT};
 use super::json::{bytes, count, hex, int, nullable_bytes};
-use super::{Fields, Told};
+use super::{Fields, StepResult};
 
 /// The store and its checkpoints, which all nodes share.
 #[derive(Debug)]
@@ -182,7 +182,7 @@ impl Shared {
         }
     }
 
-    pub(super) fn call(&mut self, call: Call) -> Told {
+    pub(super) fn call(&mut self, call: Call) -> StepResult {
         let store = &mut self.store;
         match call {
             Call::Put {

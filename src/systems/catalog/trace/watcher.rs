@@ -12,7 +12,7 @@ use super::code::Code;
 use super::json::{count, int};
 use super::node::{self, Node, Plan, Read, plan};
 use super::store::Shared;
-use super::{Fields, Told};
+use super::{Fields, StepResult};
 
 /// One operation of the watcher. `batch` applies only at level 2.
 #[derive(Debug)]
@@ -52,7 +52,12 @@ fn read_batch(of: &mut Fields<'_, '_>, level: Level) -> Result<i64, Flaw> {
 }
 
 impl Node {
-    pub(super) fn watch(&mut self, call: Call, shared: &mut Shared, settings: &Settings) -> Told {
+    pub(super) fn watch(
+        &mut self,
+        call: Call,
+        shared: &mut Shared,
+        settings: &Settings,
+    ) -> StepResult {
         match call {
             Call::SyncOnce { batch } => self.sync(batch, shared, settings)?,
             Call::Watch { ticks, batch } => {

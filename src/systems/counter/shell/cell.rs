@@ -113,7 +113,7 @@ pub(super) struct Side {
     /// The head of the list of slots.
     first: OnceLock<Arc<PaddedSlot>>,
     singles: Singles,
-    admin: SmallMutex<Admin>,
+    admin: SmallMutex<SideState>,
 }
 
 /// The bit offset of the number of single writers in `visited`.
@@ -121,7 +121,7 @@ const SINGLES: u32 = 8;
 
 /// The state that only merges and new handles use.
 #[derive(Debug, Default)]
-struct Admin {
+struct SideState {
     /// The sub-counters that make up `others`, if they were merged individually.
     totals: Option<Box<Totals>>,
     /// A copy of `others`.
@@ -150,7 +150,7 @@ impl Side {
             visited: SeqCstU64::new(0),
             first: OnceLock::new(),
             singles: Singles::new(),
-            admin: SmallMutex::new(Admin::default()),
+            admin: SmallMutex::new(SideState::default()),
         }
     }
 
@@ -220,11 +220,11 @@ impl Side {
         })
     }
 
-    fn visit(&self, admin: &Admin) {
+    fn visit(&self, admin: &SideState) {
         self.visited.store(admin.slots + (admin.singles << SINGLES));
     }
 
-    fn append(&self, admin: &mut Admin, end: &OnceLock<Arc<PaddedSlot>>) -> Arc<PaddedSlot> {
+    fn append(&self, admin: &mut SideState, end: &OnceLock<Arc<PaddedSlot>>) -> Arc<PaddedSlot> {
         let slot = Arc::new(CachePadded::new(Slot {
             count: SeqCstU64::new(0),
             next: OnceLock::new(),
@@ -276,7 +276,7 @@ impl Side {
         self.tell(&mut admin, sum);
     }
 
-    fn tell(&self, admin: &mut Admin, sum: u64) {
+    fn tell(&self, admin: &mut SideState, sum: u64) {
         if admin.sum != sum {
             admin.sum = sum;
             self.others.store(sum);

@@ -17,13 +17,13 @@ pub(super) struct Owner {
 /// The registry to which each new count is added before its first use.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    new: Mutex<Known>,
+    new: Mutex<CountList>,
 }
 
 impl Counts {
     pub(super) fn tell_slot(&self, owner: Owner, slot: &Arc<PaddedSlot>) {
         let slot = Arc::clone(slot);
-        lock(&self.new).slots.push(Seen {
+        lock(&self.new).slots.push(TrackedSlot {
             owner,
             slot,
             last: 0,
@@ -38,19 +38,19 @@ impl Counts {
 
 /// The registered counts, each with its value at the last scan.
 #[derive(Debug, Default)]
-pub(super) struct Known {
-    slots: Vec<Seen>,
+pub(super) struct CountList {
+    slots: Vec<TrackedSlot>,
     blocks: Vec<(Arc<Block>, Vec<u64>)>,
 }
 
 #[derive(Debug)]
-struct Seen {
+struct TrackedSlot {
     owner: Owner,
     slot: Arc<PaddedSlot>,
     last: u64,
 }
 
-impl Known {
+impl CountList {
     /// Appends the owners of all counts that changed since the last call, possibly with duplicates. Reads 8 bytes per
     /// key that a thread counts by name, and one cache line per handle.
     pub(super) fn changed(&mut self, counts: &Counts, owners: &mut Vec<Owner>) {

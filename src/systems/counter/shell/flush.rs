@@ -4,7 +4,7 @@ use crate::counter::{DataKey, Direction};
 use crate::sync::{Arc, MutexGuard};
 
 use super::cell::Cell;
-use super::counts::{Known, Owner};
+use super::counts::{CountList, Owner};
 use super::live::Live;
 
 /// The total of one of this incarnation's sub-counters, with its direction and key.
@@ -17,7 +17,7 @@ pub(super) struct Flushed {
     cells: Vec<Arc<Cell>>,
     /// The durable totals of each cell, by direction.
     durable: Vec<[u64; 2]>,
-    counts: Known,
+    counts: CountList,
     /// The owners of the counts that changed since they were last durable, possibly with duplicates.
     changed: Vec<Owner>,
 }

@@ -26,7 +26,7 @@ use super::{Ids, generation};
 pub(super) fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| {
         let nodes = words.nodes.iter();
-        Ok(Judge {
+        Ok(Replay {
             nodes: nodes.map(|name| Node::new(name)).collect(),
         })
     })
@@ -46,7 +46,7 @@ enum Op {
         generation: Generation,
         /// Whether a count is durable once its request returns.
         durable: bool,
-        entries: Vec<Written>,
+        entries: Vec<TracedEntry>,
     },
     Count {
         direction: Direction,
@@ -60,14 +60,14 @@ enum Op {
         crashes: bool,
     },
     Read(DataKey),
-    Merge(Vec<Written>),
+    Merge(Vec<TracedEntry>),
     Close,
     Crash,
     LoseData,
 }
 
 /// A stored entry, or the entry that a block writes.
-struct Written {
+struct TracedEntry {
     key: Arc<str>,
     value: Bytes,
     priority: u64,
@@ -121,9 +121,9 @@ fn crashes(args: &Args<'_>) -> Result<bool, Flaw> {
     Ok(fault.is_some())
 }
 
-fn entries(args: &Args<'_>) -> Result<Vec<Written>, Flaw> {
+fn entries(args: &Args<'_>) -> Result<Vec<TracedEntry>, Flaw> {
     let entries = args.objects("entries")?.into_iter().map(|entry| {
-        Ok(Written {
+        Ok(TracedEntry {
             key: entry.string("key")?.into(),
             value: Bytes::from_vec(entry.hex("value")?),
             priority: entry.integer("priority", 1..=u64::MAX)?,
@@ -132,18 +132,18 @@ fn entries(args: &Args<'_>) -> Result<Vec<Written>, Flaw> {
     entries.collect()
 }
 
-struct Judge {
+struct Replay {
     nodes: Vec<Node>,
 }
 
 struct Node {
     name: Arc<str>,
-    running: Option<Life>,
-    left: Left,
+    running: Option<Incarnation>,
+    left: ExpectedDisk,
 }
 
 /// One incarnation of a node.
-struct Life {
+struct Incarnation {
     core: State<Ids>,
     durable: bool,
     /// The address of the next block. Block contents do not matter here.
@@ -152,7 +152,7 @@ struct Life {
 
 /// The required contents of a stopped node's disk.
 #[derive(Default)]
-struct Left {
+struct ExpectedDisk {
     /// The durable entries by key, with their priorities.
     entries: BTreeMap<Arc<str>, (u64, Bytes)>,
     /// The minimum and maximum total of each sub-counter that the last incarnation wrote.
@@ -160,7 +160,7 @@ struct Left {
     generation: Option<Generation>,
 }
 
-impl Interpreter for Judge {
+impl Interpreter for Replay {
     type Vocabulary = Words;
 
     fn perform(&mut self, Step { node, op }: Step) -> Result<Answer, Flaw> {
@@ -174,13 +174,14 @@ impl Interpreter for Judge {
                     entries,
                 } => match node.left.judge(&node.name, &entries) {
                     Ok(()) => {
-                        node.running = Some(Life::new(&node.name, generation, durable, entries));
+                        node.running =
+                            Some(Incarnation::new(&node.name, generation, durable, entries));
                         returned
                     }
                     Err(code) => Answer::Fails(code),
                 },
                 Op::LoseData => {
-                    node.left = Left::default();
+                    node.left = ExpectedDisk::default();
                     returned
                 }
                 _ => Answer::Fails("not_running"),
@@ -238,12 +239,12 @@ impl Node {
         Self {
             name: name.into(),
             running: None,
-            left: Left::default(),
+            left: ExpectedDisk::default(),
         }
     }
 
     fn stop(&mut self) {
-        let Some(Life { core, .. }) = self.running.take() else {
+        let Some(Incarnation { core, .. }) = self.running.take() else {
             return;
         };
         let entries = core.store.disk().entries.iter();
@@ -256,7 +257,7 @@ impl Node {
             let bounds = (core.flushed(*direction, key), core.counted(*direction, key));
             (core.own_key(*direction, key), bounds)
         });
-        self.left = Left {
+        self.left = ExpectedDisk {
             own: own.collect(),
             entries: entries.collect(),
             generation: Some(core.generation()),
@@ -264,10 +265,10 @@ impl Node {
     }
 }
 
-impl Left {
+impl ExpectedDisk {
     /// Checks that `found` is a possible content of the stopped node's store.
-    fn judge(&self, node: &Arc<str>, found: &[Written]) -> Result<(), &'static str> {
-        let found: BTreeMap<&Arc<str>, &Written> =
+    fn judge(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
+        let found: BTreeMap<&Arc<str>, &TracedEntry> =
             found.iter().map(|entry| (&entry.key, entry)).collect();
         for (key, (least, _)) in &self.own {
             let total = found.get(key).map_or(0, |entry| decode(&entry.value));
@@ -306,15 +307,20 @@ impl Left {
     }
 }
 
-impl Life {
-    fn new(node: &Arc<str>, generation: Generation, durable: bool, found: Vec<Written>) -> Self {
+impl Incarnation {
+    fn new(
+        node: &Arc<str>,
+        generation: Generation,
+        durable: bool,
+        found: Vec<TracedEntry>,
+    ) -> Self {
         let mut disk = Disk::default();
         let top = found.iter().map(|entry| entry.priority).max();
         // The node's new blocks must be higher than all stored entries.
         if let Some(top) = top {
             disk.heads.insert(0, top);
         }
-        for Written {
+        for TracedEntry {
             key,
             value,
             priority,
@@ -355,7 +361,7 @@ impl Life {
     }
 
     /// Merges the entries as a chain of blocks, so that one announcement covers them all.
-    fn merge(&mut self, written: Vec<Written>) {
+    fn merge(&mut self, written: Vec<TracedEntry>) {
         let mut blocks: BTreeMap<u32, Arc<Block<Ids>>> = BTreeMap::new();
         for written in written {
             let below = blocks.keys().next_back().copied();
