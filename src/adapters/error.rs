@@ -14,7 +14,7 @@ pub enum Error {
         file: String,
         /// A description of the object at the path.
         found: String,
-        /// The format that was asked for.
+        /// The expected file format.
         expected: String,
     },
     /// The file is a database of another program, another kind or another version.
@@ -22,7 +22,7 @@ pub enum Error {
     OtherFormat {
         file: String,
         found: String,
-        /// The format that was asked for.
+        /// The expected file format.
         expected: String,
     },
     /// The file was modified or truncated by something other than this program.
@@ -31,7 +31,7 @@ pub enum Error {
         file: String,
         /// A description of the damage.
         found: String,
-        /// The format that was asked for.
+        /// The expected file format.
         expected: String,
     },
     /// Another process, or another handle of this one, has the file open.

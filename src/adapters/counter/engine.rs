@@ -189,7 +189,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Prunes a log that nobody uses, before a write would add to it.
+    /// Prunes an unused log, before a write would add to it.
     fn prepare_write(&mut self) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         if self.retention == Retention::Unused {

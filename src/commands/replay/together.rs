@@ -25,7 +25,7 @@ impl<'a> Together<'a> {
     pub(super) fn new(system: &'a System, files: &'a [PathBuf]) -> Result<Self> {
         ensure!(
             system.name == "causal",
-            "--together supports only causal; omit it to check each log of {} separately",
+            "--together supports causal only; omit it to check each log of {} separately",
             system.name
         );
         Ok(Self {

@@ -159,7 +159,7 @@ impl Display for Figures {
                 let deadline = DEADLINE_MS / 1_000;
                 writeln!(
                     f,
-                    "  wrong: replicas that still differ from the acknowledged writes after {deadline} simulated seconds"
+                    "  wrong: replicas that differ from the acknowledged writes after {deadline} simulated seconds"
                 )?;
                 (RED, "FAIL")
             }

@@ -112,7 +112,7 @@ impl<M> Channel<M> {
         self.closed
     }
 
-    /// Returns whether the parent was cancelled.
+    /// Returns whether the parent context was cancelled.
     pub const fn is_cancelled(&self) -> bool {
         self.cancelled
     }

@@ -105,7 +105,7 @@ impl<P: PubSub<M>, M> Broadcaster<P, M> {
     /// no other call (BRC-L3).
     ///
     /// # Errors
-    /// Those of the publisher.
+    /// The errors of the publisher.
     pub fn broadcast(&self, message: M) -> Result<(), P::Error> {
         if self.inbox.shared.publication == Publication::Locked {
             return faulty::broadcast_locked(self, message);

@@ -20,7 +20,7 @@ type Message = Vec<u8>;
 /// Replays a trace on the reference implementation.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| {
         Ok(Replay {

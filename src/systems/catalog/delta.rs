@@ -38,7 +38,7 @@ pub enum ChangeKind {
     Upsert,
     /// Removes the route, if it is there. Code 2.
     Delete,
-    /// Any other code.
+    /// Any other code; it makes the delta invalid.
     Unknown,
 }
 

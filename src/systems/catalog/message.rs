@@ -42,7 +42,7 @@ pub enum Input {
     /// A range is registered with one engine only (spec 8). Ignored if the node is down.
     UpdateRoute {
         node: u8,
-        /// The first key.
+        /// The first key of the range.
         start: Bytes,
         /// The exclusive end of the range; `None` if unbounded.
         end: Option<Bytes>,

@@ -28,7 +28,7 @@ const UNDEFERRED: CallId = CallId::MAX;
 /// Replays a trace on the reference implementation, with in-memory disks.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay_on(source, |_| Ok(Memory::<Disk<Ids>>::default()))
 }
@@ -36,7 +36,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
 /// Replays a trace on the reference implementation. `disk` creates each node's disk.
 ///
 /// # Errors
-/// Only those of reading `source`.
+/// If reading `source` fails.
 pub fn replay_on<B: Backend<Disk<Ids>, Write>>(
     source: impl BufRead + Seek,
     disk: impl FnMut(&str) -> Result<B, B::Error>,

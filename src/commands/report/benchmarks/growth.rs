@@ -63,8 +63,9 @@ impl Growth {
         writeln!(
             out,
             "\n## Growth\n\n\
-             The cost of each operation at the smallest data size (in the unit that its name gives), and at 10, 100\n\
-             and 1000 times that size. `growth` is the last cost divided by the first. The dotted line is linear growth.\n\n\
+             The cost of each operation at the smallest data size (in the unit that its name gives), and at 10,\n\
+             100 and 1000 times that size. `growth` is the last cost divided by the first. The dotted line is\n\
+             linear growth.\n\n\
              ![Cost by size of all operations, in a diagram for each system]({plot})\n"
         )?;
         let headings = TIMES.map(|times| format!(" × {times} |")).concat();

@@ -264,6 +264,7 @@ fn write_legend(out: &mut String) -> fmt::Result {
     writeln!(
         out,
         "\n## Goals\n\n\
+             The column `peer` names the baseline.\n\
              `≥`: the baseline's time divided by concord's; `≤`: concord's time (or memory, where the row\n\
              says so) divided by the baseline's. The median of the runs decides.\n\
              Where two threads have to run at once, (kept/tries) counts the samples in which they did; a run with\n\

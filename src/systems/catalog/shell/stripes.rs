@@ -12,7 +12,7 @@ const BLOCK: usize = 8;
 /// A crossing of the threshold is noticed within `threshold / LATE` further accesses.
 const LATE: u64 = 8;
 
-/// How accesses are counted. [`Strategies::CORRECT`] is what users run.
+/// How accesses are counted. [`Strategies::CORRECT`] is the production setting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
     pub counting: Counting,
@@ -37,7 +37,7 @@ impl Default for Strategies {
 /// How an access is counted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Counting {
-    /// Atomically.
+    /// The count is incremented atomically.
     Add,
     /// By a separate read and write in a shared stripe (C1). A seeded bug.
     ReadAndWrite,

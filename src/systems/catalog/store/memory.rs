@@ -32,7 +32,7 @@ pub struct Memory {
     pub(super) last_commit_ts: u64,
     min_retained_ts: u64,
     how: Strategies,
-    /// Absent while there are few keys, and in a store with a defect.
+    /// A summary of the route records; absent while there are few keys, and in a store with a defect.
     #[serde(skip)]
     summary: Derived<Summary>,
 }

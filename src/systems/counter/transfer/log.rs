@@ -298,7 +298,7 @@ impl<A: BlockAddress> Replica<A> {
         has_flag && !self.config.has(Defect::WithheldForgotten)
     }
 
-    /// Returns the inputs that fetch missing blocks. A plain repair ends at the first block that nobody has, and after
+    /// Returns the inputs that fetch missing blocks. A plain repair ends at the first unavailable block, and after
     /// pruning that may be forever, so each missing block is first requested separately.
     pub fn repair_inputs(&self) -> [Input<Text<A>>; 2] {
         let Disk {
