@@ -64,7 +64,7 @@ pub enum Bound {
 pub struct Run {
     /// None if too few samples were valid.
     pub ratio: Option<f64>,
-    /// What the ratio stands on, where samples can be invalid.
+    /// The samples behind the ratio, for a bench whose samples can be invalid.
     pub samples: Option<Samples>,
 }
 

@@ -1,4 +1,4 @@
-//! Documents are as agreed, down to the order of fields.
+//! Documents match their schemas, down to the order of fields.
 
 use serde_json::json;
 
