@@ -1,14 +1,18 @@
-//! A path as a sequence diagram: its content, and its form as SVG.
+//! Sequence diagrams of paths, and their rendering as SVG.
 
-use std::collections::BTreeMap;
+mod layout;
+#[cfg(test)]
+mod tests;
+
 use std::fmt::{self, Write as _};
 
+use self::layout::{Arrow, Layout, Point, width};
 use super::explanation::Explanation;
 use super::format::{Counterexample, Step};
 use crate::model::{Mark, MarkKind};
 use crate::readable;
 
-/// A path to be drawn: time goes down, and each lane is one who takes part.
+/// A sequence diagram of a path, with a vertical lane for each participant and a row for each step.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Sequence<'a> {
@@ -16,28 +20,20 @@ pub struct Sequence<'a> {
     pub(super) explanation: &'a Explanation,
     pub(super) cycle_start: Option<usize>,
     pub(super) violates: Option<&'a str>,
-    /// Whether it stands in a page that has the style and lists the texts of steps.
+    /// Whether the enclosing HTML page provides the style and the step texts.
     is_embedded: bool,
 }
 
-/// Heights and widths in pixels.
-const ROW: usize = 30;
-const TOP: usize = 44;
-const LEFT: usize = 40;
-const LETTER: usize = 7;
-const LEAST_SPACING: usize = 110;
-const MAX_SPACING: usize = 260;
-
-/// Each selector is confined to the diagram, which may stand in a page. Everything can be told apart without colour.
+/// Selectors are scoped to the diagram, which may be part of a page. No distinction relies on colour alone.
 const STYLE: &str = "\
 .sequence{font:13px system-ui,sans-serif;background:#fff}\
 .sequence text{fill:#1b1b1f}\
-.sequence .number,.sequence .sent{fill:#5c5f66}\
-.sequence .node{font-weight:600}\
-.sequence .sent{font-size:11px;paint-order:stroke;stroke:#fff;stroke-width:3}\
+.sequence .number{fill:#5c5f66}\
+.sequence .node,.sequence .sent{font:11.6px ui-monospace,monospace;white-space:pre}\
+.sequence .node{font-weight:700}\
 .sequence .lane{stroke:#6b7078;stroke-width:1.5}\
 .sequence .stopped{stroke:#b5b8be;stroke-dasharray:2 5}\
-.sequence .message,.sequence .answer,.sequence .lost{stroke:#1a5fb4;stroke-width:1.5}\
+.sequence .message,.sequence .answer,.sequence .lost{fill:none;stroke:#1a5fb4;stroke-width:1.5}\
 .sequence .answer{stroke-dasharray:5 3}\
 .sequence .lost{stroke:#a51d2d;stroke-dasharray:2 2}\
 .sequence .local{fill:#1a5fb4}\
@@ -50,7 +46,7 @@ const STYLE: &str = "\
 .sequence .cycle{fill:none;stroke:#a51d2d;stroke-width:1.5}";
 
 impl<'a> Sequence<'a> {
-    /// Steps with what is known of them.
+    /// Creates the diagram of a path.
     #[must_use]
     pub fn new(steps: &'a [Step], explanation: &'a Explanation) -> Self {
         Sequence {
@@ -62,25 +58,26 @@ impl<'a> Sequence<'a> {
         }
     }
 
-    /// A counterexample with what is known of it.
+    /// Creates the diagram of a counterexample, with its violation and cycle marked.
     #[must_use]
     pub fn of(found: &'a Counterexample, explanation: &'a Explanation) -> Self {
         Sequence {
             // A saved file may name a step that does not exist.
             cycle_start: found.cycle_start.filter(|start| *start < found.steps.len()),
-            violates: Some(&found.property),
+            // A saved walk may violate no property.
+            violates: Some(&*found.property).filter(|name| !name.is_empty()),
             ..Sequence::new(&found.steps, explanation)
         }
     }
 
-    /// For a page that has [`Sequence::page_style`] and lists the texts of the steps: numbers stand beside them.
+    /// Omits the style and the step texts, for an HTML page that includes [`Sequence::page_style`] and lists the steps.
     #[must_use]
     pub fn embedded(mut self) -> Self {
         self.is_embedded = true;
         self
     }
 
-    /// What all embedded diagrams of a page share; it takes no room.
+    /// Returns an invisible SVG element with the style that all embedded diagrams of a page share.
     #[must_use]
     pub fn page_style() -> String {
         format!(
@@ -89,7 +86,7 @@ impl<'a> Sequence<'a> {
         )
     }
 
-    /// The diagram as SVG.
+    /// Returns the diagram as SVG.
     #[must_use]
     pub fn to_svg(&self) -> String {
         written(|svg| self.draw(svg))
@@ -106,11 +103,11 @@ impl<'a> Sequence<'a> {
         let longest = self.steps.iter().map(|step| step.text.chars().count());
         let longest = longest.max().unwrap_or(0) + self.violates.map_or(0, |name| name.len() + 30);
         let texts = match self.is_embedded {
-            true => 44,
-            false => LETTER * longest + 50,
+            true => 52,
+            false => layout::LETTER * longest + 50,
         };
-        let width = layout.texts() + texts;
-        let height = y(rows) + ROW / 2;
+        let width = layout.texts + texts;
+        let height = layout.bottom(rows) + 2;
         writeln!(
             svg,
             "<svg class='sequence' xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' \
@@ -126,14 +123,23 @@ impl<'a> Sequence<'a> {
         self.draw_lanes(svg, &layout)?;
         for row in 1..=rows {
             for mark in self.marks(row - 1) {
-                layout.draw_mark(svg, row, mark)?;
+                if mark.from.is_none() {
+                    draw_event(svg, mark.kind, (layout.x(&mark.lane), layout.y(row)))?;
+                }
             }
         }
+        for arrow in &layout.arrows {
+            draw_arrow(svg, arrow)?;
+        }
         if let Some(start) = self.cycle_start {
-            let (x, top, bottom) = (layout.texts() - 8, y(start + 1) - 8, y(rows) + 8);
+            let (x, top, bottom) = (
+                layout.texts - 8,
+                layout.y(start + 1) - 8,
+                layout.y(rows) + 8,
+            );
             writeln!(
                 svg,
-                "<path class='cycle' d='M{x} {bottom}h6V{top}h-6m4 -4l-4 4l4 4'><title>again and again</title></path>"
+                "<path class='cycle' d='M{x} {bottom}h6V{top}h-6m4 -4l-4 4l4 4'><title>repeats forever</title></path>"
             )?;
         }
         writeln!(svg, "</svg>")
@@ -146,7 +152,7 @@ impl<'a> Sequence<'a> {
         }
     }
 
-    /// The number of a step and what it is, marked where it violates what is claimed.
+    /// Draws the number and text of a step, and highlights the step that violates the property.
     fn draw_text(
         &self,
         svg: &mut String,
@@ -161,19 +167,19 @@ impl<'a> Sequence<'a> {
             Some(_) => "row violation",
             None => "row",
         };
-        let top = y(row) - ROW / 2;
+        let top = layout.bottom(row - 1);
         write!(svg, "<g class='{class}' data-step='{row}'>")?;
-        // A page marks the step that is looked at, and takes clicks.
+        // On a page, the rectangle highlights the selected step and receives clicks.
         if violates.is_some() || self.is_embedded {
             write!(
                 svg,
                 "<rect x='1' y='{top}' width='{}' height='{}'/>",
                 width - 2,
-                ROW
+                layout.bottom(row) - top
             )?;
         }
-        let base = y(row) + 4;
-        let x = layout.texts() + 6;
+        let base = layout.y(row) + 4;
+        let x = layout.texts + 6;
         match (!self.is_embedded, violates) {
             (false, None) => write!(svg, "<text class='number' x='{x}' y='{base}'>{row}</text>")?,
             (false, Some(_)) => write!(svg, "<text x='{x}' y='{base}'>{row} ✗</text>")?,
@@ -183,7 +189,7 @@ impl<'a> Sequence<'a> {
                 let is_last = row == self.steps.len();
                 if let Some(property) = self.violates.filter(|_| is_last) {
                     if let Some(start) = self.cycle_start {
-                        write!(svg, " ↻ again from {}", start + 1)?;
+                        write!(svg, " ↻ repeats from {}", start + 1)?;
                     }
                     write!(svg, " ✗ violates {}", escape(property))?;
                 }
@@ -193,17 +199,12 @@ impl<'a> Sequence<'a> {
         writeln!(svg, "</g>")
     }
 
-    /// A line for each lane, dotted while it does not run.
+    /// Draws the name and line of each lane. The line is dotted while the participant is stopped.
     fn draw_lanes(&self, svg: &mut String, layout: &Layout<'_>) -> fmt::Result {
-        for lane in &self.explanation.lanes {
-            let x = layout.x(&lane.name);
-            let name = escape(&readable::visible(&lane.name));
-            writeln!(
-                svg,
-                "<text class='node' x='{x}' y='20' text-anchor='middle'>{name}</text>"
-            )?;
+        for (lane, (x, name)) in self.explanation.lanes.iter().zip(&layout.lanes) {
+            draw_label(svg, "node", (x - width(name) / 2, 20), name)?;
             let mut runs = lane.runs;
-            let mut from = y(0) - 10;
+            let mut from = layout.y(0) - 10;
             let mut segment = |svg: &mut String, runs: bool, to: usize| {
                 let class = if runs { "lane" } else { "lane stopped" };
                 let line = writeln!(
@@ -222,11 +223,11 @@ impl<'a> Sequence<'a> {
                     _ => runs,
                 });
                 if runs_after != runs {
-                    segment(svg, runs, y(row))?;
+                    segment(svg, runs, layout.y(row))?;
                     runs = runs_after;
                 }
             }
-            segment(svg, runs, y(self.steps.len()) + ROW / 2)?;
+            segment(svg, runs, layout.bottom(self.steps.len()))?;
         }
         Ok(())
     }
@@ -238,128 +239,74 @@ pub(super) fn written(write: impl FnOnce(&mut String) -> fmt::Result) -> String 
     text
 }
 
-/// Where lanes stand.
-struct Layout<'a> {
-    lanes: BTreeMap<&'a str, usize>,
-    spacing: usize,
-}
-
-impl<'a> Layout<'a> {
-    fn of(sequence: &Sequence<'a>) -> Self {
-        let steps = sequence.explanation.steps.iter();
-        let texts = steps
-            .flat_map(|step| &step.marks)
-            .filter_map(|mark| mark.text.as_ref());
-        let longest = texts.map(|text| text.chars().count()).max().unwrap_or(0);
-        let names = sequence.explanation.lanes.iter().map(|lane| &*lane.name);
-        let widest = names
-            .clone()
-            .map(|name| name.chars().count())
-            .max()
-            .unwrap_or(0);
-        Layout {
-            lanes: names.zip(0..).collect(),
-            spacing: (LETTER * longest.max(widest) + 24).clamp(LEAST_SPACING, MAX_SPACING),
+/// Draws an event that involves only one lane.
+fn draw_event(svg: &mut String, kind: MarkKind, (x, y): Point) -> fmt::Result {
+    match kind {
+        MarkKind::Start => writeln!(svg, "<circle class='start' cx='{x}' cy='{y}' r='5'/>"),
+        MarkKind::Stop => {
+            let (x, y) = (x - 5, y - 5);
+            writeln!(
+                svg,
+                "<rect class='start' x='{x}' y='{y}' width='10' height='10'/>"
+            )
         }
-    }
-
-    fn x(&self, lane: &str) -> usize {
-        LEFT + self.lanes.get(lane).copied().unwrap_or(0) * self.spacing
-    }
-
-    /// Where the texts of steps begin.
-    fn texts(&self) -> usize {
-        let last = self.lanes.len().saturating_sub(1);
-        LEFT + last * self.spacing + 40
-    }
-
-    fn draw_mark(&self, svg: &mut String, row: usize, mark: &Mark) -> fmt::Result {
-        let here = (self.x(&mark.lane), y(row));
-        let (x, y_here) = here;
-        let Some(from) = &mark.from else {
-            return match mark.kind {
-                MarkKind::Start => {
-                    writeln!(svg, "<circle class='start' cx='{x}' cy='{y_here}' r='5'/>")
-                }
-                MarkKind::Stop => {
-                    let (x, y) = (x - 5, y_here - 5);
-                    writeln!(
-                        svg,
-                        "<rect class='start' x='{x}' y='{y}' width='10' height='10'/>"
-                    )
-                }
-                MarkKind::Write => {
-                    let (x, y) = (x + 9, y_here - 4);
-                    writeln!(
-                        svg,
-                        "<rect class='write' x='{x}' y='{y}' width='8' height='8'><title>written to disk</title></rect>"
-                    )
-                }
-                MarkKind::Crash | MarkKind::Fault => cross(svg, here),
-                _ => writeln!(svg, "<circle class='local' cx='{x}' cy='{y_here}' r='5'/>"),
-            };
-        };
-        // A file may say anything.
-        let origin = (self.x(from), y(mark.sent.unwrap_or(row).min(row)));
-        let middle = (origin.0.midpoint(x), origin.1.midpoint(y_here));
-        let (class, end) = match mark.kind {
-            MarkKind::Lost => ("lost", middle),
-            MarkKind::Answer => ("answer", here),
-            _ => ("message", here),
-        };
-        let arrow = match class {
-            "lost" => "",
-            _ => " marker-end='url(#arrow)'",
-        };
-        writeln!(
-            svg,
-            "<line class='{class}' x1='{}' y1='{}' x2='{}' y2='{}'{arrow}/>",
-            origin.0, origin.1, end.0, end.1,
-        )?;
-        if matches!(mark.kind, MarkKind::Lost | MarkKind::Damaged) {
-            cross(svg, middle)?;
+        MarkKind::Write => {
+            let (x, y) = (x - 4, y + 6);
+            writeln!(
+                svg,
+                "<rect class='write' x='{x}' y='{y}' width='8' height='7'><title>written to disk</title></rect>"
+            )
         }
-        let Some(text) = &mark.text else {
-            return Ok(());
-        };
-        let again = if mark.kind == MarkKind::Repeated {
-            "↻ "
-        } else {
-            ""
-        };
-        writeln!(
-            svg,
-            "<text class='sent' x='{}' y='{}' text-anchor='middle'>{again}{}</text>",
-            middle.0,
-            middle.1 - 4,
-            escape(&self.cut(text)),
-        )
-    }
-
-    /// What fits between two lanes; the text of the step has it all.
-    fn cut(&self, text: &str) -> String {
-        readable::cut(readable::visible(text), self.spacing / LETTER)
+        MarkKind::Crash | MarkKind::Fault => cross(svg, (x, y)),
+        _ => writeln!(svg, "<circle class='local' cx='{x}' cy='{y}' r='5'/>"),
     }
 }
 
-/// Style and heads of arrows.
+fn draw_arrow(svg: &mut String, arrow: &Arrow) -> fmt::Result {
+    let (class, head) = match arrow.kind {
+        MarkKind::Lost => ("lost", ""),
+        MarkKind::Answer => ("answer", " marker-end='url(#arrow)'"),
+        _ => ("message", " marker-end='url(#arrow)'"),
+    };
+    let points = Vec::from_iter(arrow.points.iter().map(|(x, y)| format!("{x},{y}")));
+    writeln!(
+        svg,
+        "<polyline class='{class}' points='{}'{head}/>",
+        points.join(" ")
+    )?;
+    if let Some(center) = arrow.cross {
+        cross(svg, center)?;
+    }
+    match arrow.label.is_empty() {
+        true => Ok(()),
+        false => draw_label(svg, "sent", arrow.label_start, &arrow.label),
+    }
+}
+
+/// Draws a text at exactly the width that the layout reserved, whichever font the viewer has.
+fn draw_label(svg: &mut String, class: &str, (x, y): Point, text: &str) -> fmt::Result {
+    writeln!(
+        svg,
+        "<text class='{class}' x='{x}' y='{y}' textLength='{}' lengthAdjust='spacingAndGlyphs'>{}</text>",
+        width(text),
+        escape(text)
+    )
+}
+
+/// Returns the style and the definition of the arrowhead.
 fn defined() -> String {
     format!(
-        "<style>{STYLE}</style><defs><marker id='arrow' markerWidth='10' markerHeight='8' refX='10' \
+        "<style>{STYLE}</style><defs><marker id='arrow' markerUnits='userSpaceOnUse' markerWidth='10' markerHeight='8' refX='10' \
          refY='4' orient='auto'><polygon points='0 0, 10 4, 0 8' fill='#1a5fb4'/></marker></defs>"
     )
 }
 
-fn cross(svg: &mut String, (x, y): (usize, usize)) -> fmt::Result {
+fn cross(svg: &mut String, (x, y): Point) -> fmt::Result {
     let (left, right, top, bottom) = (x - 6, x + 6, y - 6, y + 6);
     writeln!(
         svg,
         "<path class='fault' d='M{left} {top}L{right} {bottom}M{left} {bottom}L{right} {top}'/>"
     )
-}
-
-fn y(row: usize) -> usize {
-    TOP + row * ROW
 }
 
 fn escape(text: &str) -> String {
