@@ -1,4 +1,4 @@
-//! `concord report --html`: one page that can be opened, sent and printed.
+//! `concord report --html`: writes the results as a self-contained HTML page.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -14,27 +14,27 @@ use crate::page::{self, ModelView};
 use crate::registry::{Registry, Selected, Which};
 use crate::{Console, exit};
 
-/// A page with models and their counterexamples.
+/// The options of `report --html`.
 #[derive(Args)]
 pub struct Page {
-    /// What the page of --html shows: systems, models or variants, or patterns; everything if none is given.
+    /// Systems, models, variants or patterns to include with --html. Defaults to all.
     #[arg(value_name = "NAME", requires = "html")]
     names: Vec<String>,
 
-    /// Writes one page with properties, faults and counterexamples to this file, and no other report.
+    /// Write an HTML page with verdicts and counterexamples to FILE instead of the other reports.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }
 
 impl Page {
-    /// Checks what the page shows, and writes it; none if no page is wanted.
+    /// Checks the selected models, writes the page and returns the exit code. Returns `None` without `--html`.
     pub fn write(&self, registry: &Registry, console: &mut Console<'_>) -> Result<Option<u8>> {
         let Some(file) = &self.html else {
             return Ok(None);
         };
         let selected = registry.select(&self.names, Which::All)?;
         let context = || format!("cannot write {}", file.display());
-        // Before anything is searched, so that a wrong name is known at once.
+        // Report an unwritable path before the search starts.
         File::create(file).map(drop).with_context(context)?;
         let mut shown: Vec<ModelView<'_>> = Vec::new();
         let mut worst = exit::HOLDS;

@@ -1,5 +1,8 @@
 //! The page of `concord report --html` and `concord explore`, in a browser.
 
+use std::fs;
+use std::path::{Path, PathBuf};
+
 use concord::models::SYSTEMS;
 
 use crate::chromium::Page;
@@ -19,10 +22,23 @@ fn a_violation_is_stepped_through_without_a_network() {
         return;
     };
     page.go(&format!("file://{}", file.display()), true);
-    assert_eq!(page.text(".view.shown h2"), "tank/guarded");
-    assert!(page.text(".view.shown").contains("✓ holds"));
+    assert_eq!(page.text(".view.shown h2"), "Overview");
+    assert!(page.text(".view.shown .headline").contains("checks passed"));
+    assert!(
+        page.text(".view.shown .verdicts")
+            .contains("tank/guarded✓ holds162 of 2")
+    );
+    assert!(
+        page.text(".view.shown h3")
+            .ends_with("tank/guarded@no_guard violates never_overflows")
+    );
+    assert!(
+        page.text("nav .group")
+            .starts_with("Open upstream defects (1)no_guard")
+    );
+    assert_eq!(page.text(".views"), "");
 
-    // Text of a model is text, whatever it says.
+    // A model's text is not interpreted as markup.
     page.click("nav a[href*=odd]");
     page.wait("document.querySelector('.view.shown h2').textContent === 'odd/tank'");
     page.click("nav a[href*=no_guard][href*=odd]");
@@ -36,7 +52,7 @@ fn a_violation_is_stepped_through_without_a_network() {
     );
     assert_eq!(page.value("document.title"), "concord: 2 models");
 
-    // The last step is the one that violates; keys, buttons and the diagram lead to others.
+    // The violating step is selected first. Keys, buttons and the diagram select other steps.
     let number = format!("Number(document.querySelector({CURRENT:?}).dataset.step)");
     assert_eq!(page.value(&number), 4);
     assert!(page.text(CURRENT).contains("violates never_overflows"));
@@ -55,43 +71,111 @@ fn a_violation_is_stepped_through_without_a_network() {
     );
 }
 
+fn wait_for_steps(page: &mut Page, count: usize) {
+    page.wait(&format!(
+        "document.querySelectorAll('#by-hand.shown .steps ol > li').length === {count}"
+    ));
+}
+
+/// Waits until all checks have finished.
+fn wait_for_verdicts(page: &mut Page) {
+    page.wait("document.querySelector('#overview .headline .good') !== null");
+}
+
+/// Saves the walk, and returns the path of the downloaded file.
+fn save(page: &mut Page, directory: &Path, name: &str) -> PathBuf {
+    page.download_to(directory);
+    page.click("#by-hand [data-save]");
+    let file = directory.join(name);
+    page.wait_until(name, |_| {
+        fs::read(&file).is_ok_and(|bytes| bytes.ends_with(b"}\n"))
+    });
+    file
+}
+
 #[test]
-fn steps_are_taken_by_hand_from_any_state() {
+fn a_manual_walk_survives_reloads_and_can_be_saved() {
     let url = serve(toy::SYSTEMS, "tank/guarded@no_guard");
     let Some(mut page) = Page::open() else {
         return;
     };
     page.go(&url, false);
-    // Once the model is checked, the violation of the variant that was asked for is shown.
-    page.wait("document.querySelector('.view.shown h2')?.textContent.includes('never_overflows')");
+    wait_for_verdicts(&mut page);
+    assert!(
+        page.text(".view.shown h3")
+            .ends_with("@no_guard violates never_overflows")
+    );
     page.press("ArrowLeft");
     page.click(".view.shown [data-walk]");
-    page.wait("document.querySelectorAll('#by-hand .steps ol > li').length === 3");
+    wait_for_steps(&mut page, 3);
     assert!(!page.text("#by-hand").contains("violates"));
+    let directory = tempfile::tempdir().unwrap();
+    let harmless = save(
+        &mut page,
+        directory.path(),
+        "tank-guarded-no_guard-walk.json",
+    );
+    let drawn = toys(&format!("graph {}", harmless.display())).output;
+    assert!(
+        drawn.contains("<title>3 steps</title>") && !drawn.contains("violates"),
+        "{drawn}"
+    );
+
     page.click("#by-hand .enabled li:nth-child(2) button");
-    page.wait("document.querySelectorAll('#by-hand .steps ol > li').length === 4");
+    wait_for_steps(&mut page, 4);
+    page.value("window.isStale = true; location.reload()");
+    page.wait("window.isStale === undefined && document.readyState === 'complete'");
+    wait_for_steps(&mut page, 4);
     assert!(
         page.text("#by-hand")
             .contains("this state violates never_overflows")
     );
+    let name = "tank-guarded-no_guard-never_overflows.json";
+    let violating = save(&mut page, directory.path(), name);
+    let rerun = toys(&format!("rerun {}", violating.display()));
+    assert!(
+        rerun.code == 0 && rerun.output.contains(": confirmed"),
+        "{rerun:?}"
+    );
+
     page.click("#by-hand [data-back]");
-    page.wait("document.querySelectorAll('#by-hand .steps ol > li').length === 3");
+    wait_for_steps(&mut page, 3);
+    page.value("history.back()");
+    wait_for_steps(&mut page, 4);
+    page.value("location.hash = 'by-hand?variant=<b id=x>'");
+    page.wait("document.querySelector('.error')?.textContent.endsWith('no variant <b id=x>')");
 }
 
-/// Its messages name blocks by numbers that a script would round.
 #[test]
-fn steps_of_a_model_that_ships_are_taken_by_hand() {
+fn each_step_compares_the_views_of_the_replicas() {
+    let url = serve(SYSTEMS, "counter/crdt@digest_of_keys");
+    let Some(mut page) = Page::open() else {
+        return;
+    };
+    page.go(&url, false);
+    page.wait("document.querySelector('.view.shown .selected .views') !== null");
+    let count = |part| format!("document.querySelectorAll('.view.shown .selected {part}').length");
+    assert_eq!(page.value(&count("tbody tr")), 2);
+    assert_eq!(page.value(&count(".differs mark")), 2);
+    let last = page.text(".view.shown .selected");
+    page.value("document.querySelector('.view.shown li[data-step] button').click()");
+    assert_ne!(page.text(".view.shown .selected"), last);
+}
+
+/// Its actions contain 64-bit numbers, which JavaScript would round.
+#[test]
+fn a_walk_keeps_large_numbers() {
     let url = serve(SYSTEMS, "counter/publication@walk_unmarked");
     let Some(mut page) = Page::open() else {
         return;
     };
     page.go(&url, false);
-    page.wait("document.querySelector('.view.shown h2')?.textContent.includes('violates')");
+    wait_for_verdicts(&mut page);
     let number = "document.querySelectorAll('.view.shown .steps ol > li').length";
     let steps = page.value(number);
     page.click(".view.shown [data-walk]");
     page.wait(&format!(
-        "location.hash === '#by-hand' && {number} === {steps}"
+        "document.querySelector('#by-hand.shown') !== null && {number} === {steps}"
     ));
     assert!(page.text("#by-hand").contains("✗ this state violates"));
 }

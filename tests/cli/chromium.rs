@@ -1,10 +1,11 @@
-//! Chromium without a window, driven through a pipe: its DevTools protocol needs no port and no other program.
+//! Drives headless Chromium through its DevTools pipe, which needs neither a port nor a driver.
 
 use std::cell::Cell;
 use std::env;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub(crate) struct Page {
 }
 
 impl Page {
-    /// None where there is no Chromium, unless `CONCORD_BROWSER` names one: then it must start.
+    /// Returns `None` if Chromium is not installed. Panics instead if `CONCORD_BROWSER` is set.
     pub(crate) fn open() -> Option<Self> {
         let named = env::var("CONCORD_BROWSER").ok();
         let found = ["chromium", "google-chrome"].map(str::to_owned);
@@ -98,7 +99,7 @@ impl Page {
         }
     }
 
-    /// Shows an address; with the network off nothing but files can be loaded.
+    /// Loads a URL. If `offline`, only files can be loaded.
     pub(crate) fn go(&mut self, url: &str, offline: bool) {
         let conditions = json!({
             "offline": offline, "latency": 0, "downloadThroughput": -1, "uploadThroughput": -1,
@@ -109,7 +110,13 @@ impl Page {
         self.wait("document.readyState === 'complete' && location.href !== 'about:blank'");
     }
 
-    /// The value of an expression.
+    /// Sets the directory for downloaded files.
+    pub(crate) fn download_to(&mut self, directory: &Path) {
+        let behavior = json!({"behavior": "allow", "downloadPath": directory});
+        self.ask("Browser.setDownloadBehavior", behavior);
+    }
+
+    /// Evaluates a JavaScript expression.
     pub(crate) fn value(&mut self, expression: &str) -> Value {
         let evaluate = json!({"expression": expression, "returnByValue": true});
         let mut result = self.ask("Runtime.evaluate", evaluate);
@@ -122,17 +129,22 @@ impl Page {
 
     /// Waits until an expression is true.
     pub(crate) fn wait(&mut self, expression: &str) {
+        self.wait_until(expression, |page| page.value(expression) == true);
+    }
+
+    /// Waits until a condition holds. On a timeout, panics with `description` and the text of the page.
+    pub(crate) fn wait_until(&mut self, description: &str, holds: impl Fn(&mut Self) -> bool) {
         for _ in 0..600 {
-            if self.value(expression) == true {
+            if holds(self) {
                 return;
             }
             thread::sleep(Duration::from_millis(50));
         }
         let shown = self.value("document.body.innerText");
-        panic!("{expression} is never true of\n{shown}");
+        panic!("timed out waiting for {description} on\n{shown}");
     }
 
-    /// The text of the first element that a selector finds.
+    /// Returns the text of the first element that matches a selector.
     pub(crate) fn text(&mut self, selector: &str) -> String {
         let text = self.value(&format!(
             "document.querySelector({selector:?})?.textContent"
@@ -140,10 +152,10 @@ impl Page {
         text.as_str().unwrap_or_default().to_owned()
     }
 
-    /// Clicks where the first element stands that a selector finds.
+    /// Clicks the centre of the first element that matches a selector.
     pub(crate) fn click(&mut self, selector: &str) {
         let place = self.value(&format!(
-            "(() => {{ const found = document.querySelector({selector:?}); found.scrollIntoView();
+            "(() => {{ const found = document.querySelector({selector:?}); found.scrollIntoView({{ block: 'center' }});
              const {{ x, y, width, height }} = found.getBoundingClientRect();
              return [x + width / 2, y + height / 2]; }})()"
         ));

@@ -1,4 +1,4 @@
-//! `concord explore`: the address that it prints serves the page and what the page asks for.
+//! `concord explore`: the HTTP routes at the printed address.
 
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,7 +12,7 @@ use concord::models::registry::System;
 use crate::support::toys;
 use crate::toy;
 
-/// Serves a model for as long as the process lives, and gives the address.
+/// Serves a model until the process ends, and returns the URL.
 pub(crate) fn serve(systems: &'static [System], name: &'static str) -> String {
     let (reader, mut writer) = std::io::pipe().unwrap();
     thread::spawn(move || {
@@ -41,8 +41,14 @@ fn the_address_that_is_printed_serves_the_explorer() {
         page.starts_with("HTTP/1.0 200") && page.contains("fill tank 0"),
         "{page}"
     );
+    // The first response does not wait for the search, but already has the properties and variants.
+    for part in ["0 of 3 checks finished", "never_overflows", "no_guard"] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
     assert!(ask(address, "GET /.status HTTP/1.0\r\n\r\n").contains("never_overflows"));
     assert!(ask(address, "GET /report HTTP/1.0\r\n\r\n").contains("never_overflows"));
+    assert!(ask(address, "GET /progress HTTP/1.0\r\n\r\n").contains(r#""done":true"#));
+    assert!(ask(address, "GET /partial HTTP/1.0\r\n\r\n").contains("2 of 3 checks finished"));
     let post = |body: &str| {
         let length = body.len();
         ask(
@@ -52,7 +58,25 @@ fn the_address_that_is_printed_serves_the_explorer() {
     };
     let taken = post(r#"{"variant":"correct","actions":[{"fill":0},"idle"]}"#);
     assert!(taken.contains("[0, 0] → [1, 0]"), "{taken}");
+    let fill = r#"{"fill":0},"#.repeat(4);
+    let past = post(&format!(
+        r#"{{"variant":"no_guard","actions":[{fill}"idle"]}}"#
+    ));
+    assert!(
+        past.contains("The violation occurs after 4 steps"),
+        "{past}"
+    );
+    let cycle = post(r#"{"variant":"unfair","actions":["idle"]}"#);
+    assert!(
+        cycle.contains("The steps from 1 on can repeat forever"),
+        "{cycle}"
+    );
+    assert!(!post(r#"{"variant":"correct","actions":["idle"]}"#).contains("✗ gets_water"));
     for (body, complaint) in [
+        (
+            r#"{"variant":"correct","init":"00"}"#,
+            "no such initial state",
+        ),
         (r#"{"variant":"none"}"#, "there is no variant none"),
         (
             r#"{"variant":"correct","actions":[{"drain":0}]}"#,
@@ -118,7 +142,7 @@ fn routes_ignore_queries_answer_head_and_name_their_methods() {
     assert!(ask("GET /reports?/report").0.starts_with("HTTP/1.0 404"));
 }
 
-/// What is answered to a request.
+/// Sends a raw request and returns the response.
 fn ask(address: &str, request: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.write_all(request.as_bytes()).unwrap();

@@ -1,4 +1,4 @@
-//! `concord report`: what it writes, and that a change is noticed.
+//! `concord report`: writing the reports, and detecting changes with `--check`.
 
 use std::fs;
 use std::path::Path;

@@ -1,15 +1,15 @@
-//! Verdicts on logs, and what they cover.
+//! The page of `concord validate`: the verdict on each log, and the coverage of the model.
 
 use concord_checker::conformance::{Coverage, Validated};
 use concord_checker::readable::visible;
 use maud::{Markup, html};
 
 use super::page;
-use super::paths::counterexample;
+use super::paths::{counterexample, title};
 use crate::specification::{PARTIAL, percent};
 use crate::text::grouped;
 
-/// Longer paths are not drawn: no browser would show them.
+/// The maximum length of a drawn path. Longer diagrams overwhelm browsers.
 const MAX_STEPS: usize = 2_000;
 
 pub(crate) fn logs(
@@ -41,7 +41,10 @@ pub(crate) fn logs(
                 @for run in runs { pre { (run) } }
             }
             @for (at, (_, prefix)) in &prefixes {
-                section .view id={ "prefix-" (at) } { (counterexample(&prefix.counterexample, prefix.explanation.as_ref(), false)) }
+                section .view id={ "prefix-" (at) } {
+                    h2 { (title(&prefix.counterexample)) }
+                    (counterexample(&prefix.counterexample, prefix.explanation.as_ref(), false))
+                }
             }
         }
     };
@@ -53,7 +56,7 @@ fn table(coverage: &Coverage) -> Markup {
         h3 { "Coverage" }
         @if !coverage.complete { p .open { (PARTIAL) } }
         table {
-            thead { tr { th { "what" } th { "visited" } th { "of" } th { "share" } th { "never" } } }
+            thead { tr { th { "measure" } th { "visited" } th { "total" } th { "share" } th { "missed" } } }
             tbody {
                 @for (name, share) in coverage.rows() {
                     tr {

@@ -1,17 +1,19 @@
-//! One page to look at: models with what they claim, and counterexamples as sequence diagrams.
+//! The HTML pages of `explore`, `report`, `validate` and `history`.
 //!
-//! All of it is written here, so that it can be read, printed and searched without scripts. `page.js` shows one
-//! part at a time and steps through it. Text of models is escaped by `maud`.
+//! All content is rendered here, so a page can be read, printed and searched without scripts. `page.js` shows one view
+//! at a time and steps through paths. `maud` escapes all text that comes from models.
 
 mod histories;
 mod logs;
 mod models;
+mod overview;
 mod paths;
 mod timeline;
+mod views;
 
 use std::collections::BTreeMap;
 
-use concord_checker::checker::{Explanation, Outcome, Sequence};
+use concord_checker::checker::{Counterexample, Explanation, Judgement, Outcome, Sequence};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::check::saved;
@@ -24,11 +26,22 @@ pub(crate) use paths::walk;
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
-/// Nothing is loaded from anywhere; only a page that is served asks its own server.
+/// The content security policy: no external resources, and requests only to the page's own server.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                       connect-src 'self'; base-uri 'none'; form-action 'none'";
 
-/// A model with its runs.
+/// The context in which models are rendered.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Mode<'a> {
+    /// Whether a server is available for manual walks.
+    pub(crate) is_served: bool,
+    /// Whether some checks have not finished yet.
+    pub(crate) is_running: bool,
+    /// The variant that was named on the command line.
+    pub(crate) variant: Option<&'a str>,
+}
+
+/// A model with its finished runs.
 pub(crate) struct ModelView<'a> {
     selected: &'a Selected,
     runs: Vec<Run>,
@@ -38,8 +51,19 @@ pub(crate) struct ModelView<'a> {
 pub(crate) struct Run {
     variant: Option<&'static str>,
     outcome: Outcome,
-    /// By the names of their properties.
+    /// The explanation of each counterexample, by property name.
     explanations: BTreeMap<String, Explanation>,
+}
+
+impl Run {
+    fn has_passed(&self) -> bool {
+        self.outcome.run.judgement() == Judgement::Pass
+    }
+
+    fn shortest(&self) -> Option<&Counterexample> {
+        let found = self.outcome.counterexamples.iter();
+        found.min_by_key(|found| found.steps.len())
+    }
 }
 
 impl<'a> ModelView<'a> {
@@ -60,38 +84,65 @@ impl<'a> ModelView<'a> {
             explanations: saved::explain(&*self.selected.subject, &outcome),
             outcome,
         });
+        let order = &self.selected.variants;
+        self.runs
+            .sort_by_key(|run| order.iter().position(|it| *it == run.variant));
+    }
+
+    fn run(&self, variant: Option<&str>) -> Option<&Run> {
+        self.runs.iter().find(|run| run.variant == variant)
+    }
+
+    fn correct(&self) -> Option<&Run> {
+        self.run(None)
+    }
+
+    /// Returns the first run that failed, else the first that is inconclusive.
+    fn worst(&self) -> Option<&Run> {
+        let runs = self.runs.iter().filter(|run| !run.has_passed());
+        runs.min_by_key(|run| run.outcome.run.judgement() != Judgement::Fail)
+    }
+
+    /// Renders the defect of a run's variant, so that its counterexample is not mistaken for one of the correct model.
+    fn defect(&self, run: &Run) -> Markup {
+        let mut variants = self.selected.subject.faults().iter();
+        let variant = variants.find(|variant| Some(variant.name) == run.variant);
+        html! {
+            @if let Some(variant) = variant {
+                p .quiet { "This variant has a deliberate defect. " (variant.statement) }
+            }
+        }
     }
 }
 
-/// A page that is a file of its own.
-pub(crate) fn report(program: &str, shown: &[ModelView<'_>]) -> String {
-    let title = match shown {
+/// Returns the self-contained page of `report --html`.
+pub(crate) fn report(program: &str, models: &[ModelView<'_>]) -> String {
+    let title = match models {
         [one] => one.selected.subject.name().to_owned(),
         several => format!("{} models", several.len()),
     };
-    page(
-        program,
-        &title,
-        &models::models(program, shown, false, None),
-        None,
-    )
-    .into_string()
+    let content = models::models(program, models, Mode::default());
+    page(program, &title, &content, None).into_string()
 }
 
-/// A page that is served: the models come when they are checked, and steps are taken by hand.
-pub(crate) fn explorer(program: &str, model: &str, beginning: &Markup) -> String {
-    let waiting = html! {
-        div #report data-load="report" { p role="status" { "Checking " (model) "…" } }
+/// Returns the page of `explore` before any check has finished. The script replaces its results with [`fragment`].
+pub(crate) fn explorer(program: &str, selected: &Selected, walk: &Markup) -> String {
+    let mode = Mode {
+        is_served: true,
+        is_running: true,
+        variant: None,
     };
-    page(program, model, &waiting, Some(beginning)).into_string()
+    let content =
+        html! { div #report { (models::models(program, &[ModelView::new(selected)], mode)) } };
+    page(program, selected.subject.name(), &content, Some(walk)).into_string()
 }
 
-/// What takes the place of the above once the model is checked.
-pub(crate) fn fragment(program: &str, shown: &[ModelView<'_>], asked: Option<&str>) -> String {
-    models::models(program, shown, true, asked).into_string()
+/// Returns the navigation and the views of a model, without the enclosing page.
+pub(crate) fn fragment(program: &str, model: &ModelView<'_>, mode: Mode<'_>) -> String {
+    models::models(program, std::slice::from_ref(model), mode).into_string()
 }
 
-fn page(program: &str, title: &str, content: &Markup, by_hand: Option<&Markup>) -> Markup {
+fn page(program: &str, title: &str, content: &Markup, walk: Option<&Markup>) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -104,10 +155,8 @@ fn page(program: &str, title: &str, content: &Markup, by_hand: Option<&Markup>) 
             }
             body {
                 (PreEscaped(Sequence::page_style()))
-                @if let Some(by_hand) = by_hand {
-                    section #by-hand .view { (by_hand) }
-                }
                 (content)
+                @if let Some(walk) = walk { section #by-hand .view { (walk) } }
                 script { (PreEscaped(SCRIPT)) }
             }
         }

@@ -1,58 +1,100 @@
-//! Models: what they claim, what happened in them, and their faults.
+//! The navigation, and the views of each model and of its counterexamples.
 
-use concord_checker::checker::{CORRECT, Counterexample, Judgement, PropertyVerdict, Verdict};
-use concord_checker::registry::{Property, Variant};
+use concord_checker::checker::{CORRECT, Counterexample, PropertyVerdict, Verdict};
+use concord_checker::registry::{Origin, Property, Status, Variant};
 use maud::{Markup, html};
 
-use super::paths::counterexample;
-use super::{ModelView, Run};
+use super::overview::overview;
+use super::paths::{counterexample, title};
+use super::{Mode, ModelView, Run};
 use crate::check::verdict;
-use crate::text::{bounds, counted, grouped, origin};
+use crate::text::{bounds, counted, grouped};
 
-/// Links to all models and counterexamples, and each of them as a part of its own.
-/// `first` is the variant that somebody wants to see: its shortest counterexample is shown at once.
-pub(super) fn models(
-    program: &str,
-    shown: &[ModelView<'_>],
-    is_served: bool,
-    first: Option<&str>,
-) -> Markup {
-    let runs = shown.iter().flat_map(|model| &model.runs);
-    let runs = runs.filter(|run| run.variant.is_some() && run.variant == first);
-    let found = runs.flat_map(|run| &run.outcome.counterexamples);
-    let first = found.min_by_key(|found| found.steps.len()).map(id_of);
+pub(super) fn models(program: &str, models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
     html! {
         nav aria-label="Models" {
             h1 { (program) }
-            @if is_served { a href="#by-hand" { "Step by hand" } }
+            p .toolbar {
+                a href="#overview" { "Overview" }
+                @if mode.is_served { a href="#by-hand" { "Manual walk" } }
+            }
             label { "Filter " input #filter type="search" autocomplete="off"; }
-            ul {
-                @for model in shown {
-                    li {
-                        a href={ "#" (id(model.selected.subject.name())) } { (model.selected.subject.name()) }
-                        " " (summary(model))
-                        ul {
-                            @for run in &model.runs {
-                                @for found in &run.outcome.counterexamples {
-                                    li {
-                                        a href={ "#" (id_of(found)) } {
-                                            (name(run)) " " span .quiet { (found.property) }
-                                        }
-                                    }
-                                }
-                            }
+            ul { @for model in models { (model_links(model)) } }
+        }
+        main {
+            (overview(models, mode))
+            @for model in models {
+                (model_section(model))
+                @for run in &model.runs {
+                    @for found in &run.outcome.counterexamples {
+                        section .view id=(id_of(found)) {
+                            h2 { (title(found)) }
+                            (model.defect(run))
+                            (counterexample(found, run.explanations.get(&found.property), mode.is_served))
                         }
                     }
                 }
             }
         }
-        main data-first=[first] {
-            @for model in shown {
-                (of_model(model))
-                @for run in &model.runs {
-                    @for found in &run.outcome.counterexamples {
-                        section .view id=(id_of(found)) {
-                            (counterexample(found, run.explanations.get(&found.property), is_served))
+    }
+}
+
+/// Returns the selected variants of a model, grouped by origin, with the title of each group.
+fn groups<'a>(model: &'a ModelView<'_>) -> Vec<(&'static str, Vec<&'a Variant>)> {
+    let titles = [
+        "Open upstream defects",
+        "Fixed upstream defects",
+        "Upstream defects",
+        "Seeded bugs",
+    ];
+    let mut groups = titles.map(|title| (title, Vec::new()));
+    for variant in model.selected.subject.faults() {
+        let group = match (variant.origin, variant.status) {
+            (Origin::Upstream, Some(Status::Present)) => 0,
+            (Origin::Upstream, Some(Status::Fixed)) => 1,
+            (Origin::Upstream, None) => 2,
+            (Origin::Mutant, _) => 3,
+        };
+        if model.selected.variants.contains(&Some(variant.name)) {
+            groups[group].1.push(variant);
+        }
+    }
+    Vec::from_iter(groups.into_iter().filter(|group| !group.1.is_empty()))
+}
+
+/// Renders a model's navigation tree: groups, their variants, and each variant's counterexamples.
+fn model_links(model: &ModelView<'_>) -> Markup {
+    let name = model.selected.subject.name();
+    let properties = |run: &Run| {
+        html! {
+            @for found in &run.outcome.counterexamples {
+                li { a href={ "#" (id_of(found)) } { (found.property) } }
+            }
+        }
+    };
+    html! {
+        li {
+            a href={ "#" (id(name)) } { (name) } " " (summary(model))
+            ul {
+                @if let Some(run) = model.correct().filter(|run| run.shortest().is_some()) {
+                    li .group { span { "Violations" } ul { (properties(run)) } }
+                }
+                @for (title, variants) in groups(model) {
+                    li .group {
+                        span { (title) " (" (variants.len()) ")" }
+                        ul {
+                            @for variant in variants {
+                                @let run = model.run(Some(variant.name));
+                                li {
+                                    @if let Some(run) = run && let Some(found) = run.shortest() {
+                                        a href={ "#" (id_of(found)) } title=(variant.statement) { (variant.name) }
+                                        ul { (properties(run)) }
+                                    } @else {
+                                        span .quiet { (variant.name) }
+                                    }
+                                    @if let Some(run) = run.filter(|run| !run.has_passed()) { " " (mark(run)) }
+                                }
+                            }
                         }
                     }
                 }
@@ -65,8 +107,8 @@ fn name(run: &Run) -> &str {
     run.variant.unwrap_or(CORRECT)
 }
 
-/// A name as part of an address: letters, digits and signs that need no escape.
-fn id(name: &str) -> String {
+/// Encodes a name as an element id that needs no escaping in a URL.
+pub(super) fn id(name: &str) -> String {
     let plain = |char: char| match char {
         char if char.is_ascii_alphanumeric() || "-_.".contains(char) => char.to_string(),
         char => format!("~{:x}", u32::from(char)),
@@ -74,69 +116,76 @@ fn id(name: &str) -> String {
     name.chars().map(plain).collect()
 }
 
-fn id_of(found: &Counterexample) -> String {
+pub(super) fn id_of(found: &Counterexample) -> String {
     id(&format!(
         "{}@{}/{}",
         found.model, found.variant, found.property
     ))
 }
 
-fn summary(model: &ModelView<'_>) -> Markup {
-    let is_bad = |run: &&Run| run.outcome.run.judgement() != Judgement::Pass;
-    match model.runs.iter().find(is_bad) {
-        Some(run) => mark(verdict(&run.outcome.run).0),
-        None => html! { span .good { "✓" } },
+/// Renders the model's worst verdict, or a check mark once all its checks have passed.
+pub(super) fn summary(model: &ModelView<'_>) -> Markup {
+    html! {
+        @if let Some(run) = model.worst() { (mark(run)) }
+        @else if model.runs.len() == model.selected.variants.len() { span .good { "✓" } }
     }
 }
 
-/// A verdict that can be told without its colour.
-fn mark(word: &str) -> Markup {
-    match word {
-        "holds" | "caught" => html! { span .good { "✓ " (word) } },
-        "inconclusive" => html! { span .open { "? " (word) } },
-        _ => html! { span .bad { "✗ " (word.to_lowercase()) } },
+/// Renders the verdict of a run with a symbol, so that it does not rely on colour.
+pub(super) fn mark(run: &Run) -> Markup {
+    match verdict(&run.outcome.run).0 {
+        word @ ("holds" | "caught") => html! { span .good { "✓ " (word) } },
+        word @ "inconclusive" => html! { span .open { "? " (word) } },
+        word => html! { span .bad { "✗ " (word.to_lowercase()) } },
     }
 }
 
-fn of_model(model: &ModelView<'_>) -> Markup {
+fn model_section(model: &ModelView<'_>) -> Markup {
     let subject = &model.selected.subject;
-    let correct = model.runs.iter().find(|run| run.variant.is_none());
+    let groups = groups(model);
     html! {
         section .view id=(id(subject.name())) {
             h2 { (subject.name()) }
-            @if let Some(run) = correct {
+            @if let Some(run) = model.correct() {
                 @let found = &run.outcome.run;
                 p {
-                    (mark(verdict(found).0)) " in " (counted(found.states, "state")) ", "
-                    (grouped(found.transitions)) " transitions and " (counted(found.depth, "step")) " to the farthest"
+                    (mark(run)) ": " (counted(found.states, "state")) ", "
+                    (grouped(found.transitions)) " transitions, depth " (found.depth)
                 }
                 h3 { "Bounds" }
                 p { (bounds(&found.bounds, "", usize::MAX)) }
             }
-            h3 { "Properties" }
-            table {
-                thead { tr { th { "name" } th { "claim" } th { "kind" } th { "verdict" } th { "catches" } } }
-                tbody { @for property in subject.properties() { (of_property(model, correct, property)) } }
-            }
-            @if let Some(run) = correct { (coverage(run)) }
-            @if !subject.faults().is_empty() {
-                h3 { "Faults" }
-                p { "Variants of the model, each with one fault that its properties must catch." }
-                table {
-                    thead { tr { th { "name" } th { "fault" } th { "origin" } th { "verdict" } th { "violates" } } }
-                    tbody {
-                        @for fault in subject.faults() {
-                            @let run = model.runs.iter().find(|run| run.variant == Some(fault.name));
-                            @if let Some(run) = run { (of_fault(fault, run)) }
+            (property_table(model))
+            @if !groups.is_empty() {
+                h3 { "Variants" }
+                p { "Each variant is the model with a defect that its properties must catch." }
+                div .wide { table {
+                    thead { tr { th { "name" } th { "defect" } th { "verdict" } th { "violates" } } }
+                    @for (title, variants) in groups {
+                        tbody {
+                            tr { th .group colspan="4" scope="rowgroup" { (title) } }
+                            @for variant in variants { (variant_row(variant, model.run(Some(variant.name)))) }
                         }
                     }
-                }
+                } }
             }
+            @if let Some(run) = model.correct() { (coverage(run)) }
         }
     }
 }
 
-fn of_property(model: &ModelView<'_>, correct: Option<&Run>, property: &Property) -> Markup {
+pub(super) fn property_table(model: &ModelView<'_>) -> Markup {
+    html! {
+        h3 { "Properties" }
+        div .wide { table {
+            thead { tr { th { "name" } th { "statement" } th { "kind" } th { "verdict" } th { "catches" } } }
+            tbody { @for property in model.selected.subject.properties() { (property_row(model, property)) } }
+        } }
+    }
+}
+
+fn property_row(model: &ModelView<'_>, property: &Property) -> Markup {
+    let correct = model.correct();
     let of = |run: &'_ Run| -> Option<PropertyVerdict> {
         let mut properties = run.outcome.run.properties.iter();
         properties
@@ -157,42 +206,42 @@ fn of_property(model: &ModelView<'_>, correct: Option<&Run>, property: &Property
             }
             td { (property.statement) }
             td { @if let Some(found) = kind { (found.kind.name()) } }
-            td { @if let Some(found) = found { (of_verdict(correct, &found)) } @else { "only in variants" } }
             td {
-                @for run in catches { (link(run, property.name)) " " }
+                @if let Some((run, found)) = correct.zip(found) {
+                    (verdict_mark(found.verdict))
+                    @if found.verdict == Verdict::Violated { (link(run, property.name, name(run))) }
+                } @else if correct.is_some() { span .quiet { "only in variants" } }
             }
+            td { @for run in catches { (link(run, property.name, name(run))) } }
         }
     }
 }
 
-fn of_verdict(run: Option<&Run>, found: &PropertyVerdict) -> Markup {
-    let (class, sign, word) = match found.verdict {
-        Verdict::Holds => ("good", "✓", "holds"),
-        Verdict::Reached => ("good", "✓", "reached"),
-        Verdict::Violated => ("bad", "✗", "violated"),
-        Verdict::Unreached => ("bad", "✗", "never reached"),
-        Verdict::Unknown => ("open", "?", "not settled"),
+pub(super) fn verdict_mark(verdict: Verdict) -> Markup {
+    let (class, text) = match verdict {
+        Verdict::Holds => ("good", "✓ holds"),
+        Verdict::Reached => ("good", "✓ reached"),
+        Verdict::Violated => ("bad", "✗ violated"),
+        Verdict::Unreached => ("bad", "✗ never reached"),
+        Verdict::Unknown => ("open", "? inconclusive"),
     };
-    html! {
-        span class=(class) { (sign) " " (word) }
-        @if let Some(run) = run.filter(|_| found.verdict == Verdict::Violated) {
-            " " (link(run, &found.name))
-        }
-    }
+    html! { span class=(class) { (text) } }
 }
 
-/// A link to the counterexample that a run has for a property.
-fn link(run: &Run, property: &str) -> Markup {
+/// Renders `text` as a link to the run's counterexample for `property`, if there is one.
+fn link(run: &Run, property: &str, text: &str) -> Markup {
     let mut found = run.outcome.counterexamples.iter();
     let found = found.find(|found| found.property == property);
     html! {
-        @if let Some(found) = found {
-            a href={ "#" (id_of(found)) } { (name(run)) " in " (counted(found.steps.len(), "step")) }
-        } @else { (name(run)) }
+        div {
+            @if let Some(found) = found {
+                a href={ "#" (id_of(found)) } { (text) } " " span .quiet { (counted(found.steps.len(), "step")) }
+            } @else { (text) }
+        }
     }
 }
 
-/// How often each kind of action happened.
+/// Renders the number of transitions of each action kind.
 fn coverage(run: &Run) -> Markup {
     let actions = &run.outcome.run.actions;
     let max = actions.values().copied().max().unwrap_or(0).max(1);
@@ -215,24 +264,18 @@ fn coverage(run: &Run) -> Markup {
     }
 }
 
-fn of_fault(fault: &Variant, run: &Run) -> Markup {
+fn variant_row(variant: &Variant, run: Option<&Run>) -> Markup {
     html! {
         tr {
-            th scope="row" { (fault.name) }
-            td { (fault.statement) }
-            td { (origin(fault)) @if !fault.ids.is_empty() { br; span .quiet { (fault.ids.join(", ")) } } }
-            td { (mark(verdict(&run.outcome.run).0)) }
-            td { @for property in fault.violates { (of_violation(run, property)) " " } }
+            th scope="row" {
+                (variant.name)
+                @if !variant.ids.is_empty() { br; span .quiet { (variant.ids.join(", ")) } }
+            }
+            td { (variant.statement) }
+            @if let Some(run) = run {
+                td { (mark(run)) }
+                td { @for property in variant.violates { (link(run, property, property)) } }
+            } @else { td .quiet colspan="2" { "no verdict" } }
         }
-    }
-}
-
-fn of_violation(run: &Run, property: &str) -> Markup {
-    let mut found = run.outcome.counterexamples.iter();
-    let found = found.find(|found| found.property == property);
-    html! {
-        @if let Some(found) = found {
-            a href={ "#" (id_of(found)) } { (property) " in " (counted(found.steps.len(), "step")) }
-        } @else { (property) }
     }
 }

@@ -1,132 +1,176 @@
-//! Paths: a sequence diagram, and beside it the steps with what each changed.
+//! Counterexamples and manual walks: the cause, the replicas' views, a sequence diagram and the list of steps.
 
-use concord_checker::checker::{Counterexample, Explanation, Sequence, Step, Walk};
+use concord_checker::checker::{Counterexample, Explanation, Saved, Sequence, Step, Walk};
 use concord_checker::readable::{lines, visible, visible_lines};
 use maud::{Markup, PreEscaped, html};
-use serde_json::Value;
 
+use super::views;
 use crate::text::counted;
 
-/// A counterexample. Where the page is served, steps can be taken from any of its states.
+pub(super) fn title(found: &Counterexample) -> String {
+    format!(
+        "{}@{} violates {}",
+        found.model, found.variant, found.property
+    )
+}
+
+/// Renders a counterexample without its title. On a served page, a manual walk can start from any of its steps.
 pub(super) fn counterexample(
     found: &Counterexample,
     explanation: Option<&Explanation>,
     is_served: bool,
 ) -> Markup {
     html! {
-        h2 { (found.model) "@" (found.variant) " violates " (found.property) }
         @if let Some(explanation) = explanation {
-            @if !explanation.cause.is_empty() { pre .conclusion { (visible_lines(&explanation.cause)) } }
-            p .claim {
-                @if let Some(id) = explanation.id.as_ref().filter(|id| **id != found.property) { b { (id) } " " }
-                (explanation.statement)
-            }
-            @let svg = Sequence::of(found, explanation).embedded().to_svg();
-            (path(&svg, &found.steps, explanation, Some(found), is_served))
+            (cause(found, explanation))
+            (path(&found.steps, explanation, Some(found), is_served))
         } @else {
             ol { @for step in &found.steps { li { (visible(&step.text)) } } }
         }
-        @if is_served {
+    }
+}
+
+/// Renders the values that violate the property, followed by the property's statement.
+fn cause(found: &Counterexample, explanation: &Explanation) -> Markup {
+    html! {
+        div .violation {
+            @if !explanation.cause.is_empty() { p .cause { (visible_lines(&explanation.cause)) } }
             p {
-                button type="button" data-walk data-variant=(found.variant) { "Go on by hand from this step" }
+                b { "✗ " (found.property) }
+                @if let Some(id) = explanation.id.as_ref().filter(|id| **id != found.property) { " (" (id) ")" }
+                @if !explanation.statement.is_empty() { ": " (explanation.statement) }
             }
         }
     }
 }
 
-/// The diagram and the steps of a path. `svg` was made by concord, and its texts are escaped.
 fn path(
-    svg: &str,
     steps: &[Step],
     explanation: &Explanation,
     found: Option<&Counterexample>,
     is_served: bool,
 ) -> Markup {
+    let sequence = found.map_or(Sequence::new(steps, explanation), |found| {
+        Sequence::of(found, explanation)
+    });
     let changes = explanation.changes();
     let action = |step: &Step| is_served.then(|| step.action.to_string());
     let conclusion = explanation.conclusion.iter().map(|line| visible(line));
     let conclusion = Vec::from_iter(conclusion).join("\n");
     html! {
         @if !conclusion.is_empty() { pre .conclusion { (conclusion) } }
-        div .path {
-            @if !explanation.lanes.is_empty() { figure {
-                    (PreEscaped(svg))
-                    figcaption { "○ starts  ● acts  ■ writes to disk  ✗ fails  ┄ does not run" }
-                } }
-            div .steps {
-                p .controls {
-                    button type="button" data-go="-1" aria-label="Step back" { "◀" }
-                    span role="status" {}
-                    button type="button" data-go="1" aria-label="Step forwards" { "▶" }
-                    span .quiet { " arrow keys step, too" }
+        div .panel {
+            p .controls {
+                button type="button" data-go="-1" aria-label="Previous step" title="Previous step (←)" { "◀" }
+                button type="button" data-go="1" aria-label="Next step" title="Next step (→)" { "▶" }
+                span role="status" { "Initial state" }
+                @if let Some(found) = found.filter(|_| is_served) {
+                    button type="button" data-walk data-variant=(found.variant) data-init=(found.init) {
+                        "Continue manually from here"
+                    }
                 }
-                details { summary { "Initial state" } pre { (lines(&explanation.start).join("\n")) } }
+            }
+            // The script replaces this table with that of the selected step.
+            div .selected { (views::table(&explanation.views, steps.len())) }
+        }
+        div .path {
+            @if !explanation.lanes.is_empty() {
+                figure {
+                    // `to_svg` escapes the model's texts.
+                    (PreEscaped(sequence.embedded().to_svg()))
+                    figcaption { "○ start  □ stop  ● local step  ■ disk write  ✗ fault  ┊ not running" }
+                }
+            }
+            div .steps {
+                details open[steps.is_empty()] {
+                    summary { "Initial state" }
+                    pre { (lines(&explanation.start).join("\n")) }
+                }
                 ol {
-                    @for (at, step) in steps.iter().enumerate() {
-                        @let is_cyclic = found.and_then(|found| found.cycle_start) == Some(at);
+                    @for (at, (step, changes)) in steps.iter().zip(&changes).enumerate() {
+                        @let starts_cycle = found.and_then(|found| found.cycle_start) == Some(at);
                         li data-step=(at + 1) data-action=[action(step)] {
-                            @if is_cyclic { p .bad { "and then round and round:" } }
                             button type="button" { (visible(&step.text)) }
+                            @if starts_cycle { " " span .bad { "↻ the cycle starts here" } }
                             @if let Some(end) = end(found, at, steps.len()) { " " span .bad { (end) } }
                             ul {
-                                @for change in &changes[at] { li { (visible(change)) } }
-                                @if changes[at].is_empty() { li { "nothing that is shown changes" } }
+                                @for change in changes { li { (visible(change)) } }
+                                @if changes.is_empty() { li .quiet { "no visible change" } }
                             }
+                            (views::table(&explanation.views, at + 1))
                         }
                     }
                 }
                 @if let Some(last) = explanation.states().last().filter(|_| !steps.is_empty()) {
-                    details { summary { "State after the last step" } pre { (lines(last).join("\n")) } }
+                    details { summary { "Final state" } pre { (lines(last).join("\n")) } }
                 }
             }
         }
     }
 }
 
-/// What is said of the last step.
+/// Returns the note on the step at index `at` if it is the last of a counterexample.
 fn end(found: Option<&Counterexample>, at: usize, steps: usize) -> Option<String> {
     let found = found.filter(|_| at + 1 == steps)?;
     let property = &found.property;
     Some(match (found.kind.is_liveness(), found.cycle_start) {
         (false, _) => format!("✗ violates {property}"),
-        (true, Some(start)) => format!("✗ and again from step {}: violates {property}", start + 1),
-        (true, None) => format!("✗ nothing can happen any more: violates {property}"),
+        (true, Some(start)) => format!(
+            "✗ repeats forever from step {}: violates {property}",
+            start + 1
+        ),
+        (true, None) => format!("✗ terminal state: violates {property}"),
     })
 }
 
-/// Steps that somebody takes by hand, and all that can be done next.
-pub(crate) fn walk(variants: &[&str], variant: &str, beginning: usize, walk: &Walk) -> Markup {
-    let svg = Sequence::new(&walk.steps, &walk.explanation)
-        .embedded()
-        .to_svg();
-    let attribute = |action: &Value| action.to_string();
+/// Renders a manual walk with its enabled actions. `saved` is the walk as a file, and `beginning` the index of its
+/// initial state.
+pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Saved) -> Markup {
+    let found = &saved.counterexample;
+    let violation = saved
+        .explanation
+        .as_ref()
+        .filter(|_| !found.property.is_empty());
+    let name = match violation {
+        Some(_) => found.file_name(),
+        None => found.file_name().replace("-.json", "-walk.json"),
+    };
     html! {
-        div data-variant=(variant) data-beginning=(beginning) data-beginnings=(walk.beginnings) {
-            h2 { "Step by hand" }
-            p {
+        div data-variant=(found.variant) data-beginning=(beginning) data-beginnings=(walk.beginnings) {
+            h2 { "Manual walk" }
+            p .toolbar {
                 label {
                     "Variant "
                     select #variant {
-                        @for name in variants { option selected[*name == variant] { (name) } }
+                        @for name in variants { option selected[*name == found.variant] { (name) } }
                     }
                 }
                 @if walk.beginnings > 1 {
-                    " "
                     label {
                         "Initial state "
                         input #beginning type="number" min="1" max=(walk.beginnings) value=(beginning + 1);
                     }
                 }
-                " " button type="button" data-back disabled[walk.steps.is_empty()] { "Take back the last step" }
-            }
-            @for property in &walk.violated { p .bad { "✗ this state violates " (property) } }
-            h3 { (counted(walk.enabled.len(), "step")) " can be taken now" }
-            ul .enabled {
-                @for enabled in &walk.enabled {
-                    li { button type="button" data-take=(attribute(&enabled.action)) { (enabled.text) } }
+                button type="button" data-back disabled[walk.steps.is_empty()] { "Undo last step" }
+                button type="button" data-save=[serde_json::to_string_pretty(saved).ok()] data-name=(name) {
+                    "Save as file"
                 }
             }
-            (path(&svg, &walk.steps, &walk.explanation, None, true))
+            @if let Some(explanation) = violation {
+                (cause(found, explanation))
+                @if found.steps.len() < walk.steps.len() {
+                    p { "The violation occurs after " (counted(found.steps.len(), "step")) ". The saved file ends there." }
+                }
+                @if let Some(start) = found.cycle_start { p { "The steps from " (start + 1) " on can repeat forever." } }
+            }
+            @if !walk.violated.is_empty() { p .bad { "✗ this state violates " (walk.violated.join(", ")) } }
+            h3 { (counted(walk.enabled.len(), "enabled action")) }
+            ul .enabled {
+                @for enabled in &walk.enabled {
+                    li { button type="button" data-take=(enabled.action.to_string()) { (enabled.text) } }
+                }
+            }
+            (path(&walk.steps, &walk.explanation, None, true))
         }
     }
 }

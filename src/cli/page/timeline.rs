@@ -11,7 +11,7 @@ use maud::{Markup, html};
 
 use crate::text::{counted, grouped};
 
-/// The maximum number of operations that are drawn of a sub-history.
+/// The maximum number of drawn operations from the violation's sub-history.
 const MAX_HIGHLIGHTED: usize = 60;
 /// The maximum number of other operations that are drawn.
 const MAX_CONTEXT: usize = 24;

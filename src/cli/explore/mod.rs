@@ -1,24 +1,26 @@
-//! `concord explore`: a model in the browser, with its counterexamples and steps taken by hand.
+//! `concord explore`: serves a page with the verdicts and counterexamples of a model, and manual walks through it.
+
+mod saved;
 
 use std::io::Read;
 use std::net::TcpListener;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
-use concord_checker::checker::{CORRECT, Kind, Limits, Run, Verdict};
+use concord_checker::checker::{CORRECT, Kind, Limits, Observer, Progress, Run, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tiny_http::{Method, Server};
 
 use crate::http::{Reply, respond};
 use crate::options::{BudgetName, cores, parse_seconds};
-use crate::page::{self, ModelView};
+use crate::page::{self, Mode, ModelView};
 use crate::registry::{Registry, Selected};
-use crate::text::BOLD;
+use crate::text::{BOLD, counted};
 use crate::{Console, exit};
 
 const EXAMPLES: &str = "\
@@ -26,9 +28,9 @@ Examples:
   concord explore counter/replicated
   concord explore counter/recovery@node_keyed --addr 127.0.0.1:0
 
-Ends when it is interrupted.";
+Runs until interrupted.";
 
-/// Opens a model in the browser: counterexamples as sequence diagrams, and every step by hand.
+/// Explore a model in the browser: verdicts, counterexamples and manual walks.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Explore {
@@ -36,52 +38,67 @@ pub struct Explore {
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// Where to listen; port 0 takes any that is free.
+    /// Address to listen on. Port 0 selects a free port.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000")]
     addr: String,
 
-    /// How large the explored space is.
+    /// Size of the state space.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Longest time for each variant to be checked, in seconds.
+    /// Maximum time to check each variant, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, default_value = "60")]
     timeout: Duration,
 
-    /// Most states of each variant that are checked; steps can be taken beyond them.
+    /// Maximum number of states to check per variant. Manual walks are not limited.
     #[arg(long, value_name = "N", default_value_t = 2_000_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     max_states: u32,
 }
 
-/// Requests that are answered at a time: one may wait until the model is checked.
+/// The number of request threads. Requests for `/report` and `/.status` block one until all checks finish.
 const WORKERS: usize = 4;
-/// Bytes of a request; a long path has some kilobytes.
+/// The maximum size of a request body. A long walk takes a few kilobytes.
 const MAX_REQUEST_BYTES: u64 = 4 << 20;
 
-/// What is served.
+/// The state of the server.
 struct Explorer<'a> {
     program: &'a str,
     selected: &'a Selected,
     budget: BudgetName,
-    /// The variant that was asked for.
-    variant: &'a str,
+    /// The variant named on the command line, or `None` for the correct model.
+    variant: Option<&'static str>,
+    partial: Mutex<PartialResults>,
     checked: OnceLock<Checked>,
 }
 
-/// What checking the model gave.
+/// The results while checks are running.
+#[derive(Default)]
+struct PartialResults {
+    page: String,
+    /// The number of finished checks.
+    finished: usize,
+    /// The name of the variant that is being checked.
+    variant: &'static str,
+    states: usize,
+}
+
+/// The results after all checks have finished.
 struct Checked {
     page: String,
-    /// Of the variant that was asked for.
+    /// The run of the variant named on the command line.
     run: Option<Run>,
 }
 
-/// Steps that somebody took.
+/// The body of `POST /walk`.
 #[derive(Deserialize)]
 struct WalkRequest {
     variant: String,
+    /// The index of the initial state.
     #[serde(default)]
     beginning: usize,
+    /// The digest of the initial state, as in a counterexample. It overrides `beginning`.
+    init: Option<String>,
     #[serde(default)]
     actions: Vec<Value>,
 }
@@ -104,7 +121,8 @@ impl Explore {
             program: &registry.program,
             selected: &selected,
             budget: self.budget,
-            variant: variant.unwrap_or(CORRECT),
+            variant,
+            partial: Mutex::default(),
             checked: OnceLock::new(),
         };
         thread::scope(|scope| {
@@ -117,15 +135,14 @@ impl Explore {
                     }
                 });
             }
-            let mut checked = self.check(&registry.program, &selected, variant);
+            let mut checked = self.check(&explorer);
             let limits = Limits {
                 timeout: Some(self.timeout),
                 ..Limits::default()
             };
             let audit = registry.audit(&limits);
             if audit.is_err() {
-                (checked.page, checked.run) =
-                    ("There is no verdict: see the terminal.".into(), None);
+                (checked.page, checked.run) = ("No verdict: see the terminal.".into(), None);
                 (0..WORKERS).for_each(|_| server.unblock());
             }
             explorer.checked.get_or_init(|| checked);
@@ -136,9 +153,18 @@ impl Explore {
         })
     }
 
-    /// Checks every variant, so that what is shown is what `concord check` finds.
-    fn check(&self, program: &str, selected: &Selected, asked: Option<&str>) -> Checked {
-        let mut shown = ModelView::new(selected);
+    /// Checks every variant, the requested one first, and publishes the results after each.
+    fn check(&self, explorer: &Explorer<'_>) -> Checked {
+        let (selected, requested) = (explorer.selected, explorer.variant);
+        let mut model = ModelView::new(selected);
+        let render = |model: &ModelView<'_>, is_running| {
+            let mode = Mode {
+                is_served: true,
+                is_running,
+                variant: requested,
+            };
+            page::fragment(explorer.program, model, mode)
+        };
         let mut run = None;
         let limits = Limits {
             threads: cores(),
@@ -146,81 +172,120 @@ impl Explore {
             max_states: Some(self.max_states as usize),
             ..Limits::default()
         };
-        for variant in &selected.variants {
+        let mut variants = selected.variants.clone();
+        variants.sort_by_key(|variant| *variant != requested);
+        for (finished, variant) in variants.into_iter().enumerate() {
+            *explorer.partial() = PartialResults {
+                page: render(&model, true),
+                finished,
+                variant: variant.unwrap_or(CORRECT),
+                states: 0,
+            };
             let check = || {
                 selected
                     .subject
-                    .check(*variant, self.budget.budget(), &limits, &())
+                    .check(variant, self.budget.budget(), &limits, explorer)
             };
-            // A model that panics in a way of its own is not shown; `concord check` tells of it.
+            // A variant whose check panics gets no verdict. `concord check` reports the panic.
             let Ok(outcome) = catch_unwind(AssertUnwindSafe(check)) else {
                 continue;
             };
-            if *variant == asked {
+            if variant == requested {
                 run = Some(outcome.run.clone());
             }
-            shown.add(*variant, outcome);
+            model.add(variant, outcome);
         }
-        let page = page::fragment(program, &[shown], asked);
+        let page = render(&model, false);
         Checked { page, run }
     }
 }
 
-/// The type of what is answered.
+impl Observer for Explorer<'_> {
+    fn progress(&self, progress: &Progress) {
+        self.partial().states = progress.states;
+    }
+}
+
 const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
 impl Explorer<'_> {
     fn route(&self, method: Method, path: &str, body: &mut dyn Read) -> Reply {
         match (method, path) {
-            (Method::Get, "/") => match self.walk(&WalkRequest::nothing(self.variant)) {
-                Ok(walk) => {
-                    let name = self.selected.subject.name();
-                    Reply::ok(HTML, page::explorer(self.program, name, &walk))
-                }
+            (Method::Get, "/") => match self.walk(&WalkRequest::empty(self.variant)) {
+                Ok(walk) => Reply::ok(HTML, page::explorer(self.program, self.selected, &walk)),
                 Err(why) => Reply::error(500, why),
             },
             (Method::Get, "/report") => Reply::ok(HTML, self.checked.wait().page.clone()),
             (Method::Get, "/.status") => Reply::ok(JSON, self.status()),
-            (_, "/" | "/report" | "/.status") => Reply::wrong_method("GET, HEAD"),
+            (Method::Get, "/progress") => Reply::ok(JSON, self.progress_json()),
+            (Method::Get, "/partial") => Reply::ok(HTML, self.partial().page.clone()),
+            (_, "/" | "/report" | "/.status" | "/progress" | "/partial") => {
+                Reply::wrong_method("GET, HEAD")
+            }
             (Method::Post, "/walk") => match self.take(body) {
                 Ok(walk) => Reply::ok(HTML, walk.into_string()),
                 Err(why) => Reply::error(400, why),
             },
             (_, "/walk") => Reply::wrong_method("POST"),
             (_, path) if path.starts_with("/.states") => {
-                let why = "no longer serves the Explorer of stateright: POST steps to /walk";
+                let why = "does not serve stateright's Explorer; POST actions to /walk";
                 Reply::error(410, format!("{} {why}", self.program))
             }
-            _ => Reply::error(404, "there is nothing here; the page is at /"),
+            _ => Reply::error(404, "not found; the page is at /"),
         }
+    }
+
+    fn partial(&self) -> MutexGuard<'_, PartialResults> {
+        self.partial.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the document that the page polls while checks are running.
+    fn progress_json(&self) -> String {
+        let partial = self.partial();
+        let text = format!(
+            "checking {}: {}",
+            partial.variant,
+            counted(partial.states, "state")
+        );
+        let is_done = self.checked.get().is_some();
+        json!({"done": is_done, "finished": partial.finished, "text": text}).to_string()
     }
 
     fn take(&self, request: &mut dyn Read) -> Result<maud::Markup, String> {
         let mut body = String::new();
         let mut reader = request.take(MAX_REQUEST_BYTES);
         let read = reader.read_to_string(&mut body);
-        read.map_err(|error| format!("the request cannot be read: {error}"))?;
+        read.map_err(|error| format!("cannot read the request: {error}"))?;
         let taken: WalkRequest = serde_json::from_str(&body).map_err(|error| error.to_string())?;
         self.walk(&taken)
     }
 
-    /// What people are shown of steps.
+    /// Executes the requested actions and renders the walk.
     fn walk(&self, taken: &WalkRequest) -> Result<maud::Markup, String> {
         let name = |variant: &Option<&'static str>| variant.unwrap_or(CORRECT);
         let mut variants = self.selected.variants.iter();
         let variant = variants.find(|variant| name(variant) == taken.variant);
         let variant = variant.ok_or_else(|| format!("there is no variant {}", taken.variant))?;
-        let subject = &self.selected.subject;
-        let budget = self.budget.budget();
-        let walk = || subject.walk(*variant, budget, taken.beginning, &taken.actions);
-        let walk = catch_unwind(AssertUnwindSafe(walk));
-        let walk = walk.map_err(|_| "the model panics; the terminal says where".to_owned())??;
+        let (subject, budget) = (&*self.selected.subject, self.budget.budget());
         let names: Vec<_> = self.selected.variants.iter().map(name).collect();
-        Ok(page::walk(&names, name(variant), taken.beginning, &walk))
+        let render = || {
+            let mut beginning = taken.beginning;
+            if let Some(init) = &taken.init {
+                let count = subject.walk(*variant, budget, 0, &[])?.beginnings;
+                let digests = saved::initial_digests(subject, *variant, budget, count);
+                let index = digests.iter().position(|digest| digest == init);
+                beginning = index.ok_or("the model has no such initial state")?;
+            }
+            let walk = subject.walk(*variant, budget, beginning, &taken.actions)?;
+            let saved = saved::of_walk(subject, *variant, budget, beginning, &walk)?;
+            Ok(page::walk(&names, beginning, &walk, &saved))
+        };
+        let panicked = |_| Err("the model panicked; see the terminal".to_owned());
+        catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(panicked)
     }
 
-    /// How the search ended, in the form in which stateright's Explorer says it.
+    /// Returns the result of the search in the `/.status` format of stateright's Explorer.
     fn status(&self) -> String {
         let Some(run) = &self.checked.wait().run else {
             return json!({"done": false}).to_string();
@@ -248,10 +313,11 @@ impl Explorer<'_> {
 }
 
 impl WalkRequest {
-    fn nothing(variant: &str) -> Self {
+    fn empty(variant: Option<&str>) -> Self {
         WalkRequest {
-            variant: variant.to_owned(),
+            variant: variant.unwrap_or(CORRECT).to_owned(),
             beginning: 0,
+            init: None,
             actions: Vec::new(),
         }
     }
