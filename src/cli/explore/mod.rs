@@ -178,7 +178,7 @@ impl Explore {
             *explorer.partial() = PartialResults {
                 page: render(&model, true),
                 finished,
-                variant: variant.unwrap_or(CORRECT),
+                variant: variant.unwrap_or("the correct model"),
                 states: 0,
             };
             let check = || {

@@ -109,7 +109,7 @@ impl<'a> ModelView<'a> {
         let variant = variants.find(|variant| Some(variant.name) == run.variant);
         html! {
             @if let Some(variant) = variant {
-                p .quiet { "This variant has a deliberate defect. " (variant.statement) }
+                p .quiet { "Defect in this variant: " (variant.statement) }
             }
         }
     }

@@ -18,7 +18,7 @@ pub(super) fn overview(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
             div .verdicts {
                 table {
                     thead { tr { th { "model" } th { "verdict" } th .number { "states" } th { "variants caught" } } }
-                    tbody { @for model in sorted { (model_row(model)) } }
+                    tbody { @for model in sorted { (model_row(model, mode)) } }
                 }
             }
             @if let [model] = models && let Some(run) = model.correct() {
@@ -68,7 +68,7 @@ fn headline(models: &[ModelView<'_>], mode: Mode<'_>) -> Markup {
     }
 }
 
-fn model_row(model: &ModelView<'_>) -> Markup {
+fn model_row(model: &ModelView<'_>, mode: Mode<'_>) -> Markup {
     let name = model.selected.subject.name();
     let variants = model.selected.variants.iter().flatten().count();
     let runs = model.runs.iter().filter(|run| run.variant.is_some());
@@ -77,7 +77,9 @@ fn model_row(model: &ModelView<'_>) -> Markup {
         tr {
             th scope="row" { a href={ "#" (id(name)) } { (name) } }
             td {
-                @if let Some(run) = model.correct() { (mark(run)) } @else { span .quiet { "no verdict" } }
+                @if let Some(run) = model.correct() { (mark(run)) }
+                @else if mode.is_running { span .quiet { "pending" } }
+                @else { span .quiet { "not checked" } }
             }
             td .number { @if let Some(run) = model.correct() { (grouped(run.outcome.run.states as u64)) } }
             td {

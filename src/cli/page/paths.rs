@@ -7,6 +7,15 @@ use maud::{Markup, PreEscaped, html};
 use super::views;
 use crate::text::counted;
 
+const LEGEND: [&str; 6] = [
+    "○ start",
+    "□ stop",
+    "● local step",
+    "■ disk write",
+    "✗ fault",
+    "┊ not running",
+];
+
 pub(super) fn title(found: &Counterexample) -> String {
     format!(
         "{}@{} violates {}",
@@ -57,8 +66,11 @@ fn path(
     let action = |step: &Step| is_served.then(|| step.action.to_string());
     let conclusion = explanation.conclusion.iter().map(|line| visible(line));
     let conclusion = Vec::from_iter(conclusion).join("\n");
+    let conclusion = html! { @if !conclusion.is_empty() { pre .conclusion { (conclusion) } } };
+    // Without a cause, only the conclusion says what is wrong, so it comes first.
+    let has_cause = !explanation.cause.is_empty();
     html! {
-        @if !conclusion.is_empty() { pre .conclusion { (conclusion) } }
+        @if !has_cause { (conclusion) }
         div .panel {
             p .controls {
                 button type="button" data-go="-1" aria-label="Previous step" title="Previous step (←)" { "◀" }
@@ -78,7 +90,7 @@ fn path(
                 figure {
                     // `to_svg` escapes the model's texts.
                     (PreEscaped(sequence.embedded().to_svg()))
-                    figcaption { "○ start  □ stop  ● local step  ■ disk write  ✗ fault  ┊ not running" }
+                    figcaption { @for entry in LEGEND { span { (entry) } " " } }
                 }
             }
             div .steps {
@@ -106,6 +118,7 @@ fn path(
                 }
             }
         }
+        @if has_cause { (conclusion) }
     }
 }
 
@@ -159,9 +172,12 @@ pub(crate) fn walk(variants: &[&str], beginning: usize, walk: &Walk, saved: &Sav
             @if let Some(explanation) = violation {
                 (cause(found, explanation))
                 @if found.steps.len() < walk.steps.len() {
-                    p { "The violation occurs after " (counted(found.steps.len(), "step")) ". The saved file ends there." }
+                    @let steps = counted(found.steps.len(), "step");
+                    p { "The violation occurs after " (steps) ". The saved file ends there." }
                 }
-                @if let Some(start) = found.cycle_start { p { "The steps from " (start + 1) " on can repeat forever." } }
+                @if let Some(start) = found.cycle_start {
+                    p { "The steps from " (start + 1) " on can repeat forever." }
+                }
             }
             @if !walk.violated.is_empty() { p .bad { "✗ this state violates " (walk.violated.join(", ")) } }
             h3 { (counted(walk.enabled.len(), "enabled action")) }

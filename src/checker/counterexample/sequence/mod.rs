@@ -122,10 +122,13 @@ impl<'a> Sequence<'a> {
         }
         self.draw_lanes(svg, &layout)?;
         for row in 1..=rows {
-            for mark in self.marks(row - 1) {
-                if mark.from.is_none() {
-                    draw_event(svg, mark.kind, (layout.x(&mark.lane), layout.y(row)))?;
-                }
+            let marks = self.marks(row - 1);
+            for mark in marks.iter().filter(|mark| mark.from.is_none()) {
+                // A write is drawn below the event that causes it.
+                let is_cause = |other: &Mark| other.lane == mark.lane && other.kind != mark.kind;
+                let is_below = mark.kind == MarkKind::Write && marks.iter().any(is_cause);
+                let y = layout.y(row) + if is_below { 9 } else { 0 };
+                draw_event(svg, mark.kind, (layout.x(&mark.lane), y))?;
             }
         }
         for arrow in &layout.arrows {
@@ -251,7 +254,7 @@ fn draw_event(svg: &mut String, kind: MarkKind, (x, y): Point) -> fmt::Result {
             )
         }
         MarkKind::Write => {
-            let (x, y) = (x - 4, y + 6);
+            let (x, y) = (x - 4, y - 3);
             writeln!(
                 svg,
                 "<rect class='write' x='{x}' y='{y}' width='8' height='7'><title>written to disk</title></rect>"
@@ -296,8 +299,9 @@ fn draw_label(svg: &mut String, class: &str, (x, y): Point, text: &str) -> fmt::
 /// Returns the style and the definition of the arrowhead.
 fn defined() -> String {
     format!(
-        "<style>{STYLE}</style><defs><marker id='arrow' markerUnits='userSpaceOnUse' markerWidth='10' markerHeight='8' refX='10' \
-         refY='4' orient='auto'><polygon points='0 0, 10 4, 0 8' fill='#1a5fb4'/></marker></defs>"
+        "<style>{STYLE}</style><defs><marker id='arrow' markerUnits='userSpaceOnUse' markerWidth='10' \
+         markerHeight='8' refX='10' refY='4' orient='auto'>\
+         <polygon points='0 0, 10 4, 0 8' fill='#1a5fb4'/></marker></defs>"
     )
 }
 
