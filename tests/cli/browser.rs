@@ -77,11 +77,6 @@ fn wait_for_steps(page: &mut Page, count: usize) {
     ));
 }
 
-/// Waits until all checks have finished.
-fn wait_for_verdicts(page: &mut Page) {
-    page.wait("document.querySelector('#overview .headline .good') !== null");
-}
-
 /// Saves the walk, and returns the path of the downloaded file.
 fn save(page: &mut Page, directory: &Path, name: &str) -> PathBuf {
     page.download_to(directory);
@@ -100,7 +95,7 @@ fn a_manual_walk_survives_reloads_and_can_be_saved() {
         return;
     };
     page.go(&url, false);
-    wait_for_verdicts(&mut page);
+    page.wait("document.querySelector('#overview .headline .good') !== null");
     assert!(
         page.text(".view.shown h3")
             .ends_with("@no_guard violates never_overflows")
@@ -170,10 +165,11 @@ fn a_walk_keeps_large_numbers() {
         return;
     };
     page.go(&url, false);
-    wait_for_verdicts(&mut page);
+    page.wait("document.querySelector('#overview [data-walk]') !== null");
     let number = "document.querySelectorAll('.view.shown .steps ol > li').length";
     let steps = page.value(number);
-    page.click(".view.shown [data-walk]");
+    // The other checks are still running, and their results move the button.
+    page.value("document.querySelector('#overview [data-walk]').click()");
     page.wait(&format!(
         "document.querySelector('#by-hand.shown') !== null && {number} === {steps}"
     ));

@@ -60,7 +60,7 @@ fn the_address_that_is_printed_serves_the_explorer() {
     assert!(taken.contains("[0, 0] → [1, 0]"), "{taken}");
     let fill = r#"{"fill":0},"#.repeat(4);
     let past = post(&format!(
-        r#"{{"variant":"no_guard","actions":[{fill}"idle"]}}"#
+        r#"{{"variant":"no_guard","actions":[{fill}{{"drain":0}}]}}"#
     ));
     assert!(
         past.contains("The violation occurs after 4 steps"),
