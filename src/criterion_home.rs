@@ -1,4 +1,4 @@
-//! Where criterion puts its results.
+//! Locates criterion's results.
 
 use std::env;
 use std::ffi::OsString;
@@ -7,25 +7,25 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The directory that criterion takes when a bench of the project in this folder runs.
+/// Returns the directory that criterion uses for the project in the current folder.
 pub(crate) fn directory() -> PathBuf {
     find(Path::new("."), |name| env::var_os(name))
 }
 
-/// Looks where criterion does, in the same order.
+/// Tries criterion's candidate locations in its order.
 fn find(project: &Path, variable: impl Fn(&str) -> Option<OsString>) -> PathBuf {
     if let Some(home) = variable("CRITERION_HOME") {
         return home.into();
     }
     let target = variable("CARGO_TARGET_DIR").map(PathBuf::from);
-    // Cargo tells programs that it runs where it is.
+    // Cargo passes its own path to the programs that it runs.
     let cargo = || variable("CARGO").unwrap_or_else(|| "cargo".into());
     let target = target.or_else(|| configured(project, cargo()));
     target.unwrap_or_else(|| "target".into()).join("criterion")
 }
 
-/// What Cargo says of the project, whose configuration may name a target directory; none if this is no
-/// project, or Cargo is not installed.
+/// Returns Cargo's metadata, which names the configured target directory. Returns `None` outside a project or without
+/// Cargo.
 fn configured(project: &Path, cargo: OsString) -> Option<PathBuf> {
     let output = Command::new(cargo)
         .args(["metadata", "--no-deps", "--format-version", "1"])

@@ -1,5 +1,5 @@
-//! Goals of speed, each a ratio against a peer or a limit: benches leave them behind, and
-//! `concord report` shows whether they are met.
+//! Performance goals, each a ratio against a baseline. Benches record them, and `concord report` shows whether they are
+//! met.
 
 use std::fmt;
 use std::fs;
@@ -10,18 +10,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::criterion_home;
 
-/// A ratio that is to be reached, and what it was in each run.
+/// A target ratio, with the measured ratio of each run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Goal {
-    /// Goals that belong together share it.
+    /// The id, which related goals share.
     pub id: String,
-    /// What concord does.
+    /// The measured operation.
     pub what: String,
-    /// What it is compared with, in the same group of the same run.
+    /// The baseline, measured in the same group of the same run.
     pub peer: String,
-    /// What the ratio is to be.
+    /// The target.
     pub bound: Bound,
-    /// What it was.
+    /// The measurement of each run.
     pub runs: Vec<Run>,
 }
 
@@ -49,13 +49,13 @@ impl Comparison {
     }
 }
 
-/// What a ratio is, and which ones are good enough.
+/// The direction of a ratio, and its acceptable range.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Bound {
-    /// So many times the time (or memory) of concord is what the peer takes.
+    /// The baseline's time (or memory) divided by concord's must be at least this.
     AtLeast(f64),
-    /// So many times the time (or memory) of the peer is what concord takes.
+    /// concord's time (or memory) divided by the baseline's must be at most this.
     AtMost(f64),
 }
 
@@ -68,28 +68,28 @@ pub struct Run {
     pub samples: Option<Samples>,
 }
 
-/// How many samples were valid.
+/// The sample counts of a measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Samples {
-    /// The valid ones.
+    /// The number of valid samples.
     pub kept: usize,
-    /// All.
+    /// The number of all samples.
     pub tries: usize,
 }
 
-/// What the runs say about a goal.
+/// The verdict on a goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The median is within the bound.
     Met,
-    /// It is not.
+    /// The median is outside the bound.
     Missed,
     /// At most half of the runs gave a ratio.
     NotValid,
 }
 
 impl Bound {
-    /// The ratio of what the same work costs both.
+    /// Returns the ratio of two costs of the same work, in this bound's direction.
     pub fn ratio(self, concord: f64, peer: f64) -> f64 {
         match self {
             Bound::AtLeast(_) => peer / concord,
@@ -97,7 +97,7 @@ impl Bound {
         }
     }
 
-    /// Whether this ratio is good enough.
+    /// Returns whether a ratio is within the bound.
     pub fn holds(self, ratio: f64) -> bool {
         match self {
             Bound::AtLeast(least) => ratio >= least,
@@ -139,12 +139,12 @@ impl fmt::Display for Verdict {
 }
 
 impl Goal {
-    /// The median ratio of the runs that gave one.
+    /// Returns the median ratio of the runs that have one.
     pub fn median(&self) -> Option<f64> {
         median(self.runs.iter().filter_map(|run| run.ratio).collect())
     }
 
-    /// Whether the median is within the bound.
+    /// Returns whether the median is within the bound.
     pub fn verdict(&self) -> Verdict {
         let valid = self.runs.iter().filter(|run| run.ratio.is_some()).count();
         match self.median() {
@@ -156,7 +156,7 @@ impl Goal {
     }
 }
 
-/// The middle one of these numbers, or between the middle two; none of none.
+/// Returns the median, or `None` if there are no numbers.
 pub fn median(mut numbers: Vec<f64>) -> Option<f64> {
     numbers.sort_by(f64::total_cmp);
     let upper = *numbers.get(numbers.len() / 2)?;
@@ -164,17 +164,17 @@ pub fn median(mut numbers: Vec<f64>) -> Option<f64> {
     Some((lower + upper) / 2.0)
 }
 
-/// Where benches leave their goals, one file for each bench: beside what criterion leaves.
+/// Returns the directory of the goals, beside criterion's results. It has one file for each bench.
 pub fn directory() -> PathBuf {
     beside(&criterion_home::directory())
 }
 
-/// The goals that belong to the results in this directory of criterion.
+/// Returns the directory of the goals for a given criterion directory.
 pub(crate) fn beside(criterion: &Path) -> PathBuf {
     criterion.with_file_name("goals")
 }
 
-/// Replaces what `bench` left in `directory` before.
+/// Replaces the goals of `bench` in `directory`.
 pub fn save(directory: &Path, bench: &str, goals: &[Goal]) -> io::Result<()> {
     fs::create_dir_all(directory)?;
     let text = serde_json::to_vec_pretty(goals)?;
@@ -201,11 +201,11 @@ pub fn read_comparisons(directory: &Path) -> io::Result<Vec<Comparison>> {
     }
 }
 
-/// The bench of what the rest stands on; its goals come first.
+/// The bench whose goals are listed first.
 const FIRST: &str = "checker";
 
-/// The goals that benches left in `directory`, by the name of the bench after those of the checker; none
-/// if there is no such directory.
+/// Reads the goals in `directory`: the checker's first, then the others by bench name. Returns none if the directory is
+/// missing.
 pub fn read(directory: &Path) -> io::Result<Vec<Goal>> {
     if !directory.is_dir() {
         return Ok(Vec::new());
