@@ -30,7 +30,7 @@ fn configured(project: &Path, cargo: OsString) -> Option<PathBuf> {
     let output = Command::new(cargo)
         .args(["metadata", "--no-deps", "--format-version", "1"])
         .current_dir(project)
-        // Whoever asked for it has found that there is none.
+        // Without a project, Cargo prints an error that the user need not see.
         .env_remove("CARGO_TARGET_DIR")
         .output()
         .ok()?;
