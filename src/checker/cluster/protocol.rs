@@ -379,32 +379,32 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
 
     /// What a disk holds, for people, as a [`readable`] value.
     fn readable_disk(&self, disk: &Self::Disk) -> Value {
-        changing(disk)
+        default_readable(disk, &[])
     }
 
     /// What a running machine knows beside its disk, likewise.
     fn readable_memory(&self, machine: &Self::Machine) -> Value {
-        changing(machine)
+        default_readable(machine, &["disk"])
     }
 
     /// History, likewise.
     fn readable_history(&self, history: &Self::Ghost) -> Value {
-        changing(history)
+        default_readable(history, &[])
     }
 
     /// Returns a disk as counterexamples display it. Unlike [`Protocol::readable_disk`], logs never refer to it.
     fn displayed_disk(&self, disk: &Self::Disk) -> Value {
-        self.readable_disk(disk)
+        readable::lossless(|| self.readable_disk(disk))
     }
 
     /// Returns a running machine's volatile state as counterexamples display it.
     fn displayed_memory(&self, machine: &Self::Machine) -> Value {
-        self.readable_memory(machine)
+        readable::lossless(|| self.readable_memory(machine))
     }
 
     /// Returns the history variables as counterexamples display them.
     fn displayed_history(&self, history: &Self::Ghost) -> Value {
-        self.readable_history(history)
+        readable::lossless(|| self.readable_history(history))
     }
 
     /// Returns a message as steps and diagrams display it. Unlike [`Protocol::message_text`], logs never refer to it.
@@ -466,12 +466,31 @@ pub fn changing(value: &impl Debug) -> Value {
         "profile",
         "layout",
     ];
-    let mut changing = readable::flagged(readable::without(readable::of(value), &FIXED));
+    let mut changing = readable::without(readable::of(value), &FIXED);
+    if !readable::is_lossless() {
+        changing = readable::flagged(changing);
+    }
     // Where it stands says what it is.
     if let Some(parts) = changing.as_object_mut() {
         parts.remove("is");
     }
     readable::unnamed(changing)
+}
+
+/// Returns [`changing`] for logs. For display, omits only the `repeated` fields and the name of a struct.
+fn default_readable<T: Debug>(value: &T, repeated: &[&str]) -> Value {
+    if !readable::is_lossless() {
+        return changing(value);
+    }
+    let mut shown = readable::without(readable::of(value), repeated);
+    let type_name = std::any::type_name::<T>().split('<').next();
+    if let Some(fields) = shown.as_object_mut()
+        && fields.get(readable::NAME).and_then(Value::as_str)
+            == type_name.and_then(|it| it.rsplit("::").next())
+    {
+        fields.remove(readable::NAME);
+    }
+    readable::unnamed(shown)
 }
 
 /// What happens to a running node.

@@ -1,4 +1,4 @@
-//! States and steps of a cluster for people.
+//! Renders a cluster's states and steps for counterexamples and diagrams.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -25,7 +25,7 @@ pub(super) enum Audience {
 }
 
 impl<P: Protocol> Cluster<P> {
-    /// A sequence diagram of a path as SVG: a line for each node, dotted while the node is stopped, an arrow for
+    /// Returns the sequence diagram of a path as SVG: a line for each node, dotted while the node is stopped, an arrow for
     /// each message and answer, a mark for each local event, and the steps beside them.
     ///
     /// Each element of `path` is a state and the action taken in it; the last has none.
@@ -46,8 +46,8 @@ impl<P: Protocol> Cluster<P> {
         Sequence::new(&steps.collect::<Vec<_>>(), &explanation).to_svg()
     }
 
-    /// Nodes by name, messages in flight, history. Budgets that are left are not shown: the steps tell what was
-    /// spent.
+    /// Returns the nodes by name, the messages in flight and the history variables. Omits the remaining fault budgets,
+    /// which follow from the steps.
     pub(super) fn shown(&self, state: &State<P>, audience: Audience) -> Value {
         let (history, message): (_, fn(&P, &P::Message) -> String) = match audience {
             Audience::People => (
@@ -77,7 +77,7 @@ impl<P: Protocol> Cluster<P> {
             });
         let isolated = (0..state.hosts.len() as u8).filter(|node| state.isolated >> node & 1 == 1);
         let others = [
-            ("in flight", packets.map(packet_text).collect()),
+            (readable::IN_FLIGHT, packets.map(packet_text).collect()),
             (
                 "isolated",
                 isolated.map(|node| letter(node).to_string()).collect(),
@@ -100,7 +100,12 @@ impl<P: Protocol> Cluster<P> {
             Audience::People => self.protocol.displayed_memory(machine),
             Audience::Logs => self.protocol.readable_memory(machine),
         });
-        let unsynced = host.unsynced().iter();
+        let is_for_people = matches!(audience, Audience::People);
+        let lost = (is_for_people && host.lives > 0).then(|| readable::LOST.into());
+        let write_text = |write| match audience {
+            Audience::People => readable::compact(&readable::lossless(|| readable::of(write))),
+            Audience::Logs => readable::short(&readable::of(write)),
+        };
         let runs = match machine {
             Some(_) => format!("life {}", host.lives),
             None if host.outages().is_dead => "dead".to_owned(),
@@ -111,10 +116,13 @@ impl<P: Protocol> Cluster<P> {
         let cut = (0..8).filter(|from| host.outages().cut_from >> from & 1 == 1);
         readable::parts([
             ("runs", runs.into()),
-            // What a node knows of itself alone is its disk.
+            // A node whose whole state is durable has no separate memory.
             (
                 "memory",
-                memory.filter(|memory| *memory != disk).unwrap_or_default(),
+                memory
+                    .or(lost)
+                    .filter(|memory| *memory != disk)
+                    .unwrap_or_default(),
             ),
             ("disk", disk),
             ("backup", backup.map(disk_value).unwrap_or_default()),
@@ -124,9 +132,7 @@ impl<P: Protocol> Cluster<P> {
             ),
             (
                 "not synced",
-                unsynced
-                    .map(|write| readable::short(&readable::of(write)))
-                    .collect(),
+                host.unsynced().iter().map(write_text).collect(),
             ),
         ])
     }
@@ -226,7 +232,7 @@ impl<P: Protocol> Cluster<P> {
     }
 }
 
-/// After how many steps each message in flight was sent; of equal ones on an ordered link, the oldest.
+/// The step that sent each message in flight. Equal messages on a link have the step of the oldest.
 struct Sent<M>(BTreeMap<Packet<M>, usize>);
 
 impl<M> Default for Sent<M> {
@@ -251,7 +257,7 @@ impl<M: Ord + Clone> Sent<M> {
     }
 }
 
-/// The alternate form is for people: nodes by name, messages in flight, history.
+/// The alternate form lists the nodes by name, the messages in flight and the history variables.
 impl<P: Protocol> Debug for State<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !f.alternate() {
@@ -281,7 +287,7 @@ impl<P: Protocol> Debug for State<P> {
     }
 }
 
-/// The alternate form leaves out what follows: of a node that runs and has nothing unsynced, its machine says all.
+/// The alternate form of a running node without unsynced writes is that of its machine.
 impl<P: Protocol> Debug for Host<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.machine, f.alternate() && self.unsynced().is_empty()) {
@@ -302,7 +308,7 @@ impl<P: Protocol> Debug for Host<P> {
     }
 }
 
-/// Text that is written as it is.
+/// A string whose `Debug` text has no quotes.
 struct Plain(String);
 
 impl Debug for Plain {

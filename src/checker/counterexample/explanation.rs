@@ -1,27 +1,27 @@
-//! What people are shown of a path beside its actions. It is saved with a counterexample, so that this can be
-//! shown without the model.
+//! The displayed states and diagram of a path. They are saved with a counterexample, so that it can be shown without
+//! the model.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::format::{Counterexample, SCHEMA};
 use crate::model::{Lane, Mark};
-use crate::readable;
+use crate::readable::{self, Selection};
 
-/// A path for people: what it violates, who takes part, and what each step does.
+/// The data needed to display a path: the violated property, the participants, and the effect of each step.
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explanation {
-    /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if the property provides none.
+    /// The values that violate the property, such as `a reads 2, b reads 1`. Empty if nothing is violated.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
-    /// What is claimed, in one sentence.
+    /// The property, in one sentence.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub statement: String,
-    /// Id of the claim in the spec, if it has one: `CTR-S3`.
+    /// The property's id in the specification, such as `CTR-S3`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Who takes part, in the order of a sequence diagram.
+    /// The participants, in the order of the sequence diagram.
     pub lanes: Vec<Lane>,
     /// The initial state as a [`readable`] value.
     pub start: Value,
@@ -32,32 +32,45 @@ pub struct Explanation {
     /// Lines that explain what is wrong after the last step, if the model provides any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conclusion: Vec<String>,
-    /// Of the explained part of a log: what its next line says.
+    /// For the accepted prefix of a rejected log, the first rejected line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unexplained: Option<Value>,
 }
 
-/// What a step does.
+/// The effect of one step.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Explained {
-    /// How it changes the readable state, as a JSON merge patch.
+    /// The change to the readable state, as a JSON merge patch.
     pub change: Value,
-    /// What a sequence diagram shows of it.
+    /// The paths of the fields that become null, which a merge patch cannot express.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    nulls: Vec<Vec<String>>,
+    /// The step's arrows and symbols in a sequence diagram.
     pub marks: Vec<Mark>,
     /// The text of the action that was executed, if the counterexample has another.
     #[serde(skip)]
     pub(crate) new_text: Option<String>,
 }
 
-impl Explanation {
-    /// What a diagram alone needs.
-    pub(crate) fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
-        let steps = marks.into_iter().map(|marks| Explained {
-            change: Value::Null,
+impl Explained {
+    pub(super) fn new(before: &Value, after: &Value, marks: Vec<Mark>) -> Self {
+        let change = readable::patch(before, after);
+        Explained {
+            nulls: readable::nulls(&change, after),
+            change,
             marks,
             new_text: None,
-        });
+        }
+    }
+}
+
+impl Explanation {
+    /// Returns an explanation that has a diagram but no states.
+    pub(crate) fn drawn(lanes: Vec<Lane>, marks: Vec<Vec<Mark>>) -> Self {
+        let steps = marks
+            .into_iter()
+            .map(|marks| Explained::new(&Value::Null, &Value::Null, marks));
         Explanation {
             lanes,
             steps: steps.collect(),
@@ -65,19 +78,39 @@ impl Explanation {
         }
     }
 
-    /// The whole state before the first step and after each, as readable values.
+    /// Returns the whole state before the first step and after each, as readable values.
     #[must_use]
     pub fn states(&self) -> Vec<Value> {
         let mut states = vec![self.start.clone()];
         for step in &self.steps {
             let mut next = states.last().cloned().unwrap_or_default();
             readable::apply(&mut next, &step.change);
+            for path in &step.nulls {
+                readable::set_null(&mut next, path);
+            }
             states.push(next);
         }
         states
     }
 
-    /// What each step changed, one difference a line.
+    /// Returns a copy whose states have only the selected parts. For `concord-cli`; not public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn selected(&self, selection: Selection<'_>) -> Self {
+        let states = Vec::from_iter(self.states().iter().map(|state| selection.apply(state)));
+        let steps = self.steps.iter().zip(states.windows(2));
+        let steps = steps.map(|(step, pair)| Explained {
+            new_text: step.new_text.clone(),
+            ..Explained::new(&pair[0], &pair[1], step.marks.clone())
+        });
+        Explanation {
+            start: states[0].clone(),
+            steps: steps.collect(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns each step's changes to the state, one per line.
     #[must_use]
     pub fn changes(&self) -> Vec<Vec<String>> {
         let states = self.states();
@@ -88,18 +121,18 @@ impl Explanation {
     }
 }
 
-/// A counterexample as it is saved, with what people are shown of it.
+/// The contents of a counterexample file: the steps and their explanation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Saved {
     #[serde(flatten)]
     pub counterexample: Counterexample,
-    /// None in files of releases that saved none.
+    /// `None` in files from releases that saved no explanation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub explanation: Option<Explanation>,
 }
 
 impl Saved {
-    /// Reads a file that `concord check --out` wrote, in whatever release.
+    /// Reads a file that `concord check --out` wrote in any release.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
         let text = decoded(bytes)?;
         serde_json::from_str(&text)
@@ -107,12 +140,12 @@ impl Saved {
     }
 }
 
-/// The text of a file that an editor may have saved in another encoding than concord did.
+/// Decodes a file as UTF-8, or as UTF-16 if an editor has saved it that way.
 fn decoded(bytes: &[u8]) -> Result<String, String> {
     let units = |read: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units = bytes.chunks(2).map(|pair| match pair {
             [one, other] => read([*one, *other]),
-            // Half a unit is no character.
+            // A trailing byte becomes a lone surrogate, which is rejected.
             _ => 0xd800,
         });
         String::from_utf16(&units.collect::<Vec<_>>())

@@ -79,7 +79,8 @@ fn expression(value: &Value) -> Value {
         Value::Bool(_) | Value::String(_) => value.clone(),
         Value::Array(elements) => elements.iter().map(expression).collect(),
         Value::Object(fields) => {
-            let pairs = fields.iter().map(|(name, field)| (name, expression(field)));
+            let present = fields.iter().filter(|(_, field)| !field.is_null());
+            let pairs = present.map(|(name, field)| (name, expression(field)));
             match fields.keys().all(|name| is_field_name(name)) {
                 true => pairs.collect(),
                 false => json!({ "#map": pairs.collect::<Vec<_>>() }),

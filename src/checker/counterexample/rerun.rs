@@ -317,9 +317,11 @@ fn compare(matcher: &Matcher<'_>, path: &Path, explanation: Option<&Explanation>
     };
     let before = explanation.and_then(|explanation| explanation.states().into_iter().nth(differs));
     let now = model.readable(&path.states[differs]);
+    // Files from earlier releases omit empty and unset fields, which must not count as differences.
+    let changes = |before| readable::changes(&readable::flagged(before), &readable::flagged(now));
     Reproduction::StatesDiffer {
         step: differs.checked_sub(1),
-        changes: before.map_or_else(Vec::new, |before| readable::changes(&before, &now)),
+        changes: before.map_or_else(Vec::new, changes),
     }
 }
 

@@ -83,11 +83,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
         }
     }
     let pairs = states.windows(2).zip(marks);
-    let steps = pairs.map(|(pair, marks)| Explained {
-        change: readable::patch(&pair[0], &pair[1]),
-        marks,
-        new_text: None,
-    });
+    let steps = pairs.map(|(pair, marks)| Explained::new(&pair[0], &pair[1], marks));
     let mut views = Vec::from_iter(path.states.iter().map(|state| model.views(state)));
     if views.iter().all(Vec::is_empty) {
         views.clear();

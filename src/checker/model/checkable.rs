@@ -86,7 +86,7 @@ pub trait Checkable:
     /// Returns a state as counterexamples display it. Override it to decode values without changing
     /// [`Checkable::logged_state`].
     fn displayed(&self, state: &Self::State) -> Value {
-        self.readable(state)
+        readable::lossless(|| self.readable(state))
     }
 
     /// Returns each replica's name with the value that its clients see. The page compares them side by side.

@@ -93,7 +93,7 @@ impl Description<'_> {
         in_model("the text of a state", || {
             match self.model.declared().zip(state.value()) {
                 Some((model, state)) => model.readable(state),
-                None => readable::of(state),
+                None => readable::lossless(|| readable::of(state)),
             }
         })
     }

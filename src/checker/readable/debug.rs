@@ -1,13 +1,13 @@
-//! `Debug` texts as values with parts.
+//! Parses `Debug` text into JSON values.
 
 use serde_json::Value;
 
-use super::{NAME, parts};
+use super::{NAME, is_lossless, object};
 
-/// Leaves of a readable value that are longer are taken apart.
+/// Maximum length of a tuple that stays one string in a readable value.
 const LONGEST: usize = 60;
 
-/// The value that a `Debug` text stands for.
+/// Parses `Debug` text into a readable value.
 pub(super) fn read(text: &str) -> Value {
     let text = text.trim();
     let Some(group) = Group::read(text) else {
@@ -23,15 +23,21 @@ pub(super) fn read(text: &str) -> Value {
             let name = part.key.map(flat).unwrap_or_default();
             (name, read(part.value))
         });
-        // A field of that name is the state's own.
-        return parts(name.into_iter().chain(fields));
+        // A field named `is` replaces the struct name.
+        return object(name.into_iter().chain(fields));
     }
     let values = || group.parts.iter().map(|part| read(part.value));
     if group.open != b'(' {
         return Value::Array(values().collect());
     }
     match (group.head, &group.parts[..]) {
-        ("Some", [part]) => return read(part.value),
+        ("Some", [part]) => {
+            return match read(part.value) {
+                // `Some(None)` and `Some(())` differ from `None`.
+                Value::Null if is_lossless() => flat(text).into(),
+                value => value,
+            };
+        }
         ("", []) => return Value::Null,
         _ => {}
     }
@@ -45,11 +51,11 @@ pub(super) fn read(text: &str) -> Value {
     };
     match group.head {
         "" => value,
-        head => parts([(head, value)]),
+        head => object([(head, value)]),
     }
 }
 
-/// The same for programs: everything is taken apart, and nothing is left out.
+/// Parses `Debug` text for comparison with logs: splits every tuple, and omits nothing.
 pub(super) fn data(text: &str) -> Value {
     let text = text.trim();
     let Some(group) = Group::read(text) else {
@@ -95,7 +101,7 @@ pub(crate) fn groups(text: &str) -> Vec<(Vec<String>, bool)> {
     groups
 }
 
-/// What a string or a character in quotes stands for.
+/// Unescapes a string or character literal.
 fn unquoted(text: &str) -> Option<String> {
     let within = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
     let (mut chars, mut plain) = (within('"').or_else(|| within('\''))?.chars(), String::new());
@@ -134,7 +140,7 @@ fn scalar(text: &str) -> Value {
     }
 }
 
-/// A text on one line, as if it had been written without the alternate form.
+/// Converts alternate `Debug` text to one line.
 fn flat(text: &str) -> String {
     let text = text.trim();
     let Some(group) = Group::read(text) else {
@@ -164,7 +170,7 @@ struct Group<'a> {
 }
 
 struct Part<'a> {
-    /// Of a field or of an entry in a map.
+    /// The field name or map key.
     key: Option<&'a str>,
     value: &'a str,
 }
@@ -174,13 +180,13 @@ impl<'a> Group<'a> {
         self.open == b'{' && self.parts.iter().all(|part| part.key.is_some())
     }
 
-    /// A map to nothing.
+    /// Returns whether this is a map whose values are all `()`.
     fn is_set_of_keys(&self) -> bool {
         let is_alone = |part: &Part<'_>| part.key.is_some() && part.value == "()";
         self.head.is_empty() && !self.parts.is_empty() && self.parts.iter().all(is_alone)
     }
 
-    /// None of what is no group, or is written in a way of its own.
+    /// Returns `None` for a scalar or for text in a custom format.
     fn read(text: &'a str) -> Option<Self> {
         let mut marks = marks(text);
         let (begin, open) = marks.next().filter(|(_, mark)| is_open(*mark))?;
@@ -233,7 +239,7 @@ fn is_open(mark: u8) -> bool {
     matches!(mark, b'(' | b'[' | b'{')
 }
 
-/// Brackets, commas, and colons before a space, but for those in strings and characters.
+/// Returns the brackets, commas and `: ` separators outside literals, with their offsets.
 fn marks(text: &str) -> impl Iterator<Item = (usize, u8)> {
     let bytes = text.as_bytes();
     let mut at = 0;
@@ -257,7 +263,7 @@ fn marks(text: &str) -> impl Iterator<Item = (usize, u8)> {
     })
 }
 
-/// The length of a string with its quotes.
+/// Returns the length of a string literal, including its quotes.
 fn quoted(bytes: &[u8]) -> usize {
     let mut at = 1;
     while let Some(byte) = bytes.get(at) {
@@ -270,7 +276,7 @@ fn quoted(bytes: &[u8]) -> usize {
     bytes.len()
 }
 
-/// The length of a character with its quotes, or of an apostrophe.
+/// Returns the length of a character literal, or 1 for a lone apostrophe.
 fn character(text: &str) -> usize {
     let mut chars = text.char_indices().skip(1);
     let first = chars.next().map(|(_, first)| first);

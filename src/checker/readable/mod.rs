@@ -1,13 +1,16 @@
-//! States as people read them: values with named parts, and what a step changed in them.
+//! Converts states to JSON values with named fields, and renders these values and their differences as text.
 //!
-//! A readable state is JSON. Parts that are none or empty are left out, so that they appear and go.
+//! [`of`] omits fields that are `None` or empty, and log mappings depend on that form. Counterexamples keep them: see
+//! [`lossless`].
 
 mod changes;
 mod debug;
 mod patch;
+mod selection;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
 use std::fmt::Debug;
 
 use serde_json::Value;
@@ -16,11 +19,49 @@ pub use changes::{changes, compact, lines, short};
 #[cfg(feature = "logs")]
 pub(crate) use debug::groups;
 pub use patch::{apply, patch};
+pub(crate) use patch::{nulls, set_null};
+#[doc(hidden)]
+pub use selection::Selection;
 
-/// The name that a struct or variant with fields has, among its fields.
+/// The key that holds the name of a struct or enum variant.
 pub(crate) const NAME: &str = "is";
+/// The key of a cluster's undelivered messages, whose positions have no meaning.
+pub(crate) const IN_FLIGHT: &str = "in flight";
+/// The displayed memory of a node that has stopped.
+pub(crate) const LOST: &str = "(lost)";
 
-/// What the alternate [`Debug`] text of a value says, by its parts.
+thread_local! {
+    /// A flag instead of a parameter, because it must reach [`of`] through a model's own `readable` method.
+    static IS_LOSSLESS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `render` so that [`of`], [`without`] and [`unnamed`] keep `None` and empty values. The default
+/// [`Checkable::displayed`](crate::checker::Checkable::displayed) uses it.
+///
+/// ```
+/// use concord_checker::readable::{lossless, of};
+/// use serde_json::json;
+///
+/// let tombstones = std::collections::BTreeMap::from([(7, None::<u8>)]);
+/// assert_eq!(of(&tombstones), json!({}));
+/// assert_eq!(lossless(|| of(&tombstones)), json!({ "7": null }));
+/// ```
+pub fn lossless(render: impl FnOnce() -> Value) -> Value {
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            IS_LOSSLESS.set(self.0);
+        }
+    }
+    let _restore = Restore(IS_LOSSLESS.replace(true));
+    render()
+}
+
+pub(crate) fn is_lossless() -> bool {
+    IS_LOSSLESS.get()
+}
+
+/// Parses the alternate [`Debug`] text of a value into a readable value.
 ///
 /// ```
 /// use concord_checker::readable::{changes, of};
@@ -40,8 +81,8 @@ pub fn of(value: &impl Debug) -> Value {
     debug::read(&format!("{value:#?}"))
 }
 
-/// What the [`Debug`] text of a value says, as logs are compared with it. Strings lose their quotes, tuples and sets are
-/// lists, and what has a name is an object with it under `is`.
+/// Parses the [`Debug`] text of a value into the form that logs are compared with. Strings lose their quotes, tuples and
+/// sets become lists, and structs and variants become objects with their name under `is`.
 ///
 /// ```
 /// use concord_checker::readable::data;
@@ -55,7 +96,7 @@ pub fn data(value: &impl Debug) -> Value {
     debug::data(&format!("{value:?}"))
 }
 
-/// A readable value without the fields of these names, at any depth.
+/// Removes the named fields from a readable value, at any depth.
 #[must_use]
 pub fn without(mut value: Value, fields: &[&str]) -> Value {
     match &mut value {
@@ -64,7 +105,7 @@ pub fn without(mut value: Value, fields: &[&str]) -> Value {
             for part in parts.values_mut() {
                 *part = without(part.take(), fields);
             }
-            parts.retain(|_, part| !is_nothing(part));
+            parts.retain(|_, part| is_kept(part));
         }
         Value::Array(parts) => {
             for part in parts {
@@ -76,7 +117,7 @@ pub fn without(mut value: Value, fields: &[&str]) -> Value {
     value
 }
 
-/// The same without flags that are not set, at any depth: where they are set, they appear.
+/// Removes the fields that are `false`, null or empty, at any depth.
 #[must_use]
 pub fn flagged(value: Value) -> Value {
     match value {
@@ -91,16 +132,15 @@ pub fn flagged(value: Value) -> Value {
     }
 }
 
-/// The same without names of structs that the field says where they stand: `store: Store {…}`.
+/// Removes each struct name that repeats the name of its field, as in `store: Store {…}`.
 #[must_use]
 pub fn unnamed(value: Value) -> Value {
     let Value::Object(all) = value else {
         return value;
     };
-    parts(all.into_iter().map(|(field, mut part)| {
-        if let Value::Object(inner) = &mut part
-            && let Some(name) = inner.get(NAME).and_then(Value::as_str)
-            && name.eq_ignore_ascii_case(&field.replace('_', ""))
+    object(all.into_iter().map(|(field, mut part)| {
+        if is_named_after(&part, &field)
+            && let Value::Object(inner) = &mut part
         {
             inner.remove(NAME);
         }
@@ -108,18 +148,31 @@ pub fn unnamed(value: Value) -> Value {
     }))
 }
 
-/// A readable value from its parts. What is none or empty is left out.
-#[must_use]
-pub fn parts<K: Into<String>>(parts: impl IntoIterator<Item = (K, Value)>) -> Value {
-    let parts = parts.into_iter().filter(|(_, part)| !is_nothing(part));
-    Value::Object(parts.map(|(name, part)| (name.into(), part)).collect())
+fn is_named_after(value: &Value, field: &str) -> bool {
+    let name = value.get(NAME).and_then(Value::as_str);
+    name.is_some_and(|name| name.eq_ignore_ascii_case(&field.replace('_', "")))
 }
 
-fn is_nothing(part: &Value) -> bool {
-    match part {
+/// Builds an object from named values, omitting those that are null or empty.
+#[must_use]
+pub fn parts<K: Into<String>>(parts: impl IntoIterator<Item = (K, Value)>) -> Value {
+    parts.into_iter().filter(|(_, it)| !is_empty(it)).collect()
+}
+
+/// As [`parts`], but omits nothing within [`lossless`].
+fn object<K: Into<String>>(fields: impl IntoIterator<Item = (K, Value)>) -> Value {
+    fields.into_iter().filter(|(_, it)| is_kept(it)).collect()
+}
+
+fn is_kept(value: &Value) -> bool {
+    is_lossless() || !is_empty(value)
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
         Value::Null => true,
-        Value::Array(parts) => parts.is_empty(),
-        Value::Object(parts) => parts.is_empty(),
+        Value::Array(elements) => elements.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
         _ => false,
     }
 }
@@ -130,7 +183,7 @@ pub fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The first characters of a text, and a sign that there are more.
+/// Truncates a text after `most` characters, and marks the cut with `…`.
 #[must_use]
 pub fn cut(mut text: String, most: usize) -> String {
     if let Some((end, _)) = text.char_indices().nth(most) {
@@ -140,11 +193,11 @@ pub fn cut(mut text: String, most: usize) -> String {
     text
 }
 
-/// Text that shows every control character instead of obeying it.
+/// Escapes control characters, so that a terminal prints them instead of interpreting them.
 #[must_use]
 pub fn visible(text: &str) -> String {
     let is_hidden = |char: char| {
-        // Marks that turn the direction of text make it read otherwise than it is.
+        // Bidirectional marks can reorder the displayed text.
         char.is_control()
             || matches!(char, '\u{200e}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
     };
@@ -158,7 +211,7 @@ pub fn visible(text: &str) -> String {
     visible
 }
 
-/// The same for text that has lines.
+/// Escapes control characters except line breaks.
 #[must_use]
 pub fn visible_lines(text: &str) -> String {
     let lines = text.split('\n').map(visible);

@@ -1,9 +1,8 @@
-//! The difference of two readable values as a JSON merge patch (RFC 7396): parts that changed, with null
-//! for those that went. Readable values have no null of their own.
+//! JSON merge patches (RFC 7396) between readable values. In a patch, null removes a field.
 
 use serde_json::{Map, Value};
 
-/// What makes `after` of `before`.
+/// Returns the merge patch that turns `before` into `after`, except that it removes fields that become null.
 #[must_use]
 pub fn patch(before: &Value, after: &Value) -> Value {
     let (Value::Object(before), Value::Object(after)) = (before, after) else {
@@ -40,5 +39,31 @@ pub fn apply(value: &mut Value, patch: &Value) {
             }
             change => apply(parts.entry(name.clone()).or_insert(Value::Null), change),
         }
+    }
+}
+
+/// Returns the paths of the fields that `patch` removes although they are null in `after`.
+pub(crate) fn nulls(patch: &Value, after: &Value) -> Vec<Vec<String>> {
+    let mut paths = Vec::new();
+    for (name, change) in patch.as_object().into_iter().flatten() {
+        match after.get(name) {
+            Some(Value::Null) => paths.push(vec![name.clone()]),
+            Some(after) => {
+                let inner = nulls(change, after).into_iter();
+                paths.extend(inner.map(|path| [vec![name.clone()], path].concat()));
+            }
+            None => {}
+        }
+    }
+    paths
+}
+
+/// Sets the field at `path` to null, if its parent is an object.
+pub(crate) fn set_null(value: &mut Value, path: &[String]) {
+    if let Some((name, parents)) = path.split_last()
+        && let Some(Value::Object(parent)) =
+            parents.iter().try_fold(value, |it, key| it.get_mut(key))
+    {
+        parent.insert(name.clone(), Value::Null);
     }
 }

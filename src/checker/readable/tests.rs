@@ -16,7 +16,7 @@ struct Node {
 }
 
 #[test]
-fn changes_name_their_place() {
+fn changes_have_paths() {
     let node = |name, seen: &[u8], last, tags: &[u8], count| Node {
         name,
         seen: seen.to_vec(),
@@ -38,7 +38,7 @@ fn changes_name_their_place() {
 }
 
 #[test]
-fn what_is_none_or_empty_appears_and_goes() {
+fn absent_fields_are_added_and_removed() {
     let state = |value| json!({"is": "Node", "leader": value});
     let none = json!({"is": "Node"});
     assert_eq!(changes(&none, &state(json!(3))), ["leader: + 3"]);
@@ -57,7 +57,7 @@ fn what_is_none_or_empty_appears_and_goes() {
 }
 
 #[test]
-fn what_only_changed_places_is_a_change() {
+fn reordering_is_a_change() {
     let queue = |order: [&str; 2]| json!({ "queue": order });
     assert_eq!(
         changes(&queue(["a", "b"]), &queue(["b", "a"])),
@@ -94,15 +94,63 @@ fn control_characters_are_shown() {
     );
 }
 
+#[test]
+fn lossless_values_keep_empty_and_optional_parts() {
+    let value = |entry: Option<Option<Vec<u8>>>| lossless(|| of(&BTreeMap::from([(1, entry)])));
+    let [none, inner, empty] = [None, Some(None), Some(Some(vec![]))].map(value);
+    assert_eq!(changes(&json!([]), &none), ["1: + none"]);
+    assert_eq!(changes(&none, &inner), ["1: none → Some(None)"]);
+    assert_eq!(changes(&none, &empty), ["1: none → []"]);
+    assert_eq!(of(&BTreeMap::from([(1, [0; 0])])), json!({}));
+}
+
+#[test]
+fn list_changes_determine_the_position() {
+    for (before, after, expected) in [
+        (json!(["i", "i", "i"]), json!(["i", "i", "c"]), "[2]: i → c"),
+        (json!(["y", "x", "y"]), json!(["y", "x"]), "[2]: - y"),
+        (json!(["y", "x"]), json!(["y", "z", "x"]), "[1]: + z"),
+        (json!(["y", "x"]), json!(["y", "x", "z"]), "+ z"),
+        (json!([[], [null]]), json!([[], [null, []]]), "[1]: + []"),
+        (json!(1), json!("1"), "1 → \"1\""),
+        (json!({"log": [1, 2]}), json!(LOST), "lost"),
+    ] {
+        assert_eq!(changes(&before, &after), [expected]);
+    }
+}
+
+#[test]
+fn lines_keep_variant_names() {
+    let state = json!({"role": {"is": "Leader", "log": "x".repeat(60)}});
+    assert_eq!(lines(&state)[0], "role: Leader");
+}
+
+#[test]
+fn selections_match_paths() {
+    let state = json!({"a": {"disk": {"x": 1, "y": 2}, "runs": true}, "at": [3, 4]});
+    let select = |show: &[&str], hide: &[&str]| {
+        let [show, hide] = &[show, hide].map(|all| Vec::from_iter(all.iter().map(|&it| it.into())));
+        compact(&Selection { show, hide }.apply(&state))
+    };
+    assert_eq!(select(&["*.disk"], &["*.y"]), "{a: {disk: {x: 1}}}");
+    assert_eq!(select(&[], &["a"]), "{at: [3, 4]}");
+    assert_eq!(
+        select(&["at[1]", "a*is*x"], &[]),
+        "{a: {disk: {x: 1}}, at: […, 4]}"
+    );
+    assert!(Selection::occurs("at[*]", &state) && !Selection::occurs("disk", &state));
+}
+
 fn values() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
+        Just(Value::Null),
         any::<u8>().prop_map(Value::from),
         "[a-c]{1,2}".prop_map(Value::from)
     ];
     leaf.prop_recursive(3, 12, 3, |inner| {
         let list = prop::collection::vec(inner.clone(), 0..3);
         let parts = prop::collection::btree_map("[a-d]", inner, 0..4);
-        prop_oneof![list.prop_map(Value::from), parts.prop_map(super::parts),]
+        prop_oneof![list.prop_map(Value::from), parts.prop_map(Value::from_iter),]
     })
 }
 
@@ -110,7 +158,11 @@ proptest! {
     #[test]
     fn a_patch_leads_from_one_value_to_the_other(before in values(), after in values()) {
         let mut patched = before.clone();
-        apply(&mut patched, &patch(&before, &after));
+        let patch = patch(&before, &after);
+        apply(&mut patched, &patch);
+        for path in nulls(&patch, &after) {
+            set_null(&mut patched, &path);
+        }
         prop_assert_eq!(&patched, &after);
         prop_assert_eq!(changes(&before, &after).is_empty(), before == after);
     }
