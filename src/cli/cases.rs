@@ -1,4 +1,4 @@
-//! `concord cases`: schedules that cover a model, to drive a real system with.
+//! `concord cases`: generates test schedules that cover a model.
 
 use std::fs;
 use std::path::PathBuf;
@@ -14,35 +14,35 @@ use crate::specification::{ModelArgs, table};
 use crate::text::counted;
 use crate::{Console, exit};
 
-/// Writes schedules as JSON Lines: action by action, with the state that each should lead to.
+/// Generate test schedules as JSON Lines: each action with the state that it should lead to.
 ///
-/// What they cover is told on standard error. The exit code is 3 if a limit ended the search of the model.
+/// Coverage is reported on standard error. The exit code is 3 if a limit stopped the search of the model.
 #[derive(Args)]
 pub struct Cases {
     #[command(flatten)]
     model: ModelArgs,
 
-    /// What the schedules take at least once.
+    /// The coverage goal of the schedules.
     #[arg(long, value_enum, default_value_t)]
     cover: CoverTarget,
 
-    /// Takes actions of one kind for the same, whatever their arguments: far fewer schedules.
+    /// Cover action kinds and ignore their arguments, which needs far fewer schedules.
     #[arg(long)]
     by_kind: bool,
 
-    /// Adds so many random walks.
+    /// Add N random walks.
     #[arg(long, value_name = "N", required_if_eq("cover", "nothing"), value_parser = value_parser!(u32).range(1..))]
     walks: Option<u32>,
 
-    /// Most steps of a walk.
+    /// Maximum number of steps in a walk.
     #[arg(long, value_name = "D", requires = "walks", default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
     depth: u32,
 
-    /// The same seed gives the same walks.
+    /// Seed of the random walks.
     #[arg(long, value_name = "S", requires = "walks", default_value_t = 1)]
     seed: u64,
 
-    /// Writes a file for each schedule into this directory, which is new or empty.
+    /// Write one file per schedule to this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -51,10 +51,10 @@ pub struct Cases {
 enum CoverTarget {
     /// Every action.
     Actions,
-    /// Also each two that can follow each other at once.
+    /// Every action, and every pair of consecutive actions.
     #[default]
     Pairs,
-    /// Walks alone, for a model that is too large to be searched.
+    /// Only random walks, for a model that is too large to search.
     Nothing,
 }
 

@@ -1,4 +1,4 @@
-//! The command over the models of another program.
+//! The command line for a program's own models.
 
 use std::ffi::OsString;
 use std::io;
@@ -23,16 +23,16 @@ pub(crate) const SYSTEMS: &[System] = &[System {
     not_expressible: &[],
 }];
 
-/// Checks the models of this program.
+/// Check the models of this program.
 #[derive(Parser)]
 enum Command {
     List(list::List),
-    /// Checks models: every property of the correct ones, and that every variant is caught.
+    /// Check that the correct models satisfy their properties, and that every variant is caught.
     #[group(skip)]
     Check {
         #[command(flatten)]
         check: check::Check,
-        /// Let a path end wherever nothing fair is possible, as TLA+ does.
+        /// Allow stuttering, as TLA+ does: a path may stop wherever no fair action is enabled.
         #[arg(long)]
         may_stop: bool,
     },
@@ -46,7 +46,7 @@ enum Command {
     },
     #[command(flatten)]
     Inspect(Inspect),
-    /// Writes one page with properties, variants and counterexamples.
+    /// Write an HTML page with properties, variants and counterexamples.
     Report(report::Page),
 }
 
@@ -76,8 +76,8 @@ impl Inspect {
     }
 }
 
-/// The subcommands `list`, `check`, `resume`, `simulate`, `validate`, `history`, `cases`, `rerun`, `explore`, `graph` and
-/// `report` over these models, as the whole of a program's `main`.
+/// Runs a command line for these models, as the whole of a program's `main`. Its subcommands are `list`, `check`,
+/// `resume`, `simulate`, `validate`, `history`, `cases`, `rerun`, `explore`, `graph` and `report`.
 ///
 /// ```no_run
 /// # mod concord { pub use {concord_checker::*, concord_cli::command}; }

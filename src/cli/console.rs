@@ -1,4 +1,4 @@
-//! Where a command reads and writes.
+//! The input and output streams of a command.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, IsTerminal, Read, Write};
@@ -13,8 +13,8 @@ use crate::exit;
 use crate::signals::on_signal;
 use crate::text::{RED, YELLOW};
 
-/// The streams of a command. What is written has colours: a stream that must not show them strips
-/// them, as `anstream` does.
+/// The streams of a command. Output contains ANSI colours, so a stream that must not show them has to strip them, as
+/// `anstream` does.
 pub struct Console<'a> {
     /// Standard input.
     pub input: &'a mut dyn Read,
@@ -22,16 +22,16 @@ pub struct Console<'a> {
     pub output: &'a mut dyn Write,
     /// Standard error: diagnostics.
     pub errors: &'a mut dyn Write,
-    /// Columns of the terminal that shows the results; none if it is no terminal.
+    /// The width of the terminal in columns, or `None` if standard output is not a terminal.
     pub width: Option<usize>,
-    /// Set when the user wants no more.
+    /// Set to interrupt the command.
     pub interrupt: Arc<AtomicBool>,
     /// Whether this is the console of the whole process: progress is drawn on its standard error, and
     /// a signal sets [`Console::interrupt`].
     pub owns_process: bool,
 }
 
-/// Results could not be written: no fault of the arguments.
+/// Writing the results failed, which is not a usage error.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write the results")]
 pub struct OutputError(#[from] io::Error);
@@ -45,7 +45,7 @@ impl Console<'_> {
         Ok(self.output.flush()?)
     }
 
-    /// Writes a JSON document as people read it.
+    /// Writes a pretty-printed JSON document.
     pub fn print_document(&mut self, document: &impl Serialize) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(document)?;
         Ok(self.print(text + "\n")?)
@@ -57,7 +57,7 @@ impl Console<'_> {
         Ok(self.print(text + "\n")?)
     }
 
-    /// Tells something beside the results.
+    /// Writes a note to standard error.
     pub fn note(&mut self, message: impl Display) {
         self.diagnose(format_args!("{YELLOW}note{YELLOW:#}: {message}"));
     }
@@ -67,7 +67,7 @@ impl Console<'_> {
         self.diagnose(format_args!("{YELLOW}warning{YELLOW:#}: {message}"));
     }
 
-    /// Tells what went wrong.
+    /// Writes an error to standard error.
     pub fn error(&mut self, message: impl Display) {
         self.diagnose(format_args!("{RED}error{RED:#}: {message}"));
     }
@@ -77,7 +77,7 @@ impl Console<'_> {
         let _ = self.errors.write_all(format!("{message}\n").as_bytes());
     }
 
-    /// Shows what clap says, be it help or an error, and gives its exit code.
+    /// Prints clap's help or error, and returns the exit code.
     pub(crate) fn usage(&mut self, error: &clap::Error) -> u8 {
         let text = error.render().ansi().to_string();
         let stream = match error.use_stderr() {
@@ -123,8 +123,8 @@ pub fn with_process_console(command: impl FnOnce(&mut Console<'_>) -> u8) -> Exi
     }))
 }
 
-/// A stream whose reader may go away, as in `concord list | head`. The command goes on without one,
-/// so that its exit code and its files are what they would have been.
+/// A stream that ignores a closed pipe, as in `concord list | head`, so that the command's exit code and files do not
+/// depend on the reader.
 struct IgnoreBrokenPipe<W> {
     inner: W,
     is_closed: bool,

@@ -1,4 +1,4 @@
-//! `concord graph`: a state space or a counterexample as a drawing.
+//! `concord graph`: draws a state graph or a counterexample.
 
 use std::fs;
 use std::io::{ErrorKind, Write};
@@ -20,10 +20,10 @@ Examples:
   concord graph counter/recovery --components > components.dot
   concord graph found/counter-replicated-node_keyed-ack_raises.json > sequence.svg
 
-A box says how its state differs from the initial one, and a tooltip shows all of it. Steps between the
-same two states share one arrow.";
+Each box shows how its state differs from the initial state, and its tooltip shows the whole state.
+Parallel transitions share one arrow.";
 
-/// Draws the states of a model with the steps between them, or a counterexample as a sequence diagram.
+/// Draw a model's state graph, or a counterexample as a sequence diagram.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Graph {
@@ -31,32 +31,33 @@ pub struct Graph {
     #[arg(value_name = "NAME")]
     name: String,
 
-    /// `dot` for states and `svg` for counterexamples unless it is given. States as `svg` need Graphviz.
+    /// Output format (default: `dot` for a model, `svg` for a counterexample). A state graph as `svg` needs Graphviz.
     #[arg(long, value_enum)]
     format: Option<GraphFormat>,
 
-    /// Most states to draw. Of more, those that all reach each other are drawn as one, or else the nearest.
+    /// Maximum number of states to draw. A larger graph is drawn as its strongly connected components, or else cut to
+    /// the states nearest the initial ones.
     #[arg(long, value_name = "N", default_value_t = 500)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     max_states: u32,
 
-    /// One box for each strongly connected component: for states that all reach each other.
+    /// Draw one box for each strongly connected component.
     #[arg(long)]
     components: bool,
 
-    /// How large the drawn space is.
+    /// Preset bounds of the model.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 }
 
-/// The form of a drawing.
+/// The output format of `graph`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum GraphFormat {
-    /// Graphviz's language.
+    /// Graphviz source.
     Dot,
-    /// A picture.
+    /// An SVG image.
     Svg,
-    /// Text that Mermaid draws, for example in Markdown on GitHub.
+    /// Mermaid source, which GitHub renders in Markdown.
     Mermaid,
     /// For a counterexample: its states in the Informal Trace Format of Apalache and Quint.
     Itf,
@@ -88,7 +89,7 @@ impl Graph {
                 "drew the first {boxes} states, there are more: see --max-states"
             )),
             Some(states) if !self.components => console.note(format_args!(
-                "the {states} states are drawn as {boxes}: those that all reach each other are one"
+                "the {states} states are drawn as {boxes} strongly connected components"
             )),
             _ => {}
         }
@@ -102,7 +103,7 @@ impl Graph {
         Ok(exit::HOLDS)
     }
 
-    /// A saved counterexample as a sequence diagram.
+    /// Renders a saved counterexample as a sequence diagram or an ITF trace.
     fn sequence(&self, registry: &Registry) -> Result<String> {
         let context = || format!("cannot draw {}", self.name);
         let bytes = fs::read(&self.name).with_context(context)?;
@@ -110,11 +111,11 @@ impl Graph {
             .map_err(|why| anyhow!(why))
             .with_context(context)?;
         let found = &saved.counterexample;
-        // Files of earlier releases do not say what is to be drawn, but the model does.
+        // Files from earlier releases have no explanation, so the model computes one.
         let now = || registry.find(&found.model)?.explain(found);
         let Some(explanation) = saved.explanation.clone().or_else(now) else {
             bail!(
-                "{} says nothing that can be drawn, and its steps are no longer possible",
+                "{} has no saved diagram, and its steps are no longer possible",
                 self.name
             );
         };
@@ -154,5 +155,5 @@ fn svg(dot: String) -> Result<String> {
         bail!("Graphviz's `dot` failed: {}", output.status);
     }
     written.context("cannot write to Graphviz's `dot`")?;
-    String::from_utf8(output.stdout).context("Graphviz's `dot` wrote something else than text")
+    String::from_utf8(output.stdout).context("Graphviz's `dot` wrote invalid UTF-8")
 }

@@ -1,4 +1,4 @@
-//! `concord history`: whether recorded client operations are consistent with a built-in data type.
+//! `concord history`: checks recorded client operations against a built-in data type.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -24,7 +24,8 @@ Examples:
   concord history --model register history.edn --html timeline.html
   concord history --model set --consistency eventual --read-your-writes runs/
 
-0: every history conforms; 1: one is refused; 2: a file cannot be used; 3: a file is cut short, or a limit is reached.";
+Exit codes: 0 if every history conforms, 1 if one is refused, 2 if a file cannot be used, 3 if a file
+is truncated or a limit is reached.";
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 enum Consistency {
@@ -35,11 +36,11 @@ enum Consistency {
     Eventual,
 }
 
-/// Checks histories of client operations, such as Jepsen's, against a built-in data type.
+/// Check histories of client operations, such as Jepsen's, against a built-in data type.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HistoryCommand {
-    /// A file for each history. A folder stands for its files, and `-` for standard input.
+    /// One file per history. A directory means its files, and `-` means standard input.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
 
@@ -71,15 +72,15 @@ pub struct HistoryCommand {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
-    /// `json` prints one document `concord.history/1`.
+    /// Output format. `json` prints one `concord.history/1` document.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Also writes a page with a timeline of each history.
+    /// Also write an HTML page with a timeline of each history.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 
-    /// Also writes a JUnit report with a case for each history.
+    /// Also write a JUnit report with a test case for each history.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 

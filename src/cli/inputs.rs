@@ -88,7 +88,7 @@ fn canonical(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
-/// A file, or those of a folder that are not hidden.
+/// Returns the file itself, or the files in a directory that are not hidden.
 fn files(path: &Path) -> Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);

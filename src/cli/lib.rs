@@ -44,18 +44,17 @@ pub mod internal {
     pub use crate::text::{BOLD, GREEN, RED, WRITABLE, YELLOW, counted, grouped, origin, seconds};
 }
 
-/// Exit codes, the same in every subcommand.
+/// The exit codes that all subcommands share.
 pub mod exit {
-    /// Everything is as it should be.
+    /// Every check passed.
     pub const HOLDS: u8 = 0;
-    /// A correct model is violated, a fault escaped, an action never fired, or a trace diverged.
+    /// A correct model is violated, a seeded bug was not caught, an action never fired, or a trace diverged.
     pub const VIOLATED: u8 = 1;
     /// Wrong usage, or an input that cannot be read.
     pub const USAGE: u8 = 2;
-    /// A limit ended a run before the space was covered, or a trace ends within a line, and nothing was
-    /// violated.
+    /// Nothing was violated, but a limit stopped a search early or a trace ends within a line.
     pub const INCONCLUSIVE: u8 = 3;
-    /// An error of concord itself.
+    /// An internal error in concord.
     pub const INTERNAL: u8 = 70;
     /// Interrupted from the keyboard.
     pub const INTERRUPTED: u8 = 130;

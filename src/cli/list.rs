@@ -1,4 +1,4 @@
-//! `concord list`: systems, models, properties and faults by name.
+//! `concord list`: lists systems, models, properties and variants.
 
 use std::fmt::Write as _;
 
@@ -18,17 +18,17 @@ const EXAMPLES: &str = "\
 Examples:
   concord list                       the names of all models
   concord list counter/replicated    its bounds, properties and variants
-  concord list 'catalog/*'           those of several";
+  concord list 'catalog/*'           several models";
 
-/// Lists the names of all models, or the properties and variants of some.
+/// List all models, or describe the properties and variants of the named ones.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct List {
-    /// Systems, models or variants, or patterns such as `counter/*`, that are described.
+    /// Systems, models or variants to describe, or patterns such as `counter/*`.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// `json` prints one document `concord.list/1`, which describes everything unless names are given.
+    /// Output format. `json` prints one `concord.list/1` document, which describes all models unless names are given.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 }
@@ -56,7 +56,7 @@ impl List {
         Ok(exit::HOLDS)
     }
 
-    /// Leaves what the names select. Of a variant the properties that it violates are left, too.
+    /// Keeps only the named entries. For a variant, also keeps the properties that it violates.
     fn select(&self, registry: &Registry, listing: &mut Listing) -> Result<()> {
         let selected = registry.select(&self.names, Which::All)?;
         for system in &mut listing.systems {
@@ -79,7 +79,7 @@ impl List {
                 }
                 true
             });
-            // What no model can express is part of a system that is described as a whole.
+            // Defects that no model can express are listed only when the whole system is named.
             if !self.names.iter().any(|name| name == system.name) {
                 system.not_expressible = &[];
             }

@@ -5,32 +5,35 @@ use std::str::FromStr;
 use std::thread;
 use std::time::Duration;
 
-use clap::ValueEnum;
-use concord_checker::checker::States;
+use clap::{Args, ValueEnum};
+use concord_checker::checker::{Explanation, States};
+use concord_checker::readable::{Selection, visible};
 use concord_checker::registry::{Budget, Subject};
 use serde::{Deserialize, Serialize};
+use wildmatch::WildMatch;
 
+use crate::Console;
 use crate::registry::Selected;
 
-/// How results are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Format {
-    /// For people.
+    /// Text for people.
     #[default]
     Human,
-    /// For programs; versioned documents.
+    /// Versioned JSON documents.
     Json,
 }
 
-/// How large a space to explore.
+/// The preset bounds of a model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum BudgetName {
-    /// Seconds: for every commit.
+    /// Takes seconds; for every commit.
     #[default]
     Quick,
-    /// Minutes: for a release.
+    /// Takes minutes; for a release.
     Full,
 }
 
@@ -43,16 +46,16 @@ impl BudgetName {
     }
 }
 
-/// What is shown of the states of a counterexample.
+/// The level of detail of the states in a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum StatesShown {
-    /// What each step changed.
+    /// Each step's changes.
     #[default]
     Changes,
     /// The whole state after each step.
     Full,
-    /// Nothing.
+    /// No states.
     None,
 }
 
@@ -66,7 +69,62 @@ impl StatesShown {
     }
 }
 
-/// A bound that is given another number: `calls=4`.
+/// The options that select the printed parts of states.
+#[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StateFilter {
+    /// Print only this part of each state, such as `a.disk` or `*.clock`. May be repeated.
+    #[arg(long, value_name = "PATH")]
+    show: Vec<String>,
+
+    /// Omit this part of each state. May be repeated, and overrides --show.
+    #[arg(long, value_name = "PATH")]
+    hide: Vec<String>,
+}
+
+impl StateFilter {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.show.is_empty() && self.hide.is_empty()
+    }
+
+    pub(crate) fn apply(&self, explanation: &Explanation) -> Explanation {
+        explanation.selected(Selection {
+            show: &|path| self.show.is_empty() || matches_any(&self.show, path),
+            hide: &|path| matches_any(&self.hide, path),
+        })
+    }
+
+    /// Warns about each pattern that matches no part of any state. Without states, there is nothing to match.
+    pub(crate) fn warn_unmatched<'a>(
+        &self,
+        explanations: impl IntoIterator<Item = &'a Explanation>,
+        console: &mut Console<'_>,
+    ) {
+        if self.is_empty() {
+            return;
+        }
+        let states = Vec::from_iter(explanations.into_iter().flat_map(Explanation::states));
+        for (flag, patterns) in [("--show", &self.show), ("--hide", &self.hide)] {
+            for pattern in patterns {
+                let selection = Selection {
+                    show: &|path| WildMatch::new(pattern).matches(path),
+                    hide: &|_| false,
+                };
+                if !states.is_empty() && states.iter().all(|it| selection.apply(it).is_none()) {
+                    console.warning(format_args!(
+                        "{flag} {} matches no part of any state; `--states full` lists the paths",
+                        visible(pattern)
+                    ));
+                }
+            }
+        }
+    }
+}
+
+fn matches_any(patterns: &[String], path: &str) -> bool {
+    patterns.iter().any(|it| WildMatch::new(it).matches(path))
+}
+
+/// A new value for a bound, such as `calls=4`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BoundChange {
     pub(crate) name: String,
@@ -74,7 +132,7 @@ pub(crate) struct BoundChange {
 }
 
 impl BoundChange {
-    /// Makes changes of which one model must have all.
+    /// Applies the changes to a model, and fails if it rejects one.
     pub(crate) fn apply(changes: &[Self], subject: &mut dyn Subject) -> anyhow::Result<()> {
         changes.iter().try_for_each(|BoundChange { name, to }| {
             subject
@@ -99,10 +157,10 @@ impl FromStr for BoundChange {
     }
 }
 
-/// One of several equal parts of what is to be done: `1/4`.
+/// One shard of the selected runs, such as `1/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {
-    /// From 1.
+    /// Counted from 1.
     part: usize,
     of: usize,
 }
@@ -111,7 +169,7 @@ impl FromStr for Partition {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const EXPECTED: &str = "expected a part and their number, from 1/1 up, such as 1/4";
+        const EXPECTED: &str = "expected M/N with 1 <= M <= N, such as 1/4";
         let (part, of) = text.split_once('/').ok_or(EXPECTED)?;
         let number = |text: &str| text.trim().parse().map_err(|_| EXPECTED);
         let (part, of) = (number(part)?, number(of)?);
@@ -123,7 +181,7 @@ impl FromStr for Partition {
 }
 
 impl Partition {
-    /// Leaves every run of this part: parts take turns, since runs that are alike stand together.
+    /// Keeps this shard's runs. They are assigned round-robin, because adjacent runs have similar sizes.
     pub(crate) fn take(self, selected: &mut Vec<Selected>) {
         let mut turns = (1..=self.of).cycle();
         for selected in selected.iter_mut() {
@@ -135,7 +193,7 @@ impl Partition {
     }
 }
 
-/// As many threads as the machine has cores.
+/// Returns the number of available cores.
 pub fn cores() -> usize {
     thread::available_parallelism().map_or(1, NonZeroUsize::get)
 }
@@ -143,7 +201,7 @@ pub fn cores() -> usize {
 /// Longer durations (above 136 years) are shortened, because adding them to the current time could overflow.
 const MAX_DURATION: Duration = Duration::from_secs(u32::MAX as u64);
 
-/// A number of seconds above zero.
+/// Parses a number of seconds above zero.
 pub fn parse_seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| "expected a number of seconds")?;
     let duration = Duration::try_from_secs_f64(seconds);
@@ -153,7 +211,7 @@ pub fn parse_seconds(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// A number of bytes above zero, with a decimal (`500M`) or binary (`2GiB`) unit or none.
+/// Parses a number of bytes above zero, with a decimal (`500M`) or binary (`2GiB`) unit or none.
 pub fn parse_size(text: &str) -> Result<usize, String> {
     const EXPECTED: &str = "expected bytes above zero, such as 500M or 2GiB";
     let digits = text.trim_end_matches(|c: char| !c.is_ascii_digit());
@@ -190,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_size_is_refused() {
+    fn invalid_sizes_are_refused() {
         for text in ["", "0", "0G", "M", "-1", "1.5G", "5 apples", "99999999999T"] {
             assert!(parse_size(text).is_err(), "{text}");
         }

@@ -10,9 +10,9 @@ use concord_checker::registry::{Budget, CheckOptions, Listing, Subject, System, 
 use strsim::{damerau_levenshtein, jaro_winkler};
 use wildmatch::WildMatch;
 
-/// Most names that are suggested for an unknown one.
+/// Maximum number of suggestions for an unknown name.
 const MAX_SUGGESTIONS: usize = 3;
-/// Least similarity of a name that is suggested beside the nearest.
+/// Minimum similarity of every suggestion after the first.
 const SIMILAR: f64 = 0.75;
 
 /// A model with some of its variants; `None` is the correct model.
@@ -22,7 +22,7 @@ pub struct Selected {
     pub(crate) variants: Vec<Option<&'static str>>,
 }
 
-/// Which variants of a model are wanted.
+/// Selects the correct model, its variants, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Which {
@@ -59,7 +59,7 @@ type Auditor = dyn Fn(&Limits) -> Result<AuditReport> + Send + Sync;
 
 /// The coverage of an audit that passed.
 pub struct AuditReport {
-    /// One line.
+    /// A one-line summary.
     pub text: String,
     /// The value of the JSON field `audit`.
     pub json: serde_json::Value,
@@ -111,7 +111,7 @@ impl Registry {
         Listing::with_models(self.systems, &self.models())
     }
 
-    /// What `names` select together, or everything if there are none: each once, in registry order.
+    /// Returns the runs that `names` select, or all runs if it is empty, without duplicates and in registry order.
     pub fn select(&self, names: &[String], which: Which) -> Result<Vec<Selected>> {
         let mut wanted = BTreeSet::new();
         for name in names {
@@ -134,15 +134,15 @@ impl Registry {
             }
         }
         if selected.is_empty() {
-            // Nothing was checked, so nothing may be said to hold.
-            bail!("nothing is selected: no model or variant meets the names and options");
+            // An empty check must not pass.
+            bail!("nothing is selected: no model or variant matches the names and options");
         }
         check_names(selected.iter().map(|selected| &*selected.subject))?;
         Ok(selected)
     }
 
-    /// The one model and variant that `name` stands for; of a model's name, the correct model. The empty
-    /// name stands for the first of the program's own models.
+    /// Resolves `name` to one model and variant. A model's name selects the correct model, and the empty name selects
+    /// the program's first model.
     pub(crate) fn select_one(
         &self,
         name: &str,
@@ -162,7 +162,7 @@ impl Registry {
         Ok((target.subject, target.variants[0]))
     }
 
-    /// The system that `name` stands for.
+    /// Returns the system with this name.
     pub fn system(&self, name: &str) -> Result<&'static System> {
         let known = self.systems.iter().map(|system| system.name.to_owned());
         let found = self.systems.iter().find(|system| system.name == name);
@@ -206,7 +206,7 @@ impl Registry {
     }
 }
 
-/// Fails if two models, or two variants of one, share a name: one would answer for the other.
+/// Fails if two models, or two variants of one model, have the same name.
 pub(crate) fn check_names<'a>(subjects: impl Iterator<Item = &'a dyn Subject>) -> Result<()> {
     let mut models = BTreeSet::new();
     for subject in subjects {
@@ -244,13 +244,13 @@ pub(crate) fn set_options(
         if let Err(why) = subject.set_options(options) {
             ensure!(*options == optional, "{}: {why}", subject.name());
         }
-        // --deadlock adds one.
+        // --deadlock adds a property.
         add_names(&**subject);
     }
     if let Some(name) = options.only.iter().find(|name| !known.contains(*name)) {
         ensure!(
             !known.is_empty(),
-            "there is no property `{name}`, nor any other"
+            "there is no property `{name}`: the selected models have no properties"
         );
         let nearest = nearest(name, Vec::from_iter(known)).join(", ");
         bail!("there is no property `{name}`; did you mean {nearest}?");
@@ -258,7 +258,7 @@ pub(crate) fn set_options(
     Ok(())
 }
 
-/// The names most like `name`, best first.
+/// Returns the known names that are most similar to `name`, best first.
 fn nearest(name: &str, known: Vec<String>) -> Vec<String> {
     let name = name.strip_suffix(&format!("@{CORRECT}")).unwrap_or(name);
     let mut scored: Vec<_> = known
@@ -277,7 +277,7 @@ fn nearest(name: &str, known: Vec<String>) -> Vec<String> {
             .then(a_edits.cmp(b_edits))
             .then(a_name.cmp(b_name))
     });
-    // The nearest is named however far it is; others only if they are similar.
+    // The best match is always suggested, the others only if they are similar.
     let suggested = scored.into_iter().enumerate();
     let names = suggested
         .take_while(|(at, (similarity, ..))| *at == 0 || *similarity >= SIMILAR)
@@ -285,7 +285,7 @@ fn nearest(name: &str, known: Vec<String>) -> Vec<String> {
     names.take(MAX_SUGGESTIONS).collect()
 }
 
-/// Of the whole names or, where only one of them has several parts, of its last parts.
+/// Returns the best similarity of `name` to `known`, to its part after `/`, or to its part after `@`.
 fn similarity(name: &str, known: &str) -> f64 {
     let parts = [
         Some(known),

@@ -1,16 +1,16 @@
-//! `concord rerun`: saved counterexamples, executed again.
+//! `concord rerun`: replays saved counterexamples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
-use concord_checker::checker::{Limits, Reproduction, RerunVerdict, Saved, Verdict};
+use concord_checker::checker::{Explanation, Limits, Reproduction, RerunVerdict, Saved, Verdict};
 use concord_checker::registry::Subject;
 
-use crate::options::{Format, StatesShown};
+use crate::options::{Format, StateFilter, StatesShown};
 use crate::registry::Registry;
-use crate::text::{BOLD, GREEN, RED, YELLOW, counted, explained};
+use crate::text::{BOLD, GREEN, Layout, RED, YELLOW, counted, explained};
 use crate::{Console, exit};
 
 /// The maximum size of the search that confirms a repair.
@@ -19,51 +19,54 @@ const MAX_STATES: usize = 5_000_000;
 const EXAMPLES: &str = "\
 Examples:
   concord check --faults --out counterexamples
-  concord rerun counterexamples                     all that a folder holds
-  concord rerun --expect holds repaired             what was found once must not come back
+  concord rerun counterexamples                     every file in a directory
+  concord rerun --expect holds repaired             regression test for fixed bugs
 
-0: every counterexample still violates its property; 1: one no longer does; 2: one cannot be used. With
-`--expect holds`, 0 and 1 change places.";
+Exit codes: 0 if every counterexample still violates its property, 1 if one no longer does, 2 if one
+cannot be used. `--expect holds` swaps 0 and 1.";
 
-/// Executes saved counterexamples again, on the code of this build.
+/// Replay saved counterexamples on the current code.
 ///
-/// The property is judged, not the states: if these have changed since, a note says where.
+/// The verdict depends only on the property. If the states differ from the saved ones, a note says where.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Rerun {
-    /// Files that `concord check --out` wrote, or folders of them.
+    /// Files that `concord check --out` wrote, or directories of them.
     #[arg(value_name = "COUNTEREXAMPLE", required = true)]
     files: Vec<PathBuf>,
 
-    /// What must become of them.
+    /// The expected result.
     #[arg(long, value_enum, default_value_t)]
     expect: Expected,
 
-    /// What is shown of states; of several counterexamples nothing unless it is given.
+    /// How much of each state to print. With several files, steps are printed only with --states, --show or --hide.
     #[arg(long, value_enum)]
     states: Option<StatesShown>,
 
-    /// `json` prints one document `concord.rerun/1` per file, each on a line.
+    #[command(flatten)]
+    filter: StateFilter,
+
+    /// Output format. `json` prints one `concord.rerun/1` document per file, one per line.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 }
 
-/// What must become of counterexamples.
+/// The expected result of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum)]
 enum Expected {
-    /// They still violate their properties.
+    /// The counterexamples still violate their properties.
     #[default]
     Violated,
-    /// They do no longer: what they show was repaired.
+    /// The bugs are fixed, and the properties hold.
     Holds,
 }
 
 impl Rerun {
     pub(crate) fn run(&self, registry: &Registry, console: &mut Console<'_>) -> Result<u8> {
         let files = self.all_files()?;
-        let is_shown = files.len() == 1 || self.states.is_some();
+        let is_shown = files.len() == 1 || self.states.is_some() || !self.filter.is_empty();
         let (mut worst, mut is_inconclusive) = (exit::HOLDS, false);
-        let mut all = Vec::new();
+        let (mut all, mut explanations) = (Vec::new(), Vec::new());
         for path in &files {
             let file = path.to_string_lossy();
             let found = Loaded::read(registry, path);
@@ -96,17 +99,21 @@ impl Rerun {
                 Format::Human => {
                     console.print(self.verdict(&file, &reproduction))?;
                     if let Some(found) = found.ok().filter(|_| is_shown) {
-                        console.print(found.text(
-                            &reproduction,
-                            self.states.unwrap_or_default(),
-                            console.width,
-                        ))?;
+                        let layout = Layout {
+                            states: self.states.unwrap_or_default().states(),
+                            filter: &self.filter,
+                            terminal: console.width,
+                        };
+                        let explanation = found.explanation();
+                        console.print(found.text(&reproduction, explanation.as_ref(), layout))?;
+                        explanations.extend(explanation);
                     }
                 }
             }
             worst = worst.max(self.exit_code(reproduction.verdict()));
             all.push(reproduction);
         }
+        self.filter.warn_unmatched(&explanations, console);
         if self.format == Format::Human && all.len() > 1 {
             console.print(summary(&all))?;
         }
@@ -116,7 +123,7 @@ impl Rerun {
         })
     }
 
-    /// The files, those of a folder in the order of their names.
+    /// Returns the files to replay. Those of a directory are sorted by name.
     fn all_files(&self) -> Result<Vec<PathBuf>> {
         let mut all = Vec::new();
         for path in &self.files {
@@ -180,7 +187,7 @@ fn word(reproduction: &Reproduction) -> &'static str {
     }
 }
 
-/// How many became what.
+/// Returns the line that counts the results.
 fn summary(all: &[Reproduction]) -> String {
     let words = [
         "confirmed",
@@ -199,7 +206,7 @@ fn summary(all: &[Reproduction]) -> String {
     parts.join(", ") + "\n"
 }
 
-/// A counterexample, and the model that it is of if there still is one.
+/// A saved counterexample with its model, if that still exists.
 struct Loaded {
     saved: Saved,
     subject: Option<Box<dyn Subject>>,
@@ -239,23 +246,28 @@ impl Loaded {
             .recheck(&self.saved.counterexample, &limits)
     }
 
-    /// What is violated, and by which steps: as the model takes them now, or else as they were recorded.
-    fn text(
-        &self,
-        reproduction: &Reproduction,
-        states: StatesShown,
-        terminal: Option<usize>,
-    ) -> String {
+    /// Returns the explanation by the current model, or else the saved one.
+    fn explanation(&self) -> Option<Explanation> {
         let recorded = &self.saved.counterexample;
         let subject = self.subject.as_ref();
         let mut now = subject.and_then(|subject| subject.explain(recorded));
-        // No model knows what a log said.
+        // For the prefix of a log, the statement quotes the log, which only the file has.
         if let (Some(now), Some(then)) = (&mut now, &self.saved.explanation)
             && now.statement.is_empty()
         {
             now.statement.clone_from(&then.statement);
         }
-        let explanation = now.as_ref().or(self.saved.explanation.as_ref());
+        now.or_else(|| self.saved.explanation.clone())
+    }
+
+    /// Renders the violated property and the steps.
+    fn text(
+        &self,
+        reproduction: &Reproduction,
+        explanation: Option<&Explanation>,
+        layout: Layout<'_>,
+    ) -> String {
+        let recorded = &self.saved.counterexample;
         let property = &*recorded.property;
         let (tense, violates) = match reproduction {
             Reproduction::NotViolated { .. } | Reproduction::OtherPath => ("once violated", None),
@@ -265,7 +277,7 @@ impl Loaded {
             _ => ("once violated", Some(property)),
         };
         let (model, variant) = (&recorded.model, &recorded.variant);
-        let steps = explained(recorded, explanation, states.states(), terminal, violates);
+        let steps = explained(recorded, explanation, layout, violates);
         format!("  {BOLD}{model}@{variant}{BOLD:#} {tense} {BOLD}{property}{BOLD:#}\n{steps}")
     }
 }

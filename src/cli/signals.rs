@@ -1,9 +1,9 @@
-//! The signals that end a command in order.
+//! Signal handling for graceful shutdown.
 
 use anyhow::{Context, Result};
 
-/// Calls `handle` on Ctrl-C, on a termination signal, and when the terminal closes: but for that one if whoever
-/// started the process has it ignored, as `nohup` does.
+/// Calls `handle` on SIGINT, SIGTERM and SIGHUP. SIGHUP stays ignored if the parent process ignored it, as `nohup`
+/// does.
 pub fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<()> {
     let was_ignored = ignore_hangup();
     ctrlc::set_handler(handle).context("cannot handle signals")?;
@@ -13,7 +13,7 @@ pub fn on_signal(handle: impl FnMut() + Send + 'static) -> Result<()> {
     Ok(())
 }
 
-/// Ignores the signal of a terminal that closes. Whether it was ignored before.
+/// Ignores SIGHUP, and returns whether it was already ignored.
 #[cfg(unix)]
 #[allow(
     unsafe_code,

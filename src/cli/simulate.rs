@@ -13,12 +13,14 @@ use concord_checker::checker::{
 use concord_checker::registry::CheckOptions;
 
 use crate::check::{Bar, saved, summary, violation};
-use crate::options::{BoundChange, BudgetName, Format, StatesShown, cores, parse_seconds};
+use crate::options::{
+    BoundChange, BudgetName, Format, StateFilter, StatesShown, cores, parse_seconds,
+};
 use crate::registry::{Registry, Selected, set_options};
-use crate::text::{self, BOLD, MAX_NAMES, counted, grouped};
+use crate::text::{self, BOLD, Layout, MAX_NAMES, counted, grouped};
 use crate::{Console, exit};
 
-/// Walks through a model at random, and shrinks what violates its safety.
+/// Check safety properties on random walks through a model, and shrink the counterexamples.
 ///
 /// The exit code is 1 if a correct model is violated, 0 if a variant is caught, and otherwise 3.
 #[derive(Args)]
@@ -27,23 +29,23 @@ pub struct RandomWalks {
     #[arg(value_name = "NAME")]
     pub name: String,
 
-    /// The same seed gives the same walks.
+    /// Seed of the random walks.
     #[arg(long, value_name = "S", default_value_t = 1)]
     pub seed: u64,
 
-    /// Most walks.
+    /// Maximum number of walks.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     walks: u64,
 
-    /// Most steps of one walk.
+    /// Maximum number of steps in a walk.
     #[arg(long, value_name = "D", default_value_t = 100, value_parser = value_parser!(u32).range(1..=100_000))]
     depth: u32,
 
-    /// The bounds to begin with.
+    /// Preset bounds, which --bound can change.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Changes a bound, for example `calls=20`.
+    /// Change a bound, for example `calls=20`.
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
@@ -55,23 +57,26 @@ pub struct RandomWalks {
     #[arg(long)]
     deadlock: bool,
 
-    /// Threads, by default one for each core. The result does not depend on it.
+    /// Number of threads (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 
-    /// Longest time, in seconds.
+    /// Maximum time, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     pub timeout: Option<Duration>,
 
-    /// What is shown of the states of a counterexample.
+    /// How much of each state to print in a counterexample.
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
-    /// `json` prints one document `concord.check/1`, with a field `simulation`.
+    #[command(flatten)]
+    filter: StateFilter,
+
+    /// Output format. `json` prints one `concord.check/1` document, with a field `simulation`.
     #[arg(long, value_enum, default_value_t)]
     pub format: Format,
 
-    /// Also saves every counterexample in this directory, for `concord rerun`.
+    /// Also save every counterexample in this directory, for `concord rerun`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -136,19 +141,23 @@ impl RandomWalks {
                 console.print_document(&document)?;
             }
             Format::Human => {
-                console.print(self.covered(&outcome.run, coverage))?;
+                console.print(self.covered(&outcome.run, coverage, console.width))?;
                 for found in &outcome.counterexamples {
                     let explanation = explanations.get(&found.property);
                     let output = violation(
                         &registry.rerun_command(),
                         found,
                         explanation,
-                        self.states,
+                        Layout {
+                            states: self.states.states(),
+                            filter: &self.filter,
+                            terminal: console.width,
+                        },
                         self.out.as_deref(),
-                        console.width,
                     );
                     console.print(format_args!("\n{output}"))?;
                 }
+                self.filter.warn_unmatched(explanations.values(), console);
                 let audit = summary::audit(audit.as_ref());
                 console.print(format_args!("\n{audit}{}", summary::text(&report, 1)))?;
             }
@@ -159,8 +168,8 @@ impl RandomWalks {
         })
     }
 
-    /// What the walks did, and what they never did.
-    fn covered(&self, run: &Run, coverage: Coverage) -> String {
+    /// Renders the coverage of the walks.
+    fn covered(&self, run: &Run, coverage: Coverage, terminal: Option<usize>) -> String {
         let mut output = format!(
             "{BOLD}{}{BOLD:#}, seed {}\n  {}, {}, {}{}, {} of actions\n",
             run.name(),
@@ -189,10 +198,10 @@ impl RandomWalks {
                 text::some(silent.map(|(kind, _)| kind.as_str()), MAX_NAMES),
             ),
             ("never reached", open(|kind| kind == Kind::Sometimes)),
-            ("liveness is not judged", open(Kind::is_liveness)),
+            ("liveness is not checked", open(Kind::is_liveness)),
         ] {
             if !names.is_empty() {
-                output.push_str(&format!("  {what}: {names}\n"));
+                output += &(text::wrap(&format!("  {what}: {names}"), 4, terminal) + "\n");
             }
         }
         output

@@ -1,4 +1,4 @@
-//! What `validate` and `cases` share: a model within limits, and the table of coverage.
+//! The model arguments and the coverage table that `validate` and `cases` share.
 
 use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,19 +23,20 @@ pub(crate) struct ModelArgs {
     #[arg(value_name = "MODEL")]
     name: String,
 
-    /// The bounds to begin with.
+    /// Preset bounds, which --bound can change.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Changes a bound, for example `calls=20`.
+    /// Change a bound, for example `calls=20`.
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
-    /// Most states that a system may be in at once (100,000), and that are searched for coverage (1,000,000).
+    /// Maximum number of candidate states for one log line (default 100,000), and of states searched for coverage
+    /// (default 1,000,000).
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     max_states: Option<u32>,
 
-    /// Longest time of one search, in seconds.
+    /// Maximum time of one search, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
@@ -108,7 +109,7 @@ impl ModelArgs {
     }
 }
 
-/// Rounded down, so that 100 % is all.
+/// Formats a share as a percentage, rounded down so that 100 % means complete.
 pub(crate) fn percent(share: &Share) -> String {
     match (share.visited * 1000).checked_div(share.all) {
         Some(tenths) => format!("{}.{} %", tenths / 10, tenths % 10),
@@ -116,8 +117,8 @@ pub(crate) fn percent(share: &Share) -> String {
     }
 }
 
-/// What is said of a [`Coverage`] that is not complete.
-pub(crate) const PARTIAL: &str = "a limit ended a search, so there may be more of everything";
+/// The note on an incomplete [`Coverage`].
+pub(crate) const PARTIAL: &str = "a limit ended a search, so these counts are lower bounds";
 
 pub(crate) fn table(coverage: &Coverage) -> String {
     let mut table = format!(

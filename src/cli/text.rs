@@ -1,12 +1,14 @@
-//! Words, numbers and colours of human output.
+//! Formats numbers, bounds and counterexamples for the terminal.
 
 use std::fmt::Write as _;
 
 use anstyle::{AnsiColor, Style};
 use concord_checker::checker::{self, Bounds, Counterexample, Explanation, Line, States};
-use concord_checker::readable::{self, visible};
+use concord_checker::readable::visible;
 use concord_checker::registry::{Origin, Status, Variant};
 use serde_json::Value;
+
+use crate::options::StateFilter;
 
 /// Names and headings.
 pub const BOLD: Style = Style::new().bold();
@@ -18,8 +20,11 @@ pub const RED: Style = AnsiColor::Red.on_default().bold();
 /// Notes and inconclusive results.
 pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 
-/// Columns to fill where no terminal says how many it has.
+/// The width of tables and bounds when output is not a terminal.
 pub(crate) const WIDTH: usize = 80;
+
+/// Minimum number of columns after the indentation of a wrapped line.
+const MIN_COLUMNS: usize = 8;
 
 /// Maximum number of names in an abbreviated list.
 pub(crate) const MAX_NAMES: usize = 6;
@@ -27,7 +32,7 @@ pub(crate) const MAX_NAMES: usize = 6;
 /// Why formatting into a string is expected to succeed.
 pub const WRITABLE: &str = "a string can be written to";
 
-/// `12,345`.
+/// Formats a number with thousands separators: `12,345`.
 pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
@@ -40,29 +45,43 @@ pub fn grouped(number: u64) -> String {
     text
 }
 
-/// `1 step`, `7 steps`.
+/// Formats a count with its noun: `1 step`, `7 steps`.
 pub fn counted(number: usize, noun: &str) -> String {
     let plural = if number == 1 { "" } else { "s" };
     format!("{} {noun}{plural}", grouped(number as u64))
 }
 
-/// `0.4 s`, `123 s`.
+/// Formats a duration: `0.4 s`, `123 s`.
 pub fn seconds(seconds: f64) -> String {
     let decimals = if seconds < 100.0 { 1 } else { 0 };
     format!("{seconds:.decimals$} s")
 }
 
-/// `crashes=1 replicas=3`, in lines of at most `width` columns that begin with `indent`. What is 0 or
-/// false does not bound anything that happens, and is left out.
+/// Returns bounds as `crashes=1 replicas=3`, in lines of at most `width` columns that begin with `indent`. Omits those
+/// that have their default value.
 pub(crate) fn bounds(bounds: &Bounds, indent: &str, width: usize) -> String {
-    let parts = bounds
-        .iter()
-        .filter(|(_, value)| **value != 0 && **value != false);
-    let parts = parts.map(|(name, value)| bound(name, value));
-    wrapped(parts, indent, width)
+    let parts = bounds.iter().filter(|(name, to)| !is_default(name, to));
+    let parts = Vec::from_iter(parts.map(|(name, value)| bound(name, value)));
+    wrap(
+        &format!("{indent}{}", parts.join(" ")),
+        indent.len(),
+        Some(width),
+    )
 }
 
-/// The same as lines of their own, if there are any.
+fn is_default(bound: &str, value: &Value) -> bool {
+    match (bound, value) {
+        ("exchange", Value::Bool(is_set)) => *is_set,
+        // Both values are common, and the `start` steps of a counterexample show which applies.
+        ("started", Value::Bool(_)) => true,
+        ("links", Value::String(links)) => links == "concurrent",
+        ("publications", Value::String(publications)) => publications == "awaited",
+        ("timers", Value::String(timers)) => timers == "anytime",
+        _ => *value == 0 || *value == false,
+    }
+}
+
+/// Returns [`bounds`] as indented, dimmed lines, or an empty string if there are none.
 pub(crate) fn bounds_below(bounds: &Bounds, width: usize) -> String {
     let lines = self::bounds(bounds, "  ", width);
     match lines.trim().is_empty() {
@@ -71,7 +90,7 @@ pub(crate) fn bounds_below(bounds: &Bounds, width: usize) -> String {
     }
 }
 
-/// `order=fifo`.
+/// Formats one bound: `order=fifo`.
 pub(crate) fn bound(name: &str, to: &Value) -> String {
     match to.as_str() {
         Some(to) => format!("{name}={to}"),
@@ -79,24 +98,26 @@ pub(crate) fn bound(name: &str, to: &Value) -> String {
     }
 }
 
-/// Words in lines of at most `width` columns that begin with `indent`.
-fn wrapped(words: impl IntoIterator<Item = String>, indent: &str, width: usize) -> String {
-    let mut lines = vec![String::from(indent)];
-    for word in words {
-        let last = lines.last_mut().expect("there is a first line");
-        if last.len() == indent.len() {
-            last.push_str(&word);
-        } else if last.chars().count() + 1 + word.chars().count() <= width {
-            last.push(' ');
-            last.push_str(&word);
-        } else {
-            lines.push(format!("{indent}{word}"));
+/// Wraps a line without colours at the terminal's width, if there is one, and indents the continuation lines by `indent`
+/// columns. Breaks at spaces where possible.
+pub(crate) fn wrap(line: &str, indent: usize, terminal: Option<usize>) -> String {
+    let width = terminal.unwrap_or(usize::MAX).max(indent + MIN_COLUMNS);
+    let (mut text, mut rest, mut room) = (String::new(), line, width);
+    // The first line must not break within its own indentation or step number.
+    let mut min_break = indent;
+    while let Some((limit, next)) = rest.char_indices().nth(room) {
+        let space = rest[..limit + next.len_utf8()].rfind(' ');
+        let (head, tail) = rest.split_at(space.filter(|at| *at > min_break).unwrap_or(limit));
+        (rest, room, min_break) = (tail.trim_start_matches(' '), width - indent, 0);
+        text.push_str(head.trim_end_matches(' '));
+        if !rest.is_empty() {
+            write!(text, "\n{:indent$}", "").expect(WRITABLE);
         }
     }
-    lines.join("\n")
+    text + rest
 }
 
-/// Where a fault comes from, for reports.
+/// Describes the origin of a variant, for reports.
 pub fn origin(fault: &Variant) -> &'static str {
     match (fault.origin, fault.status) {
         (Origin::Mutant, _) => "mutant of our own",
@@ -106,7 +127,7 @@ pub fn origin(fault: &Variant) -> &'static str {
     }
 }
 
-/// The first `most` of `names`, and how many more there are.
+/// Joins the first `max` names, and counts the rest.
 pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, max: usize) -> String {
     let names: Vec<_> = names.into_iter().collect();
     let rest = names.len().saturating_sub(max);
@@ -117,54 +138,50 @@ pub(crate) fn some<'a>(names: impl IntoIterator<Item = &'a str>, max: usize) -> 
     }
 }
 
-/// What a counterexample violates, then its steps, numbered from 1 as everywhere, with what each changed.
+/// The options for rendering a counterexample.
+#[derive(Clone, Copy)]
+pub(crate) struct Layout<'a> {
+    pub(crate) states: States,
+    pub(crate) filter: &'a StateFilter,
+    /// The terminal's width. Other output is not wrapped, so that it can be searched by line.
+    pub(crate) terminal: Option<usize>,
+}
+
+/// Renders a counterexample: its cause, its property, and its numbered steps with their states.
 pub(crate) fn explained(
     found: &Counterexample,
     explanation: Option<&Explanation>,
-    states: States,
-    terminal: Option<usize>,
+    layout: Layout<'_>,
     violates: Option<&str>,
 ) -> String {
     let mut text = String::new();
+    let mut push = |line: &str, indent, style: Style| {
+        for line in wrap(line, indent, layout.terminal).lines() {
+            writeln!(text, "{style}{line}{style:#}").expect(WRITABLE);
+        }
+    };
     for line in explanation.iter().flat_map(|it| it.cause.lines()) {
-        writeln!(text, "  {BOLD}{}{BOLD:#}", visible(line)).expect(WRITABLE);
+        push(&format!("  {}", visible(line)), 4, BOLD);
     }
     if let Some(Explanation { statement, id, .. }) = explanation
         && !statement.is_empty()
     {
-        // Some invariants have their name for an id.
+        // Some invariants have their name as their id.
         let id = id.as_ref().filter(|id| **id != found.property);
-        let id = id.map(|id| format!("{id}: "));
-        let statement = format!("{}{}", id.unwrap_or_default(), visible(statement));
-        let words = statement.split(' ').map(str::to_owned);
-        let lines = wrapped(words, "  ", terminal.unwrap_or(usize::MAX));
-        writeln!(text, "{lines}").expect(WRITABLE);
+        let id = id.map(|id| format!("{id}: ")).unwrap_or_default();
+        push(&format!("  {id}{}", visible(statement)), 2, Style::new());
     }
-    for line in checker::tell_path(found, explanation, states, violates) {
-        let written = match &line {
-            Line::Step {
-                violates: Some(_), ..
-            }
-            | Line::Then(_) => writeln!(text, "{RED}{line}{RED:#}"),
-            Line::State(_) => {
-                // Whoever asks for whole states wants all of them.
-                let max = terminal.filter(|_| states != States::Full);
-                let line = cut(line.to_string(), max.unwrap_or(usize::MAX));
-                writeln!(text, "{DIM}{line}{DIM:#}")
-            }
-            _ => writeln!(text, "{line}"),
+    let selected = explanation.map(|it| layout.filter.apply(it));
+    for line in checker::tell_path(found, selected.as_ref(), layout.states, violates) {
+        let (indent, style) = match &line {
+            Line::Step { violates: None, .. } => (7, Style::new()),
+            Line::Step { .. } | Line::Then(_) => (7, RED),
+            Line::State(_) => (13, DIM),
+            _ => (8, Style::new()),
         };
-        written.expect(WRITABLE);
+        push(&line.to_string(), indent, style);
     }
     text
-}
-
-/// A line within so many columns.
-fn cut(line: String, max: usize) -> String {
-    match line.chars().count() > max {
-        true => readable::cut(line, max.saturating_sub(1)),
-        false => line,
-    }
 }
 
 #[cfg(test)]
@@ -185,9 +202,19 @@ mod tests {
     }
 
     #[test]
-    fn long_lines_are_cut() {
-        assert_eq!(cut("äbc".to_owned(), 3), "äbc");
-        assert_eq!(cut("äbcd".to_owned(), 3), "äb…");
+    fn default_bounds_are_omitted() {
+        let value = serde_json::json!({"exchange": false, "links": "concurrent", "started": true});
+        let text = bounds(value.as_object().expect("it is an object"), "", WIDTH);
+        assert_eq!(text, "exchange=false");
+    }
+
+    #[test]
+    fn long_lines_are_wrapped_without_loss() {
+        let line = "  äbcdefghijklm no pq rstuvw";
+        assert_eq!(wrap(line, 4, None), line);
+        let wrapped = "  äbcdefghij\n    klm no\n    pq\n    rstuvw";
+        assert_eq!(wrap(line, 4, Some(12)), wrapped);
+        assert_eq!(wrap(line, 4, Some(0)), wrapped);
     }
 
     #[test]

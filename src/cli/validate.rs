@@ -1,4 +1,4 @@
-//! `concord validate`: whether logs are behaviours of a model.
+//! `concord validate`: checks that logs are behaviours of a model.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,35 +18,36 @@ use crate::{Console, exit, page};
 
 const EXAMPLES: &str = "\
 Examples:
-  concord validate counter/replicated a.jsonl b.jsonl --mapping counter.toml     the nodes of one run
+  concord validate counter/replicated a.jsonl b.jsonl --mapping counter.toml     one log per node
   concord validate counter/replicated runs/* --apart --coverage --html logs.html
 
-0: every run conforms; 1: one is refused; 2: a log or the mapping cannot be used; 3: a log is cut short, or a limit is reached.";
+Exit codes: 0 if every run conforms, 1 if one is refused, 2 if a log or the mapping cannot be used,
+3 if a log is truncated or a limit is reached.";
 
-/// Judges whether logs of a system are a behaviour that a model allows.
+/// Check that a system's logs are a behaviour that a model allows (trace validation).
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub struct Validate {
     #[command(flatten)]
     model: ModelArgs,
 
-    /// A file for each node. A folder stands for its files, and `-` for standard input.
+    /// One log file per node. A directory means its files, and `-` means standard input.
     #[arg(value_name = "LOG", required = true)]
     logs: Vec<PathBuf>,
 
-    /// A TOML file that says what the lines mean.
+    /// A TOML file that maps log lines to actions and states.
     #[arg(long, value_name = "FILE")]
     mapping: Option<PathBuf>,
 
-    /// Kinds of action that are not logged, in place of those of the mapping; `*` is any.
+    /// Action kinds that are not logged, overriding the mapping; `*` means all kinds.
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
     hidden: Vec<String>,
 
-    /// Most of these before each line.
+    /// Maximum number of hidden actions before each line.
     #[arg(long, value_name = "N", requires = "hidden", default_value_t = 3)]
     max_hidden: u16,
 
-    /// Takes each LOG for a run of its own.
+    /// Treat each LOG as a separate run.
     #[arg(long)]
     apart: bool,
 
@@ -58,23 +59,23 @@ pub struct Validate {
     #[arg(long)]
     symmetry: bool,
 
-    /// Also tells what the runs visited of the model, and what they never did.
+    /// Also report which parts of the model the runs covered and missed.
     #[arg(long)]
     coverage: bool,
 
-    /// `json` prints one document `concord.validate/1`.
+    /// Output format. `json` prints one `concord.validate/1` document.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Saves the explained part of each refused run in this directory, for `rerun` and `graph`.
+    /// Save the explained prefix of each refused run in this directory, for `rerun` and `graph`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
-    /// Also writes verdicts, counterexamples and coverage to this page.
+    /// Also write an HTML page with verdicts, counterexamples and coverage.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 
-    /// Also writes a JUnit report with a case for each run.
+    /// Also write a JUnit report with a test case for each run.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 

@@ -91,7 +91,7 @@ fn small_models_are_finished_before_large_ones() {
 fn runs_that_had_no_time_are_told_on_one_line() {
     let ran = toys("check pair --timeout 0.000001 --threads 1");
     assert_eq!(ran.code, 3);
-    let text = "\ninconclusive 2 runs not begun within --timeout: pair/a, pair/b\n";
+    let text = "\ninconclusive 2 runs not started within --timeout: pair/a, pair/b\n";
     assert!(ran.output.contains(text), "{ran:?}");
 }
 

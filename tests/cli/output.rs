@@ -28,7 +28,7 @@ fn a_line_for_each_system_where_nobody_reads_along() {
 fn one_variant_alone_is_explained() {
     let ran = toys("check tank/guarded@no_guard");
     assert_eq!(ran.code, 0);
-    let told = "  never_overflows is violated in 4 steps (always)\n  TNK-S1: No tank holds";
+    let told = "  never_overflows is violated in 4 steps (always)\n  step 4 leads to the state [4, 0]\n  TNK-S1: No tank holds";
     assert!(ran.output.contains(told), "{ran:?}");
 }
 

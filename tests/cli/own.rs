@@ -104,10 +104,7 @@ fn own_models_are_listed_checked_and_executed_again() {
     assert_eq!(stops.code, 1, "{stops:?}");
     let rerun = command(&format!("rerun {out}/lock-correct-release.json"));
     assert_eq!(rerun.code, 0, "{rerun:?}");
-    assert!(
-        rerun.output.contains("nothing happens any more"),
-        "{rerun:?}"
-    );
+    assert!(rerun.output.contains("stuttering"), "{rerun:?}");
 
     assert_eq!(
         command(&format!("check --may-stop --checkpoint {out}/run")).code,

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use crate::support::with_console;
 use crate::support::{Ran, concord, toys};
 
 /// The counterexamples of `tank`, changed by `change`, executed again.
@@ -119,6 +120,7 @@ fn states_are_shown_as_changes_or_as_a_whole() {
     let ran = toys(&format!("rerun {file}"));
     let told = "\
   tank/guarded@no_guard violates never_overflows
+  step 4 leads to the state [4, 0]
   TNK-S1: No tank holds more than its capacity.
          initially [0, 0]
     1  fill tank 0
@@ -134,6 +136,47 @@ fn states_are_shown_as_changes_or_as_a_whole() {
     );
     let none = toys(&format!("rerun {file} --states none")).output;
     assert!(none.contains("    1  fill tank 0\n    2  fill"), "{none}");
+}
+
+#[test]
+fn show_and_hide_select_parts_of_states() {
+    let (_directory, file) = saved(OVERFLOW);
+    let rerun = format!("rerun {}", file.display());
+    let simulate = "simulate tank/guarded@no_guard --walks 50";
+    for command in ["check tank/guarded@no_guard", simulate, &rerun] {
+        let shown = toys(&format!("{command} --states full --show [1]"));
+        assert!(shown.output.contains("         […, 0]\n"), "{shown:?}");
+        assert!(!shown.errors.contains("warning"), "{shown:?}");
+        let hidden = toys(&format!("{command} --hide *1] --hide *.disk"));
+        assert!(hidden.output.contains("initially [0, …]"), "{hidden:?}");
+        let warnings = Vec::from_iter(hidden.errors.lines().filter(|it| it.contains("--hide")));
+        assert!(
+            matches!(warnings[..], [line] if line.starts_with("warning: --hide *.disk matches no")),
+            "{hidden:?}"
+        );
+    }
+}
+
+#[test]
+fn counterexamples_fit_the_terminal_without_losing_text() {
+    let (_directory, file) = saved(OVERFLOW);
+    let [wide, narrow] = [None, Some(24)].map(|width| {
+        let arguments = format!("rerun {}", file.display());
+        let ran = with_console(&arguments, &Default::default(), |arguments, console| {
+            console.width = width;
+            concord::cli::run(crate::toy::SYSTEMS, arguments, console)
+        });
+        // The first two lines name the file and the model.
+        Vec::from_iter(ran.output.lines().skip(2).map(str::to_owned))
+    });
+    assert!(
+        narrow.iter().all(|line| line.chars().count() <= 24),
+        "{narrow:#?}"
+    );
+    assert_eq!(
+        narrow.concat().replace(' ', ""),
+        wide.concat().replace(' ', "")
+    );
 }
 
 #[test]
@@ -235,7 +278,7 @@ fn a_file_may_have_been_saved_by_an_editor() {
     fs::write(&file, [0xff, 0xfe, 0x7b]).unwrap();
     let ran = toys(&format!("rerun {}", file.display()));
     assert!(
-        ran.code == 2 && ran.output.contains("begins as UTF-16"),
+        ran.code == 2 && ran.output.contains("is not valid UTF-16"),
         "{ran:?}"
     );
 }

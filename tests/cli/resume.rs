@@ -49,7 +49,7 @@ fn what_is_no_checkpoint_is_refused() {
     };
     assert_refused("has no concord-check.json");
     fs::write(folder.path().join("concord-check.json"), "{").unwrap();
-    assert_refused("is not what this version writes");
+    assert_refused("has a format that this version cannot read");
 }
 
 #[test]

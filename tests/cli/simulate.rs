@@ -14,7 +14,7 @@ fn walks_that_find_nothing_prove_nothing() {
     for told in [
         "50 walks, 1,000 steps",
         "never taken: drain, fill, steam",
-        "liveness is not judged: gets_water",
+        "liveness is not checked: gets_water",
     ] {
         assert!(ran.output.contains(told), "{ran:?}");
     }

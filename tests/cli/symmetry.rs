@@ -55,7 +55,7 @@ fn it_is_refused_with_the_reason() {
         ),
         (
             "counter/replicated@unfair --bound replicas=4 --safety-only",
-            "violate only claims about liveness",
+            "violate only liveness properties",
         ),
     ] {
         let ran = check(&format!("{arguments} --symmetry"));

@@ -2,7 +2,7 @@
 //! the model.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::format::{Counterexample, SCHEMA};
 use crate::model::{Lane, Mark};
@@ -97,7 +97,9 @@ impl Explanation {
     #[doc(hidden)]
     #[must_use]
     pub fn selected(&self, selection: Selection<'_>) -> Self {
-        let states = Vec::from_iter(self.states().iter().map(|state| selection.apply(state)));
+        let select = |state| selection.apply(state).unwrap_or_else(|| json!({}));
+        let states = self.states();
+        let states = Vec::from_iter(states.iter().map(select));
         let steps = self.steps.iter().zip(states.windows(2));
         let steps = steps.map(|(step, pair)| Explained {
             new_text: step.new_text.clone(),
@@ -148,13 +150,14 @@ fn decoded(bytes: &[u8]) -> Result<String, String> {
             // A trailing byte becomes a lone surrogate, which is rejected.
             _ => 0xd800,
         });
-        String::from_utf16(&units.collect::<Vec<_>>())
-            .map_err(|_| "the file begins as UTF-16 and does not go on as such".to_owned())
+        String::from_utf16(&units.collect::<Vec<_>>()).map_err(|_| {
+            "the file has a UTF-16 byte order mark, but is not valid UTF-16".to_owned()
+        })
     };
     match bytes {
         [0xff, 0xfe, rest @ ..] => units(u16::from_le_bytes, rest),
         [0xfe, 0xff, rest @ ..] => units(u16::from_be_bytes, rest),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec())
-            .map_err(|_| "the file is no text in UTF-8 or UTF-16".to_owned()),
+            .map_err(|_| "the file is not UTF-8 or UTF-16 text".to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! Paths that violate a property, as they are saved: `concord.counterexample/1`.
+//! The file format of counterexamples: `concord.counterexample/1`.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::path::Path;
 use crate::model::{Bounds, COMPUTABLE, Description, FairKinds, Kind, PropertyInfo};
 
-/// The name of the correct model where a variant's name would stand.
+/// The variant name of the correct model.
 pub const CORRECT: &str = "correct";
 
 /// Schema of a saved counterexample.
@@ -25,17 +25,17 @@ pub struct Counterexample {
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
-    /// Name of the violated claim.
+    /// Name of the violated property.
     pub property: String,
     pub kind: Kind,
-    /// The fairness it was judged under, if it is about liveness.
+    /// The fairness constraints of a liveness property.
     pub fairness: Option<FairKinds>,
     /// [`digest`](crate::checker::digest) of the initial state.
     pub init: String,
-    /// The steps from there.
+    /// The steps from the initial state.
     pub steps: Vec<Step>,
-    /// Index of the first step of a lasso's cycle. None for safety, and for liveness violated by
-    /// ending where no action is enabled.
+    /// Index of the first step of a lasso's cycle. `None` for a safety violation, and for a liveness violation that
+    /// ends in a terminal state.
     pub cycle_start: Option<usize>,
 }
 
@@ -44,20 +44,20 @@ pub struct Counterexample {
 pub struct Step {
     /// The action, as its model serialises it.
     pub action: Value,
-    /// The action for people.
+    /// The action's display text.
     pub text: String,
     /// [`digest`](crate::checker::digest) of the state after it.
     pub state: String,
 }
 
-/// Which model a path belongs to.
+/// The model and variant that a path belongs to.
 pub(crate) struct Origin<'a> {
     pub(crate) model: &'a str,
     pub(crate) variant: &'a str,
 }
 
 impl Origin<'_> {
-    /// The part of the model's name that names the system.
+    /// Returns the system part of the model's name.
     pub(crate) fn system(&self) -> &str {
         self.model.split('/').next().unwrap_or(self.model)
     }
@@ -97,13 +97,13 @@ impl Counterexample {
         properties.position(|known| known.doc.name == self.property)
     }
 
-    /// The name of its file: `counter-replicated-node_keyed-no_lost_increment.json`.
+    /// Returns the name of its file, such as `counter-replicated-node_keyed-no_lost_increment.json`.
     pub fn file_name(&self) -> String {
         let model = self.model.replace('/', "-");
         format!("{model}-{}-{}.json", self.variant, self.property)
     }
 
-    /// The recorded actions alone.
+    /// Returns the recorded action of each step.
     pub fn actions(&self) -> Vec<Value> {
         self.steps.iter().map(|step| step.action.clone()).collect()
     }

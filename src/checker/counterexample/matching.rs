@@ -17,6 +17,9 @@ use crate::readable;
 /// The maximum number of steps that are tried beyond the length of the counterexample.
 const MAX_DETOURS: usize = 20_000;
 
+/// The text of a stuttering step in files from earlier releases.
+const OLD_STUTTER_TEXT: &str = "nothing happens any more";
+
 /// The evidence that an action is the saved one, strongest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Evidence {
@@ -165,7 +168,8 @@ impl Matcher<'_> {
         let has_reason = self.recorded.is_failure() && saved.starts_with(&format!("{text} ("));
         let is_reordered =
             || text.len() == saved.len() && text.contains('{') && items(&text) == items(saved);
-        (text != *saved && !has_reason && !is_reordered()).then_some(text)
+        let is_stutter = matches!(action, Action::Stutter) && saved == OLD_STUTTER_TEXT;
+        (text != *saved && !has_reason && !is_stutter && !is_reordered()).then_some(text)
     }
 }
 

@@ -98,7 +98,7 @@ impl Sequence<'_> {
         let cycle_start = self.cycle_start.unwrap_or(usize::MAX);
         for (at, step) in self.steps.iter().enumerate() {
             if at == cycle_start {
-                writeln!(out, "  loop again and again")?;
+                writeln!(out, "  loop repeats forever")?;
             }
             if omitted.contains(&at) {
                 if at == omitted.start || at == cycle_start {

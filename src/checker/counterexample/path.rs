@@ -163,7 +163,7 @@ impl Path {
             Expectation::Stays(p) => {
                 let mut lasting = states.skip(cycle_start.unwrap_or(self.actions.len()));
                 let holds = lasting.all(holds(p));
-                holds.then(|| "the property holds in the end, and stays".to_owned())
+                holds.then(|| "the property eventually holds forever".to_owned())
             }
             Expectation::LeadsTo(None, p) => {
                 let met = states.position(holds(p));
@@ -173,7 +173,9 @@ impl Path {
                 let met = states.rposition(holds(q));
                 let pending = &self.states[met.map_or(0, |at| at + 1)..];
                 if !pending.iter().any(holds(p)) {
-                    return Some("the goal is not owed after it was last met".to_owned());
+                    return Some(
+                        "the trigger does not recur after the goal was last met".to_owned(),
+                    );
                 }
                 // A cycle repeats, so the goal must not be met anywhere on it.
                 let met = met.filter(|met| cycle_start.is_some_and(|start| *met >= start));

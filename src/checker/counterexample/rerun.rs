@@ -1,4 +1,4 @@
-//! Recorded steps, executed again: `concord.rerun/1`.
+//! Replays saved counterexamples, and reports the result as `concord.rerun/1`.
 
 use serde::Serialize;
 use serde_json::Value;
@@ -17,30 +17,30 @@ pub(crate) const EXPLAINED: &str = "next_line_is_explained";
 /// Returns whether the model explains a saved log line from a state.
 pub(crate) type Explains = fn(&Description<'_>, &State, &Value) -> bool;
 
-/// Whether a counterexample still is one.
+/// Whether a saved counterexample still violates its property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RerunVerdict {
     /// Every step is enabled, and the property is violated as recorded.
     Confirmed,
-    /// The model has changed, so that it is violated no longer.
+    /// The model has changed, and the steps no longer violate the property.
     NotReproduced,
-    /// It cannot be read, or names what does not exist.
+    /// The file cannot be read, or names an unknown model, property or action.
     Unusable,
 }
 
-/// What executing a counterexample again gave.
+/// The result of replaying a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rerun {
-    /// Whether it still is one.
+    /// Whether the property is still violated.
     pub verdict: RerunVerdict,
-    /// Index of the step at which the difference showed, if it showed at a step.
+    /// Index of the step at which the replay differed from the recording, if any.
     pub step: Option<usize>,
     /// The difference, or why the counterexample is unusable.
     pub message: Option<String>,
 }
 
-/// What became of a counterexample.
+/// The detailed result of replaying a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reproduction {
@@ -48,33 +48,33 @@ pub enum Reproduction {
     Confirmed,
     /// The same steps still violate the property; their states have changed since.
     StatesDiffer {
-        /// The first step that leads to a state that is not the recorded one; none if the initial state is another.
+        /// The first step whose state differs from the recorded one, or `None` if the initial state differs.
         step: Option<usize>,
-        /// What that state has that the recorded one had not, as far as that was recorded.
+        /// The differences from the recorded state. Empty if the file has no states.
         changes: Vec<String>,
     },
     /// The steps no longer violate the property, but a search found others that do.
     OtherPath,
     /// The steps can be taken, and the property holds.
     NotViolated {
-        /// The last step.
+        /// Index of the last step.
         step: Option<usize>,
-        /// In what way it holds.
+        /// The reason why the property holds.
         why: String,
     },
-    /// A step cannot be taken any more.
+    /// A step is no longer enabled.
     NotPossible { step: usize, text: String },
-    /// It cannot be read, or names what does not exist.
+    /// The file cannot be read, or names an unknown model, property or action.
     Unusable { step: Option<usize>, why: String },
 }
 
 impl Rerun {
-    /// A counterexample that cannot be read or names what does not exist.
+    /// Returns the result for a counterexample that cannot be used.
     pub fn unusable(message: impl Into<String>) -> Self {
         Reproduction::unusable(message).into()
     }
 
-    /// The document `concord.rerun/1` for a file.
+    /// Returns the `concord.rerun/1` document for a file.
     pub fn document<'a>(&self, file: &'a str) -> impl Serialize + use<'a> {
         Document {
             schema: "concord.rerun/1",
@@ -86,7 +86,7 @@ impl Rerun {
         }
     }
 
-    /// 0 confirmed, 1 not reproduced, 2 unusable.
+    /// Returns 0 if confirmed, 1 if not reproduced, and 2 if unusable.
     pub fn exit_code(&self) -> u8 {
         match self.verdict {
             RerunVerdict::Confirmed => 0,
@@ -97,7 +97,7 @@ impl Rerun {
 }
 
 impl Reproduction {
-    /// A counterexample that cannot be read or names what does not exist.
+    /// Returns the result for a counterexample that cannot be used.
     pub fn unusable(why: impl Into<String>) -> Self {
         Reproduction::Unusable {
             step: None,
@@ -105,7 +105,7 @@ impl Reproduction {
         }
     }
 
-    /// Whether it still is a counterexample.
+    /// Returns whether the property is still violated.
     #[must_use]
     pub fn verdict(&self) -> RerunVerdict {
         match self {
@@ -119,7 +119,7 @@ impl Reproduction {
         }
     }
 
-    /// Index of the step that it is about, if it is about one.
+    /// Returns the index of the step that the result refers to, if any.
     #[must_use]
     pub fn step(&self) -> Option<usize> {
         match self {
@@ -131,7 +131,7 @@ impl Reproduction {
         }
     }
 
-    /// What there is to say beside the verdict.
+    /// Returns the details to print after the verdict, if any.
     #[must_use]
     pub fn message(&self) -> Option<String> {
         match self {
@@ -157,7 +157,7 @@ impl Reproduction {
         }
     }
 
-    /// The document `concord.rerun/1` for a file.
+    /// Returns the `concord.rerun/1` document for a file.
     pub fn document<'a>(&self, file: &'a str) -> impl Serialize + use<'a> {
         Document {
             schema: "concord.rerun/1",
@@ -186,7 +186,7 @@ impl From<Reproduction> for Rerun {
     }
 }
 
-/// What a registry of an earlier kind says.
+/// Converts the result of a `Subject` that implements only the older `rerun` method.
 impl From<Rerun> for Reproduction {
     fn from(rerun: Rerun) -> Self {
         let why = rerun.message.unwrap_or_default();
@@ -231,7 +231,7 @@ pub(crate) fn reproduce(
     let property = recorded.property_in(model);
     if property.is_none() && (recorded.property != EXPLAINED || explains.is_none()) {
         let property = readable::visible(&recorded.property);
-        return Reproduction::unusable(format!("the model claims no property `{property}`"));
+        return Reproduction::unusable(format!("the model has no property `{property}`"));
     }
     if property.is_none() && recorded.steps.iter().any(|step| step.action == CONSTRUCTED) {
         return Reproduction::unusable(
@@ -339,23 +339,23 @@ pub(crate) fn decode<'a>(
     Ok((model.with(|options| options.may_stop |= stutters), actions))
 }
 
-/// What steps that were recorded on one variant do on another.
+/// The result of replaying one variant's steps on another variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trial {
     /// A step is not enabled.
     NotEnabled { step: usize },
-    /// A step is no action of the model at all.
+    /// A step is not an action of the model.
     Unknown { step: usize, message: String },
     /// All steps were executed.
     Executed {
-        /// Claims that the path violates: `always` in any of its states, liveness by ending where
-        /// no action is enabled or by going round any cycle that ends with the path.
+        /// The violated properties: invariants in any state of the path, and liveness properties by a terminal state or
+        /// a cycle at its end.
         violated: Vec<&'static str>,
     },
 }
 
 impl Trial {
-    /// Whether the steps violate nothing, be it because one of them is not enabled.
+    /// Returns whether the steps violate no property, or one of them is not enabled.
     pub fn is_harmless(&self) -> bool {
         match self {
             Trial::NotEnabled { .. } => true,

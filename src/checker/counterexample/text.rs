@@ -1,4 +1,4 @@
-//! A counterexample line by line, for terminals and failed tests.
+//! Renders a counterexample as lines of text, for terminals and failed tests.
 
 use std::fmt::{self, Display};
 
@@ -8,37 +8,37 @@ use super::explanation::Explanation;
 use super::format::Counterexample;
 use crate::readable;
 
-/// An initial state that is longer is left out.
-const START: usize = 100;
+/// Maximum length of an initial state that is printed with [`States::Changes`].
+const MAX_START: usize = 100;
 
-/// Most parts of the last state that are told.
-const LEFT: usize = 16;
+/// Maximum number of lines about the final state with [`States::Changes`].
+const MAX_FINAL_LINES: usize = 16;
 
-/// How much of states is told.
+/// The level of detail of the states in a counterexample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum States {
-    /// What each step changed.
+    /// Each step's changes.
     #[default]
     Changes,
     /// The whole state after each step.
     Full,
-    /// Nothing.
+    /// No states.
     None,
 }
 
-/// One line about a counterexample.
+/// One line of a rendered counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Line {
-    /// A step, numbered from 1, and what it violates if it is that step.
+    /// A step, numbered from 1, with the property that it violates, if any.
     Step {
         number: usize,
         text: String,
         violates: Option<String>,
     },
-    /// Something about the state after the step above, or about the initial one.
+    /// A field or a change of the state after the preceding step, or of the initial state.
     State(String),
-    /// How the steps go on.
+    /// A heading for a cycle, a terminal state or the final state.
     Then(String),
     /// A line of [`Explanation::conclusion`].
     Conclusion(String),
@@ -65,7 +65,7 @@ impl Display for Line {
     }
 }
 
-/// The steps of a counterexample with what is known of their states.
+/// Renders the steps of a counterexample, with their states if there is an explanation.
 #[must_use]
 pub fn tell(
     found: &Counterexample,
@@ -75,7 +75,7 @@ pub fn tell(
     tell_path(found, explanation, states, Some(&found.property))
 }
 
-/// The same of steps that may violate nothing any more.
+/// As [`tell`], but marks `violates` as the violated property. With `None`, renders a path that violates nothing.
 #[must_use]
 pub fn tell_path(
     found: &Counterexample,
@@ -83,39 +83,46 @@ pub fn tell_path(
     states: States,
     violates: Option<&str>,
 ) -> Vec<Line> {
-    let told = match (explanation, states) {
+    let state_lines = match (explanation, states) {
         (None, _) | (_, States::None) => Vec::new(),
         (Some(explanation), States::Changes) => {
             let changes = explanation.changes().into_iter().map(|mut changes| {
                 if changes.is_empty() {
-                    changes.push("nothing that is shown changes".to_owned());
+                    changes.push("no visible change".to_owned());
                 }
                 changes
             });
-            // A long one says little before anything has happened.
+            // A long initial state is mostly empty fields.
             let start = readable::compact(&explanation.start);
-            let is_short = start.chars().count() <= START;
+            let is_short = start.chars().count() <= MAX_START;
             let start = is_short.then(|| format!("initially {start}"));
             [Vec::from_iter(start)].into_iter().chain(changes).collect()
         }
         (Some(explanation), States::Full) => {
-            let states = explanation.states().into_iter();
-            states.map(|state| readable::lines(&state)).collect()
+            let states = explanation.states();
+            // A name that varies is that of an enum variant.
+            let name = |state: &Value| state.get(readable::NAME).map(readable::compact);
+            let varies = states.iter().any(|state| name(state) != name(&states[0]));
+            let lines = |state| {
+                let name = name(state).filter(|_| varies);
+                name.into_iter().chain(readable::lines(state)).collect()
+            };
+            states.iter().map(lines).collect()
         }
     };
-    let told = |at: usize| {
-        let lines = told.get(at).cloned().unwrap_or_default();
+    let state_at = |at: usize| {
+        let lines = state_lines.get(at).cloned().unwrap_or_default();
         lines
             .into_iter()
             .map(|line| Line::State(readable::visible(&line)))
     };
-    let violating = violates.map(|property| format!(", which violates {property}"));
+    let violating = violates.map(|property| format!(", violating {property}"));
     let violating = violating.as_deref().unwrap_or_default();
-    let mut lines: Vec<Line> = told(0).collect();
+    let mut lines: Vec<Line> = state_at(0).collect();
     for (at, step) in found.steps.iter().enumerate() {
         if found.cycle_start == Some(at) {
-            let again = format!("and then round and round{violating}:");
-            lines.push(Line::Then(again));
+            let heading = format!("cycle (repeats forever{violating}):");
+            lines.push(Line::Then(heading));
         }
         let is_last = at + 1 == found.steps.len() && !found.kind.is_liveness();
         let executed = explanation.and_then(|it| it.steps.get(at)?.new_text.as_ref());
@@ -124,13 +131,13 @@ pub fn tell_path(
             text: readable::visible(executed.unwrap_or(&step.text)),
             violates: violates.filter(|_| is_last).map(str::to_owned),
         });
-        lines.extend(told(at + 1));
+        lines.extend(state_at(at + 1));
     }
     if violates.is_none() {
         return lines;
     }
     if found.kind.is_liveness() && found.cycle_start.is_none() {
-        let end = format!("where nothing can happen any more{violating}");
+        let end = format!("terminal state (no action is enabled{violating})");
         lines.push(Line::Then(end));
     }
     if let Some(Explanation { conclusion, .. }) = explanation
@@ -139,14 +146,14 @@ pub fn tell_path(
         let conclusion = conclusion.iter().map(|line| readable::visible(line));
         lines.extend(conclusion.map(Line::Conclusion));
     } else if let (Some(explanation), States::Changes) = (explanation, states) {
-        lines.extend(left(explanation, found.kind.is_liveness()));
+        lines.extend(final_state(explanation, found.kind.is_liveness()));
     }
     lines
 }
 
-/// What the last step did not change may be what is wrong, so the parts that it touched are told as a whole; all
-/// parts where what is wrong is that nothing leads on.
-fn left(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
+/// Renders the top-level fields that the last step changed, because the error may be in a part that it left unchanged.
+/// For a liveness violation, renders all fields.
+fn final_state(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let states = explanation.states();
     let (Some(Value::Object(last)), Some(step)) = (states.last(), explanation.steps.last()) else {
         return Vec::new();
@@ -154,13 +161,13 @@ fn left(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let is_touched = |name: &String| is_liveness || step.change.get(name).is_some();
     let touched = last.iter().filter(|(name, _)| is_touched(name));
     let touched = touched.map(|(name, part)| (name.clone(), part.clone()));
-    let mut all = readable::lines(&readable::parts(touched));
-    let more = all.len().saturating_sub(LEFT);
-    all.truncate(LEFT);
+    let mut all = readable::lines(&touched.collect());
+    let more = all.len().saturating_sub(MAX_FINAL_LINES);
+    all.truncate(MAX_FINAL_LINES);
     if more > 0 {
-        all.push(format!("and {more} more parts"));
+        all.push(format!("… and {more} more (`--states full` shows all)"));
     }
-    let told = all.iter().map(|line| Line::State(readable::visible(line)));
-    let first = Line::Then("which leaves".to_owned());
-    [first].into_iter().chain(told).collect()
+    let lines = all.iter().map(|line| Line::State(readable::visible(line)));
+    let first = Line::Then("final state:".to_owned());
+    [first].into_iter().chain(lines).collect()
 }

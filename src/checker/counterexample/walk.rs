@@ -1,37 +1,37 @@
-//! Steps taken one by one: what people are shown of them, and where they can go on.
+//! Replays a path to explain it, and lists the actions that are enabled at its end.
 
 use serde::Serialize;
 use serde_json::Value;
 
+use super::cause::cause;
 use super::explanation::{Explained, Explanation};
 use super::format::{Counterexample, Step};
 use super::matching::{Matcher, Reading};
 use super::path::Path;
 use super::rerun::decode;
-use crate::model::{Description, Lane, MarkKind, State};
+use crate::model::{Description, Lane, MarkKind};
 use crate::readable;
-use crate::search::properties::Expectation;
 
-/// A path that somebody takes step by step.
+/// A path that a user extends one step at a time, as in `explore`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Walk {
-    /// How many initial states there are to begin with.
+    /// The number of the model's initial states.
     pub beginnings: usize,
     pub steps: Vec<Step>,
     pub explanation: Explanation,
-    /// What can be done next.
+    /// The actions that are enabled in the last state.
     pub enabled: Vec<Enabled>,
-    /// The `always` that do not hold in the last state.
+    /// The invariants that the last state violates.
     pub violated: Vec<String>,
 }
 
-/// Something that can be done.
+/// An enabled action.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Enabled {
     /// The action, as its model serialises it.
     pub action: Value,
-    /// The action for people.
+    /// The action's display text.
     pub text: String,
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn explain(model: &Description<'_>, path: &Path) -> Explanation {
             if lanes.iter().all(|lane| lane.name != *name) {
                 lanes.push(Lane {
                     name: name.clone(),
-                    // Who starts did not run before.
+                    // A lane whose first mark is a start is initially stopped.
                     runs: mark.kind != MarkKind::Start,
                 });
             }
@@ -104,35 +104,15 @@ pub(crate) fn explain_violation(
     path: &Path,
     found: &Counterexample,
 ) -> Explanation {
-    Explanation {
-        cause: cause(model, path, found).unwrap_or_default(),
-        ..explain(model, path)
+    let mut explanation = explain(model, path);
+    explanation.cause = cause(model, path, found, &explanation).unwrap_or_default();
+    // The model's conclusion covers every property, so it may contain the cause.
+    let cause = Vec::from_iter(explanation.cause.lines());
+    let mut runs = explanation.conclusion.windows(cause.len().max(1));
+    if let Some(start) = runs.position(|run| run == cause) {
+        explanation.conclusion.drain(start..start + cause.len());
     }
-}
-
-fn cause(model: &Description<'_>, path: &Path, found: &Counterexample) -> Option<String> {
-    let property = found.property_in(model)?;
-    // A replay on changed code may no longer violate the property.
-    path.objection(model, property, found.cycle_start)
-        .is_none()
-        .then_some(())?;
-    let misses_goal = |at: &usize| match model.compiled.claims[property] {
-        Expectation::Stays(goal) => !model.holds(goal, &path.states[*at]),
-        _ => true,
-    };
-    let last = path.actions.len();
-    let end = (found.cycle_start.unwrap_or(last)..last)
-        .find(misses_goal)
-        .unwrap_or(last);
-    let states: Option<Vec<_>> = path.states[..=end].iter().map(State::value).collect();
-    let states = states?;
-    // A stuttering step has no action.
-    let steps = path.actions.iter().zip(&states[1..]);
-    let (actions, targets): (Vec<_>, Vec<_>) = steps
-        .filter_map(|(action, state)| Some((action.value()?, *state)))
-        .unzip();
-    let states = [&states[..1], &targets].concat();
-    model.model.cause(&found.property, &states, &actions)
+    explanation
 }
 
 /// Explains a counterexample. Returns `None` if its steps cannot be taken.

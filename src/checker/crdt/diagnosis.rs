@@ -14,6 +14,9 @@ use crate::cluster::letter;
 const DETERMINISM: &str = "Derive identifiers, timestamps and random seeds from the replica's index, share no state \
     between replicas, and do not depend on the iteration order of a `HashMap`";
 
+/// Maximum length of a sentence that has both diverging values.
+const MAX_SENTENCE: usize = 96;
+
 /// Each round sends from every replica to every other. The second one shows that the result is stable.
 const SYNC_ROUNDS: usize = 2;
 
@@ -52,34 +55,13 @@ pub(super) fn conclusion(
 ) -> Vec<String> {
     let (last, mut lines) = (&states[states.len() - 1], Vec::new());
     let table = &*last.table;
-    for replica in last.replicas() {
-        let (name, history) = (letter(replica), last.history(replica));
-        if let Some(why) = history.panic() {
-            lines.extend(format!("{name} panics: {why}").lines().map(str::to_owned));
-        }
-        for (index, why) in history.violated() {
-            let (value, specification) = (last.text(replica), model.specifications[*index].0);
-            lines.push(format!(
-                "{name} reads {value}, which violates {specification}: {why}"
-            ));
-        }
+    let specifications = (0..model.specifications.len()).map(|it| mismatch(model, last, it));
+    let causes = [panic(last)].into_iter().chain(specifications);
+    for cause in causes.chain([diverging_values(last)]) {
+        lines.extend(cause.lines().map(str::to_owned));
     }
-    match divergence(last) {
-        Some(Divergence::Between(a, b)) => {
-            let operations = operations(table, last.id(a));
-            let (one, other) = (letter(a), letter(b));
-            lines.push(format!("{one} and {other} both have {operations}, but"));
-            lines.extend([a, b].map(|r| format!("  {} reads {}", letter(r), last.text(r))));
-        }
-        Some(Divergence::Within(replica)) => {
-            let (name, inputs) = (letter(replica), &last.history(replica).inputs);
-            let operations = operations(table, last.id(replica));
-            lines.push(format!("{name} still has {operations}, but"));
-            lines.push(format!("  {name} read  {}", table.text(inputs.parent)));
-            lines.push(format!("  {name} reads {}", last.text(replica)));
-        }
-        None if lines.is_empty() => return lines,
-        None => {}
+    if lines.is_empty() {
+        return lines;
     }
     lines.push("histories:".to_owned());
     let history = |r| format!("  {} {}", letter(r), inputs(table, last.id(r)));
@@ -88,6 +70,56 @@ pub(super) fn conclusion(
     lines.push(format!("network needed: {network}"));
     lines.extend(heal(model, last).map(|healing| healing.text));
     lines
+}
+
+/// Returns the cause of a violation of `no_panic`, or an empty string.
+pub(super) fn panic(state: &State) -> String {
+    let panics = state.replicas().filter_map(|replica| {
+        let why = state.history(replica).panic()?;
+        Some(format!("{} panics: {why}", letter(replica)))
+    });
+    Vec::from_iter(panics).join("\n")
+}
+
+/// Returns the cause of a violation of the specification with this index, or an empty string.
+pub(super) fn mismatch(model: &ConvergenceModel, state: &State, index: usize) -> String {
+    let specification = model.specifications[index].0;
+    let mut lines = Vec::new();
+    for replica in state.replicas() {
+        let (name, value) = (letter(replica), state.text(replica));
+        for (violated, why) in state.history(replica).violated() {
+            if *violated == index {
+                lines.push(format!(
+                    "{name} reads {value}, which violates {specification}: {why}"
+                ));
+            }
+        }
+    }
+    lines.join("\n")
+}
+
+/// Returns the cause of a violation of `converges`, or an empty string. Long values are aligned on separate lines.
+pub(super) fn diverging_values(state: &State) -> String {
+    let table = &*state.table;
+    let reads = |replica| format!("{} reads {}", letter(replica), state.text(replica));
+    let (subject, replica, first, second) = match divergence(state) {
+        Some(Divergence::Between(a, b)) => {
+            let subject = format!("{} and {} both have", letter(a), letter(b));
+            (subject, a, reads(a), reads(b))
+        }
+        Some(Divergence::Within(replica)) => {
+            let (name, before) = (letter(replica), state.history(replica).inputs.parent);
+            let read = format!("{name} read {}", table.text(before));
+            (format!("{name} still has"), replica, read, reads(replica))
+        }
+        None => return String::new(),
+    };
+    let start = format!("{subject} {}, but", operations(table, state.id(replica)));
+    let sentence = format!("{start} {first} and {second}");
+    match sentence.chars().count() <= MAX_SENTENCE {
+        true => sentence,
+        false => format!("{start}\n  {first}\n  {second}"),
+    }
 }
 
 /// Returns the names of a history's operations.

@@ -1,5 +1,6 @@
 //! The properties of every replicated type.
 
+use super::diagnosis;
 use super::history::Input;
 use super::model::ConvergenceModel;
 use super::state::State;
@@ -11,16 +12,18 @@ pub(super) const NO_PANIC: &str = "no_panic";
 #[doc(hidden)]
 pub const COMPARED: &str = "replicas_compared";
 
+type Explainer = fn(&ConvergenceModel, &State) -> String;
+
 /// Predicates are function pointers, so a specification's index must be part of the function.
-pub(super) const SPECIFICATIONS: [Predicate<ConvergenceModel>; 8] = [
-    satisfies::<0>,
-    satisfies::<1>,
-    satisfies::<2>,
-    satisfies::<3>,
-    satisfies::<4>,
-    satisfies::<5>,
-    satisfies::<6>,
-    satisfies::<7>,
+pub(super) const SPECIFICATIONS: [(Predicate<ConvergenceModel>, Explainer); 8] = [
+    (satisfies::<0>, mismatch::<0>),
+    (satisfies::<1>, mismatch::<1>),
+    (satisfies::<2>, mismatch::<2>),
+    (satisfies::<3>, mismatch::<3>),
+    (satisfies::<4>, mismatch::<4>),
+    (satisfies::<5>, mismatch::<5>),
+    (satisfies::<6>, mismatch::<6>),
+    (satisfies::<7>, mismatch::<7>),
 ];
 
 pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceModel>> {
@@ -28,18 +31,20 @@ pub(super) fn properties(model: &ConvergenceModel) -> Vec<Stated<ConvergenceMode
         let claim = Claim::always(name, predicate);
         claim.stated(statement).witness(COMPARED)
     };
-    let mut properties = vec![
+    let mut properties =
+        vec![
         invariant(
             CONVERGES,
             "Replicas that have the same causally closed set of operations read the same value.",
             |_, state| divergence(state).is_none(),
-        ),
+        ).explains(|_, state| diagnosis::diverging_values(state)),
         invariant(NO_PANIC, "No call to a replica panics.", |_, state| {
             !state.has_panicked()
-        }),
+        }).explains(|_, state| diagnosis::panic(state)),
     ];
-    for ((name, statement), predicate) in model.specifications.iter().zip(SPECIFICATIONS) {
-        properties.push(invariant(name, statement, predicate));
+    for ((name, statement), (predicate, explain)) in model.specifications.iter().zip(SPECIFICATIONS)
+    {
+        properties.push(invariant(name, statement, predicate).explains(explain));
     }
     let compared = Claim::sometimes(COMPARED, |_, state| is_compared(state));
     let statement = "Two replicas have the same operations after an exchange.";
@@ -111,4 +116,8 @@ fn is_compared(state: &State) -> bool {
 fn satisfies<const INDEX: usize>(_: &ConvergenceModel, state: &State) -> bool {
     let mut violated = state.replicas().flat_map(|r| state.history(r).violated());
     violated.all(|(index, _)| *index != INDEX)
+}
+
+fn mismatch<const INDEX: usize>(model: &ConvergenceModel, state: &State) -> String {
+    diagnosis::mismatch(model, state, INDEX)
 }

@@ -1,4 +1,4 @@
-//! A counterexample of a replicated type, in the forms that users want it in.
+//! A counterexample of a replicated type, as text, diagram, saved file or test.
 
 use std::fmt::{self, Debug, Display};
 
@@ -15,10 +15,11 @@ use crate::counterexample::sequence::Sequence;
 use crate::counterexample::text::{States, tell};
 use crate::counterexample::walk::explain_found;
 use crate::model::Description;
+use crate::readable::visible;
 
 /// An execution that violates a property.
 ///
-/// It displays as its steps, the values side by side, each replica's history, and whether a full sync heals it.
+/// It displays as the violating values, the steps, each replica's history, and whether a full sync heals it.
 #[derive(Clone)]
 pub struct Violation(Box<Details>);
 
@@ -128,6 +129,9 @@ impl Violation {
 impl Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (found, explanation) = (&self.0.counterexample, &self.0.explanation);
+        for line in explanation.cause.lines() {
+            writeln!(f, "  {}", visible(line))?;
+        }
         write!(f, "  {}: {}", found.property, explanation.statement)?;
         let mut lines = tell(found, Some(explanation), States::Changes).into_iter();
         lines.try_for_each(|line| write!(f, "\n{line}"))

@@ -1,4 +1,4 @@
-//! What a check found, and how it is shown.
+//! The result of a check, and its text.
 
 use std::fmt::{self, Debug, Display};
 
@@ -45,30 +45,30 @@ pub struct Path<M: Model> {
     pub start: M::State,
     /// Each action with the state that it leads to.
     pub steps: Vec<(M::Action, M::State)>,
-    /// Index of the first step of those that repeat for ever, if any do.
+    /// Index of the first of the steps that repeat forever, if the path has a cycle.
     pub cycle_start: Option<usize>,
 }
 
 impl<M: Model> Checked<M> {
-    /// The states that were found, each counted once.
+    /// Returns the number of distinct states found.
     #[must_use]
     pub fn states(&self) -> usize {
         self.summary.run.states
     }
 
-    /// The steps that were taken from all of them.
+    /// Returns the number of transitions taken.
     #[must_use]
     pub fn transitions(&self) -> u64 {
         self.summary.run.transitions
     }
 
-    /// How many steps the state takes that is furthest from the initial ones.
+    /// Returns the maximum distance of a state from the initial states, in steps.
     #[must_use]
     pub fn depth(&self) -> usize {
         self.summary.run.depth
     }
 
-    /// Whether every reachable state was covered.
+    /// Returns whether every reachable state was covered.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.run.complete
@@ -87,44 +87,44 @@ impl<M: Model> Checked<M> {
         self.summary.assurance.as_ref()
     }
 
-    /// The verdict on a claim.
+    /// Returns the verdict on a property.
     ///
     /// # Panics
     ///
-    /// If nothing is claimed under this name.
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn verdict(&self, name: &str) -> Verdict {
         self.summary.properties[self.summary.index(name)].verdict
     }
 
-    /// The path that violates a claim or reaches a `sometimes`; a shortest one where it has no cycle.
+    /// Returns the path that violates a property or reaches a `sometimes`. A path without a cycle is a shortest one.
     ///
     /// # Panics
     ///
-    /// If nothing is claimed under this name.
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn path(&self, name: &str) -> Option<&Path<M>> {
         self.paths[self.summary.index(name)].as_ref()
     }
 
-    /// How many steps [`Checked::path`] has.
+    /// Returns the number of steps in [`Checked::path`].
     ///
     /// # Panics
     ///
-    /// If nothing is claimed under this name.
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn steps(&self, name: &str) -> Option<usize> {
         self.path(name).map(|path| path.steps.len())
     }
 
-    /// What violates a claim, to be saved and given to [`Check::rerun`](crate::Check::rerun).
+    /// Returns the counterexample to a property, which can be saved and passed to [`Check::rerun`](crate::Check::rerun).
     ///
     /// # Panics
     ///
-    /// If nothing is claimed under this name.
+    /// If no property has this name.
     #[must_use]
     #[track_caller]
     pub fn counterexample(&self, name: &str) -> Option<&Counterexample> {
@@ -133,18 +133,18 @@ impl<M: Model> Checked<M> {
         (result.verdict == Verdict::Violated).then_some(found)
     }
 
-    /// Whether every claim is proved, and every `sometimes` reached.
+    /// Returns whether the search was complete, every property holds, and every `sometimes` was reached.
     #[must_use]
     pub fn holds(&self) -> bool {
         let mut verdicts = self.summary.properties.iter().map(|result| result.verdict);
         self.is_complete() && verdicts.all(|v| matches!(v, Verdict::Holds | Verdict::Reached))
     }
 
-    /// Panics unless [`Checked::holds`], with the steps that lead there and what each of them changed.
+    /// Asserts that the check [holds](Checked::holds).
     ///
     /// # Panics
     ///
-    /// See above.
+    /// With the verdicts and counterexamples, if it does not.
     #[track_caller]
     pub fn assert_holds(&self) {
         assert!(self.holds(), "{self}");
@@ -200,8 +200,8 @@ impl Summary {
             options: model.options,
             properties: properties.collect(),
             assumption: (model.has_liveness && is_unfair).then_some(match model.options.may_stop {
-                true => "nothing is fair, and a path may end anywhere",
-                false => "nothing is fair, but a path goes on while anything is possible",
+                true => "no fairness is assumed, and a path may stutter in any state",
+                false => "no fairness is assumed, but a path continues while an action is enabled",
             }),
         }
     }
@@ -221,7 +221,7 @@ impl Summary {
     fn index(&self, name: &str) -> usize {
         let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
         let index = names.iter().position(|known| *known == name);
-        index.unwrap_or_else(|| panic!("nothing is claimed as {name:?}, only {names:?}"))
+        index.unwrap_or_else(|| panic!("there is no property {name:?}, only {names:?}"))
     }
 }
 
@@ -253,18 +253,18 @@ impl Display for Summary {
         let has_failed = self.properties.iter().any(|p| p.doc.name == COMPUTABLE);
         let end = match self.stop {
             _ if self.run.complete => None,
-            Some(Stop::States) => Some("the most states that it may keep"),
-            Some(Stop::Time) => Some("its time"),
+            Some(Stop::States) => Some("the state limit"),
+            Some(Stop::Time) => Some("the time limit"),
             Some(Stop::Memory) if matches!(self.notices.last(), Some(Notice::DiskFailed(_))) => {
-                Some("its disk")
+                Some("a disk failure or limit")
             }
-            Some(Stop::Memory) => Some("the most memory that it may have"),
+            Some(Stop::Memory) => Some("the memory limit"),
             Some(Stop::Interrupt) => Some("an interrupt"),
-            None if has_failed => Some("what cannot be computed"),
+            None if has_failed => Some("a step that cannot be computed"),
             None if self.options.fails_fast && self.has(Verdict::Violated) => {
                 Some("the first violation")
             }
-            None => Some("the most steps that it may go"),
+            None => Some("the depth limit"),
         };
         if let Some(end) = end {
             writeln!(f, "not every state was covered: the search ended at {end}")?;
@@ -304,7 +304,8 @@ impl Display for PropertyResult {
             ..
         } = self.doc;
         write!(f, "  {name}: {verdict}")?;
-        if let Some(why) = &self.why {
+        let cause = self.path.as_ref().map_or("", |(_, it)| &it.cause);
+        if let Some(why) = self.why.as_ref().filter(|why| !cause.ends_with(*why)) {
             write!(f, ", since {why}")?;
         }
         writeln!(f)?;

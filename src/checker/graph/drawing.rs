@@ -1,4 +1,4 @@
-//! A state space as a drawing.
+//! A state graph for drawing, and its Graphviz form.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -10,12 +10,12 @@ use petgraph::visit::EdgeRef as _;
 use super::reachable::reached;
 use crate::model::Description;
 
-/// States and the steps between them.
+/// A state graph with the texts of its states and transitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drawing {
     /// States in the order in which they were found.
     pub nodes: Vec<Node>,
-    /// Steps between them.
+    /// The transitions between the states.
     pub edges: Vec<Edge>,
     /// Whether states were left out because there are too many.
     pub is_cut: bool,
@@ -26,20 +26,20 @@ pub struct Drawing {
 pub struct Node {
     /// Digest of the state, as in counterexamples.
     pub digest: String,
-    /// The state for people.
+    /// The state's display text.
     pub text: String,
     /// Whether it is an initial state.
     pub is_initial: bool,
 }
 
-/// One step of a drawing.
+/// One transition of a drawing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edge {
     /// Index of the node it leaves.
     pub from: usize,
     /// Index of the node it reaches.
     pub to: usize,
-    /// The action for people.
+    /// The action's display text.
     pub text: String,
 }
 
@@ -65,8 +65,8 @@ pub(crate) fn draw(model: &Description<'_>, max_states: usize) -> Drawing {
 }
 
 impl Drawing {
-    /// The same with one node for each strongly connected component, whose states all reach each other.
-    /// Steps within a component of several states are left out.
+    /// Returns the drawing with one node for each strongly connected component. Omits the transitions within a component
+    /// of several states.
     #[must_use]
     pub fn components(self) -> Self {
         let mut graph = DiGraph::new();
@@ -90,7 +90,7 @@ impl Drawing {
         }
     }
 
-    /// The same with one step at most from each node to each other.
+    /// Returns the drawing with parallel edges merged into one.
     #[must_use]
     pub fn merged(mut self) -> Self {
         let mut texts: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
@@ -106,7 +106,7 @@ impl Drawing {
         self
     }
 
-    /// The drawing in Graphviz's language; initial states have a double frame.
+    /// Returns the drawing as Graphviz source. Initial states have a double frame.
     pub fn to_dot(&self, name: &str) -> String {
         let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
         for (number, node) in self.nodes.iter().enumerate() {
@@ -131,13 +131,16 @@ impl Drawing {
     }
 }
 
-/// States that are shown as one.
+/// Merges the states of a component into one node.
 fn together(nodes: &[Node]) -> Node {
     if let [node] = nodes {
         return node.clone();
     }
-    let texts = nodes.iter().take(TOGETHER).map(|node| &*node.text);
-    let more = (nodes.len() > TOGETHER).then_some("…");
+    let texts = nodes
+        .iter()
+        .take(MAX_TOOLTIP_STATES)
+        .map(|node| &*node.text);
+    let more = (nodes.len() > MAX_TOOLTIP_STATES).then_some("…");
     Node {
         digest: format!("{} states", nodes.len()),
         text: texts.chain(more).collect::<Vec<_>>().join("\n"),
@@ -145,8 +148,8 @@ fn together(nodes: &[Node]) -> Node {
     }
 }
 
-/// Most states of a component that a tooltip lists.
-const TOGETHER: usize = 20;
+/// Maximum number of states in a component's tooltip.
+const MAX_TOOLTIP_STATES: usize = 20;
 
 pub(crate) fn quoted(text: &str) -> String {
     let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");

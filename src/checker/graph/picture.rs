@@ -1,4 +1,4 @@
-//! A state space as a picture that says what matters of each state.
+//! A state graph with a short label and the violated invariants of each state.
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::NodeIndex;
@@ -9,37 +9,37 @@ use super::reachable::{Reached, reached};
 use crate::model::Description;
 use crate::readable;
 
-/// States with what matters of them, and the steps between them.
+/// A state graph whose nodes have short labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Picture {
-    /// Their digests, whole texts and steps.
+    /// The states' digests and full texts, and the transitions.
     pub drawing: Drawing,
-    /// What is said of each node.
+    /// The label of each node of the drawing.
     pub states: Vec<Pictured>,
-    /// How many states were looked at, where those that reach each other are drawn as one.
+    /// The number of searched states, if each node is a strongly connected component.
     pub condensed: Option<usize>,
 }
 
-/// What is said of a state, or of several that are drawn as one.
+/// The label of a state or of a strongly connected component.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Pictured {
-    /// What matters, by lines.
+    /// The text, which may have several lines.
     pub label: String,
-    /// The `always` that it violates.
+    /// The invariants that the node violates.
     pub violated: Vec<&'static str>,
 }
 
-/// Most states that are looked at to draw components.
-const MOST: usize = 50_000;
-/// Most differences from the initial state that a label has, and how long each may be.
-const LINES: usize = 5;
-const LENGTH: usize = 48;
+/// Maximum number of states that are searched to draw components.
+const MAX_SEARCHED: usize = 50_000;
+/// Maximum number of differences from the initial state in a label, and the maximum length of each.
+const MAX_LINES: usize = 5;
+const MAX_LENGTH: usize = 48;
 
 /// See [`crate::checker::picture`].
 pub(crate) fn picture(model: &Description<'_>, max_states: usize, components: bool) -> Picture {
-    let mut reached_states = reached(model, None, max_states.max(MOST), PartialEq::eq);
+    let mut reached_states = reached(model, None, max_states.max(MAX_SEARCHED), PartialEq::eq);
     let is_large = reached_states.graph.node_count() > max_states;
     if components || is_large && !reached_states.is_cut {
         let groups = kosaraju_scc(&reached_states.graph);
@@ -65,7 +65,7 @@ fn condensed(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
     }
 }
 
-/// Draws each group of states as one.
+/// Draws each group of states as one node.
 fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex>]) -> Picture {
     let graph = &reached.graph;
     let first = graph.node_weights().next();
@@ -122,9 +122,9 @@ fn described(model: &Description<'_>, reached: &Reached, groups: &[Vec<NodeIndex
 
 fn differences(first: &serde_json::Value, state: &serde_json::Value) -> String {
     let all = readable::changes(first, state);
-    let more = all.len().saturating_sub(LINES);
-    let lines = all.into_iter().take(LINES);
-    let mut lines: Vec<String> = lines.map(|line| readable::cut(line, LENGTH)).collect();
+    let more = all.len().saturating_sub(MAX_LINES);
+    let lines = all.into_iter().take(MAX_LINES);
+    let mut lines: Vec<String> = lines.map(|line| readable::cut(line, MAX_LENGTH)).collect();
     if more > 0 {
         lines.push(format!("and {more} more"));
     }
@@ -134,7 +134,7 @@ fn differences(first: &serde_json::Value, state: &serde_json::Value) -> String {
     }
 }
 
-/// What a registry of an earlier kind draws.
+/// Labels each node with its digest, for a `Subject` that provides only a drawing.
 impl From<Drawing> for Picture {
     fn from(drawing: Drawing) -> Self {
         let states = drawing.nodes.iter().map(|node| Pictured {
@@ -150,8 +150,8 @@ impl From<Drawing> for Picture {
 }
 
 impl Picture {
-    /// The picture in Graphviz's language. Initial states have a double frame, and those that violate something an
-    /// octagonal one.
+    /// Returns the picture as Graphviz source. Initial states have a double frame, and states that violate an invariant
+    /// are octagons.
     #[must_use]
     pub fn to_dot(&self, name: &str) -> String {
         let mut dot = format!("digraph {} {{\n  node [shape=box];\n", quoted(name));
@@ -185,7 +185,7 @@ pub(super) fn text(state: &Pictured) -> String {
     let violated = state
         .violated
         .iter()
-        .map(|claim| format!("✗ violates {claim}"));
+        .map(|property| format!("✗ violates {property}"));
     let lines = [state.label.clone()].into_iter().chain(violated);
     readable::visible_lines(&lines.collect::<Vec<_>>().join("\n"))
 }

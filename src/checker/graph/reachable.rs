@@ -1,4 +1,4 @@
-//! A state space as a graph.
+//! Builds the graph of reachable states.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -9,18 +9,18 @@ use stateright::Model;
 use crate::model::{Action, Condition, Description, State, is_within};
 use crate::search::fingerprint::hash;
 
-/// The reachable states of a model, or the nearest of them.
+/// The reachable states of a model, or those nearest to the initial states.
 pub(crate) struct Reached<S = State, A = Action> {
-    /// States in the order in which they were found, and steps in the order of their first states.
+    /// States in the order in which they were found, and transitions in the order of their sources.
     pub(crate) graph: DiGraph<S, A>,
-    /// How many of the states are initial: they come first.
+    /// The number of initial states, which come first.
     pub(crate) initial: usize,
     /// Whether states were left out because there are too many.
     pub(crate) is_cut: bool,
 }
 
-/// Searches `model` breadth first for at most so many states. All steps between these are in the graph.
-/// `is_equal` compares states with one hash.
+/// Searches `model` breadth first up to a maximum number of states, and keeps all transitions between them.
+/// `is_equal` compares states whose hashes are equal.
 pub(crate) fn reached<M>(
     model: &M,
     boundary: Option<&Condition<M>>,

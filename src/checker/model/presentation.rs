@@ -40,7 +40,7 @@ impl Description<'_> {
             match (action, self.model.declared()) {
                 (Action::Listed(action, _), Some(model)) => model.describe(&**action),
                 (Action::Listed(action, _), None) => self.model.format_action(&**action),
-                (Action::Stutter, _) => "nothing happens any more".to_owned(),
+                (Action::Stutter, _) => "stuttering".to_owned(),
                 (Action::Fail(_), _) => "the actions cannot be computed".to_owned(),
             }
         })

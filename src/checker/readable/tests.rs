@@ -129,16 +129,15 @@ fn lines_keep_variant_names() {
 fn selections_match_paths() {
     let state = json!({"a": {"disk": {"x": 1, "y": 2}, "runs": true}, "at": [3, 4]});
     let select = |show: &[&str], hide: &[&str]| {
-        let [show, hide] = &[show, hide].map(|all| Vec::from_iter(all.iter().map(|&it| it.into())));
-        compact(&Selection { show, hide }.apply(&state))
+        let (show, hide) = (&|it: &str| show.contains(&it), &|it: &str| {
+            hide.contains(&it)
+        });
+        compact(&Selection { show, hide }.apply(&state).unwrap_or_default())
     };
-    assert_eq!(select(&["*.disk"], &["*.y"]), "{a: {disk: {x: 1}}}");
-    assert_eq!(select(&[], &["a"]), "{at: [3, 4]}");
-    assert_eq!(
-        select(&["at[1]", "a*is*x"], &[]),
-        "{a: {disk: {x: 1}}, at: […, 4]}"
-    );
-    assert!(Selection::occurs("at[*]", &state) && !Selection::occurs("disk", &state));
+    assert_eq!(select(&["a.disk"], &["a.disk.y"]), "{a: {disk: {x: 1}}}");
+    assert_eq!(select(&[""], &["a"]), "{at: [3, 4]}");
+    assert_eq!(select(&["at[1]"], &[]), "{at: […, 4]}");
+    assert_eq!(select(&["disk"], &[]), "none");
 }
 
 fn values() -> impl Strategy<Value = Value> {

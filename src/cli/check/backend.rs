@@ -1,4 +1,4 @@
-//! Where the runs of a check are made: in memory, on disk, or by several processes.
+//! Selects the search backend: in memory, on disk, or distributed.
 
 use anyhow::Result;
 use concord_checker::checker::{Disk, Limits, Observer, Outcome, SearchError};
@@ -10,7 +10,7 @@ use crate::Console;
 pub(crate) enum Backend {
     Memory,
     Disk(Disk),
-    /// This process among others, or all workers within it.
+    /// This process's part of a distributed search, or all in-process workers.
     #[cfg(feature = "distributed")]
     Distributed(Vec<concord_checker::checker::Process>),
 }
@@ -25,7 +25,7 @@ impl Backend {
         Ok(check.disk().map_or(Backend::Memory, Backend::Disk))
     }
 
-    /// Makes one run.
+    /// Executes one run.
     pub(super) fn check(
         &self,
         subject: &dyn Subject,

@@ -1,4 +1,4 @@
-//! The line that shows how far a run has come.
+//! The progress line of a search.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use indicatif::{HumanDuration, ProgressBar, ProgressStyle};
 use crate::Console;
 use crate::text::grouped;
 
-/// Shows the run that was heard of last.
+/// A progress line for the run that reported most recently.
 pub struct Bar(pub ProgressBar);
 
 impl Drop for Bar {
@@ -47,9 +47,9 @@ impl Bar {
 }
 
 fn guess(progress: &Progress, estimate: &Estimate) -> String {
-    let growth = format!("×{:.2} a layer", estimate.growth);
+    let growth = format!("×{:.2} per layer", estimate.growth);
     let Some(states) = &estimate.states else {
-        return format!("{growth}, no end in sight");
+        return format!("{growth}, no estimate yet");
     };
     let [(min, soonest), (max, latest)] = [states.start(), states.end()].map(|&all| {
         let left = (all + progress.queue).saturating_sub(progress.states);
@@ -59,10 +59,10 @@ fn guess(progress: &Progress, estimate: &Estimate) -> String {
             HumanDuration(time.unwrap_or(Duration::MAX)),
         )
     });
-    format!("{growth}, perhaps {min} to {max} states, {soonest:#} to {latest:#} more")
+    format!("{growth}, estimated {min} to {max} states, {soonest:#} to {latest:#} more")
 }
 
-/// More would feign a precision that a guess does not have.
+/// Rounds an estimate up to two significant digits.
 fn two_digits(number: u64) -> u64 {
     let unit = 10_u64.pow(number.max(10).ilog10() - 1);
     number.div_ceil(unit).saturating_mul(unit)

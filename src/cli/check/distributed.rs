@@ -55,7 +55,7 @@ pub(super) fn run(
         let start = |process| scope.spawn(move || search(limits, process, &()));
         let others: Vec<_> = processes[1..].iter().map(start).collect();
         let first = search(limits, &processes[0], observer);
-        // The worker that has left knows why.
+        // Prefer the error of the worker that failed to the others' lost connection.
         others.into_iter().fold(first, |first, other| {
             match (
                 first,
@@ -68,7 +68,7 @@ pub(super) fn run(
     })
 }
 
-/// One `HOST:PORT` a line; `#` begins a comment.
+/// Reads a hosts file: one `HOST:PORT` per line, and `#` begins a comment.
 fn hosts(file: &Path) -> Result<Vec<String>> {
     let mut hosts = Vec::new();
     for (number, line) in (1..).zip(read_text(&*fs::read(file)?)?.lines()) {
@@ -92,11 +92,11 @@ fn hosts(file: &Path) -> Result<Vec<String>> {
         );
         ensure!(
             !hosts.contains(&host),
-            "line {number} has {host} again, expected an address for each process"
+            "line {number} repeats {host}, expected a distinct address for each process"
         );
         ensure!(
             hosts.len() < Process::MOST,
-            "it has more than {} hosts, which are the most",
+            "at most {} hosts are supported",
             Process::MOST
         );
         hosts.push(host);

@@ -1,4 +1,4 @@
-//! What went wrong, why, and how to see it again.
+//! Renders failed and inconclusive runs, with the commands that reproduce them.
 
 use std::fmt::{self, Write as _};
 use std::path::Path;
@@ -9,18 +9,19 @@ use concord_checker::checker::{
 
 use super::table::verdict;
 use super::{Check, Finished, Verbosity};
-use crate::options::StatesShown;
-use crate::text::{self, BOLD, DIM, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained};
+use crate::text::{
+    self, BOLD, DIM, Layout, MAX_NAMES, RED, WRITABLE, YELLOW, counted, explained, wrap,
+};
 
 /// Renders failures as text.
 struct Renderer<'a> {
     check: &'a Check,
     verbosity: Verbosity,
-    /// Columns, if it is a terminal.
+    /// The terminal's width, if output is a terminal.
     terminal: Option<usize>,
 }
 
-/// Everything between the table and the verdict.
+/// Returns the text between the table and the verdict.
 pub(super) fn text(
     check: &Check,
     verbosity: Verbosity,
@@ -47,7 +48,7 @@ impl Renderer<'_> {
         let mut named = Vec::new();
         for system in done.chunk_by(|a, b| a.outcome.run.system == b.outcome.run.system) {
             let mut failed = with_verdict(system, Judgement::Fail);
-            // What has the fewest steps shows the cause best; the others often have the same.
+            // The shortest counterexample is the clearest, and a system's failures often share a cause.
             failed.sort_by_key(|done| {
                 let first = simplest_first(done).into_iter().next();
                 first.map_or((true, usize::MAX), |found| {
@@ -61,11 +62,11 @@ impl Renderer<'_> {
                 self.write_failure(out, done)?;
             }
         }
-        write_named(out, &named)?;
+        write_named(out, &named, self.terminal)?;
         let stopped = with_verdict(done, Judgement::Inconclusive);
         self.write_inconclusive(out, &stopped)?;
         if let (Some(command), false) = (self.check.resume_hint(), stopped.is_empty()) {
-            writeln!(out, "  go on:      {command}")?;
+            writeln!(out, "  resume:     {command}")?;
         }
         match out.is_empty() {
             true => Ok(()),
@@ -73,7 +74,7 @@ impl Renderer<'_> {
         }
     }
 
-    /// Whoever asks for one variant wants to see how it is caught.
+    /// Writes the counterexamples of a variant that was checked alone.
     fn write_caught(&self, out: &mut String, done: &Finished) -> fmt::Result {
         for (at, found) in simplest_first(done).into_iter().enumerate() {
             if at == 0 || self.verbosity == Verbosity::All {
@@ -98,7 +99,7 @@ impl Renderer<'_> {
             whys.retain(|why| *why != violated(first));
         }
         for why in whys {
-            writeln!(out, "  {why}")?;
+            writeln!(out, "{}", wrap(&format!("  {why}"), 4, self.terminal))?;
         }
         writeln!(out, "  reproduce:  {}", self.check.command(run))
     }
@@ -115,9 +116,12 @@ impl Renderer<'_> {
             &format!("{} rerun{}", self.check.program, self.check.flags),
             found,
             explanation,
-            self.check.states,
+            Layout {
+                states: self.check.states.states(),
+                filter: &self.check.filter,
+                terminal: self.terminal,
+            },
             saved,
-            self.terminal,
         ))
     }
 
@@ -125,9 +129,10 @@ impl Renderer<'_> {
         let (late, open): (Vec<&Finished>, _) = stopped.iter().partition(|done| is_late(done));
         for done in open {
             let (name, stop_reason) = (done.outcome.run.name(), stop_reason(self.check, done));
+            let stop_reason = wrap(&format!("  {stop_reason}"), 4, self.terminal);
             writeln!(
                 out,
-                "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n  {stop_reason}"
+                "\n{YELLOW}inconclusive{YELLOW:#} {BOLD}{name}{BOLD:#}\n{stop_reason}"
             )?;
             writeln!(
                 out,
@@ -143,19 +148,18 @@ impl Renderer<'_> {
         let names = text::some(names.iter().map(String::as_str), MAX_NAMES);
         writeln!(
             out,
-            "\n{YELLOW}inconclusive{YELLOW:#} {runs} not begun within --timeout: {names}"
+            "\n{YELLOW}inconclusive{YELLOW:#} {runs} not started within --timeout: {names}"
         )
     }
 }
 
-/// What is violated and how, and the command that executes it if it was saved in a directory.
+/// Renders a counterexample, with the command that replays it if it was saved in a directory.
 pub(crate) fn violation(
     rerun: &str,
     found: &Counterexample,
     explanation: Option<&Explanation>,
-    states: StatesShown,
+    layout: Layout<'_>,
     saved: Option<&Path>,
-    terminal: Option<usize>,
 ) -> String {
     let mut text = format!(
         "  {BOLD}{}{BOLD:#} ({})\n",
@@ -163,7 +167,7 @@ pub(crate) fn violation(
         found.kind.name()
     );
     let violates = Some(&*found.property);
-    text += &explained(found, explanation, states.states(), terminal, violates);
+    text += &explained(found, explanation, layout, violates);
     if let Some(directory) = saved {
         let file = directory.join(found.file_name());
         writeln!(text, "  execute:    {rerun} {}", file.display()).expect(WRITABLE);
@@ -171,7 +175,7 @@ pub(crate) fn violation(
     text
 }
 
-/// The runs of which this is the judgement.
+/// Returns the runs with this verdict.
 pub(super) fn with_verdict(done: &[Finished], judgement: Judgement) -> Vec<&Finished> {
     let with_verdict = done.iter();
     with_verdict
@@ -179,8 +183,8 @@ pub(super) fn with_verdict(done: &[Finished], judgement: Judgement) -> Vec<&Fini
         .collect()
 }
 
-/// Failures that are not explained, each on a line.
-fn write_named(out: &mut String, named: &[&Finished]) -> fmt::Result {
+/// Writes one line for each failure that is not explained in full.
+fn write_named(out: &mut String, named: &[&Finished], terminal: Option<usize>) -> fmt::Result {
     if named.is_empty() {
         return Ok(());
     }
@@ -193,7 +197,8 @@ fn write_named(out: &mut String, named: &[&Finished]) -> fmt::Result {
     let width = widths.max().unwrap_or_default();
     for done in named {
         let first = why(done).into_iter().next().unwrap_or_default();
-        writeln!(out, "  {:<width$}  {first}", done.outcome.run.name())?;
+        let line = format!("  {:<width$}  {first}", done.outcome.run.name());
+        writeln!(out, "{}", wrap(&line, 4, terminal))?;
     }
     Ok(())
 }
@@ -203,7 +208,7 @@ fn violated(found: &Counterexample) -> String {
     format!("{} is violated in {length}", found.property)
 }
 
-/// Why a run fails, one line each, the simplest counterexample first.
+/// Returns the reasons why a run fails, one per line, the simplest counterexample first.
 pub(super) fn why(done: &Finished) -> Vec<String> {
     let found = unexpected(done);
     let mut failures = done.outcome.run.failures();
@@ -215,7 +220,7 @@ pub(super) fn why(done: &Finished) -> Vec<String> {
     found.chain(failures).collect()
 }
 
-/// The counterexamples to what ought to hold.
+/// Returns the counterexamples of a correct model, or none for a variant.
 pub(super) fn unexpected(done: &Finished) -> Vec<&Counterexample> {
     match done.outcome.run.is_correct() {
         true => simplest_first(done),
@@ -223,7 +228,7 @@ pub(super) fn unexpected(done: &Finished) -> Vec<&Counterexample> {
     }
 }
 
-/// The counterexamples that decided about a run.
+/// Returns the counterexamples that determine a run's verdict, simplest first.
 fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
     let run = &done.outcome.run;
     let is_decisive = |found: &&Counterexample| {
@@ -236,22 +241,22 @@ fn simplest_first(done: &Finished) -> Vec<&Counterexample> {
         .iter()
         .filter(is_decisive)
         .collect();
-    // A step that breaks something shows more than a cycle that leads nowhere.
+    // Safety violations are easier to read than liveness violations.
     found.sort_by_key(|found| (found.kind.is_liveness(), found.steps.len()));
     found
 }
 
-/// Whether the time for all runs was over when this one began.
+/// Returns whether the time limit had expired before this run started.
 fn is_late(done: &Finished) -> bool {
     done.outcome.stop == Some(Stop::Time) && done.outcome.run.depth == 0
 }
 
-/// Which limit ended a run, and what it left open.
+/// Describes the limit that stopped a run, and the properties that remain undecided.
 pub(super) fn stop_reason(check: &Check, done: &Finished) -> String {
     let run: &Run = &done.outcome.run;
     let limit = match done.outcome.stop {
         Some(Stop::States) if check.max_states.is_some() => "--max-states",
-        Some(Stop::States) => "the most states that the checker can number",
+        Some(Stop::States) => "the checker's maximum number of states",
         Some(Stop::Time) => "--timeout",
         Some(Stop::Memory) if check.disk().is_some() => "--memory or the disk",
         Some(Stop::Memory) => "--memory",

@@ -1,4 +1,4 @@
-//! What GitHub Actions shows beside the log: annotations, and a summary of the job.
+//! Annotations and the job summary for GitHub Actions.
 
 use std::env;
 use std::fmt::{self, Write as _};
@@ -7,7 +7,7 @@ use std::io::Write as _;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, Report, Sequence, States};
-use concord_checker::readable::cut;
+use concord_checker::readable::{cut, visible_lines};
 
 use super::failures::{stop_reason, unexpected, why, with_verdict};
 use super::{Check, Finished, summary, table};
@@ -26,7 +26,7 @@ const MAX_MESSAGE: usize = 2_000;
 /// GitHub discards the whole summary of a step if its file has more bytes.
 const MAX_SUMMARY: usize = 1 << 20;
 
-/// Tells the runner of GitHub Actions, if this is one of its jobs.
+/// Writes annotations and the job summary, if the command runs in GitHub Actions.
 pub(super) fn annotate(
     check: &Check,
     done: &[Finished],
@@ -112,13 +112,13 @@ fn title(done: &Finished) -> String {
     format!("{} {}", table::verdict(run).0, run.name())
 }
 
-/// The text of a command; `%` and line ends are the runner's own signs.
+/// Escapes the message of a workflow command.
 fn data(text: &str) -> String {
     let text = text.replace('%', "%25").replace('\r', "%0D");
     text.replace('\n', "%0A")
 }
 
-/// The value of a property of a command.
+/// Escapes a property value of a workflow command.
 fn property(text: &str) -> String {
     data(text).replace(':', "%3A").replace(',', "%2C")
 }
@@ -230,18 +230,23 @@ impl Failure {
         for why in why(done) {
             writeln!(causes, "- {}", escaped(&cut(why, MAX_MESSAGE)))?;
         }
-        writeln!(causes, "\n`{}`", check.command(&done.outcome.run))?;
         let found = unexpected(done).into_iter().next();
+        let explanation = found.and_then(|found| done.explanations.get(&found.property));
+        if let Some(cause) = explanation.map(|it| &it.cause).filter(|it| !it.is_empty()) {
+            writeln!(
+                causes,
+                "\n{}",
+                escaped(&cut(visible_lines(cause), MAX_MESSAGE))
+            )?;
+        }
+        writeln!(causes, "\n`{}`", check.command(&done.outcome.run))?;
         failure.has_counterexample = found.is_some();
         let Some(found) = found.filter(|_| with_details) else {
             return Ok(failure);
         };
-        let explanation = done.explanations.get(&found.property);
         if let Some(explanation) = explanation {
-            for text in [&explanation.cause, &explanation.statement] {
-                if !text.is_empty() {
-                    writeln!(diagram, "\n{}", escaped(text))?;
-                }
+            if !explanation.statement.is_empty() {
+                writeln!(diagram, "\n{}", escaped(&explanation.statement))?;
             }
             let drawn = Sequence::of(found, explanation).to_mermaid();
             writeln!(diagram, "\n```mermaid\n{drawn}```")?;
@@ -255,7 +260,7 @@ impl Failure {
     }
 }
 
-/// Text that Markdown shows as it is.
+/// Escapes Markdown syntax.
 fn escaped(text: &str) -> String {
     let mut escaped = String::new();
     for char in text.chars() {

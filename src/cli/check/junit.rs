@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use concord_checker::checker::{self, Judgement, States};
+use concord_checker::readable::visible_lines;
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::failures::{stop_reason, unexpected, why};
@@ -22,7 +23,7 @@ pub(crate) struct FileCase {
     pub(crate) time: Duration,
 }
 
-/// Creates the file before anything is searched, so that a wrong name is known at once.
+/// Creates the file before anything is searched, so that a bad path fails early.
 pub(crate) fn create(file: &Path) -> Result<()> {
     File::create(file)
         .map(drop)
@@ -85,13 +86,15 @@ fn case(check: &Check, done: &Finished) -> TestCase {
                 let explanation = done.explanations.get(&found.property);
                 let lines = checker::tell(found, explanation, States::Changes);
                 let lines: String = lines.iter().map(|line| format!("{line}\n")).collect();
-                format!("{}:\n{lines}", found.property)
+                let cause = explanation.map_or_else(String::new, |it| visible_lines(&it.cause));
+                let heading = format!("{}: {cause}", found.property);
+                format!("{}\n{lines}", heading.trim_end())
             });
             let steps: String = parts.collect();
             let why = why(done).join("; ");
             failed(NonSuccessKind::Failure, &why, &(steps + &reproduce()))
         }
-        // What is not known must not look like success.
+        // An inconclusive run must not look like success.
         Judgement::Inconclusive => failed(
             NonSuccessKind::Error,
             &stop_reason(check, done),
@@ -104,7 +107,7 @@ fn case(check: &Check, done: &Finished) -> TestCase {
     case
 }
 
-/// The cause stands once, as the message; the text below it has what led there.
+/// Returns a failed status with `why` as its message and the details as its description.
 fn failed(kind: NonSuccessKind, why: &str, description: &str) -> TestCaseStatus {
     let ty = match kind {
         NonSuccessKind::Failure => "failure",

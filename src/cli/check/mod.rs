@@ -1,4 +1,4 @@
-//! `concord check`: every property of the correct models, and every fault.
+//! `concord check`: checks the correct models, and that every variant is caught.
 
 mod backend;
 mod bar;
@@ -30,7 +30,8 @@ use concord_checker::registry::{CheckOptions, Reduction};
 use serde::{Deserialize, Serialize};
 
 use crate::options::{
-    BoundChange, BudgetName, Format, Partition, StatesShown, cores, parse_seconds, parse_size,
+    BoundChange, BudgetName, Format, Partition, StateFilter, StatesShown, cores, parse_seconds,
+    parse_size,
 };
 use crate::registry::{AuditReport, Registry, Selected, Which, set_options};
 use crate::text::counted;
@@ -48,75 +49,75 @@ const MAX_WORKERS: i64 = 256;
 
 const EXAMPLES: &str = "\
 Examples:
-  concord check                                  everything, within quick bounds
-  concord check counter --faults                 only the known faults of one system
-  concord check 'counter/*@upstream'             a pattern selects what it matches
+  concord check                                  all models, with quick bounds
+  concord check counter --faults                 only one system's variants
+  concord check 'counter/*@upstream'             all runs that match a pattern
   concord check counter/replicated@correct --budget full --threads 8
   concord check counter/replicated --bound calls=4 --bound crashes=0
   concord check counter/replicated@correct --budget full --memory 1G --checkpoint run
   concord check --format json --junit check.xml --out counterexamples
 
-A fault is caught when every property that it must violate is violated. 0 means that all correct
-models hold and all faults are caught, 1 that something is wrong, 3 that a limit left it open.";
+A variant is a model with a seeded bug. It is caught if it violates every property that it should.
+Exit codes: 0 if all correct models hold and all variants are caught, 1 if a run fails, 3 if a limit
+left a run inconclusive.";
 
-/// Checks models: every property of the correct ones, and that every fault is caught.
+/// Check that the correct models satisfy their properties, and that every variant is caught.
 ///
-/// On a terminal every run has a row. Elsewhere every system has a line, and only what failed is told.
+/// Prints one row per run on a terminal, and otherwise one line per system. Failures are always explained.
 #[derive(Args, Clone, Serialize, Deserialize)]
 #[command(after_help = EXAMPLES)]
 pub struct Check {
-    /// Systems, models or variants, or patterns such as `counter/*`; everything if none is given.
+    /// Systems, models or variants, or patterns such as `counter/*` (default: all).
     #[arg(value_name = "NAME")]
     names: Vec<String>,
 
-    /// Only the variants, each with a known fault.
+    /// Check only the variants (models with a seeded bug).
     #[arg(long, conflicts_with = "no_faults")]
     faults: bool,
 
-    /// Only the correct models.
+    /// Check only the correct models.
     #[arg(long)]
     no_faults: bool,
 
-    /// Only the Mth of N equal parts of the runs, for jobs that share them.
+    /// Check only shard M of N, to split the runs among CI jobs.
     #[arg(long, value_name = "M/N")]
     partition: Option<Partition>,
 
-    /// How large the explored spaces are.
+    /// Preset bounds of the models.
     #[arg(long, value_enum, default_value_t)]
     budget: BudgetName,
 
-    /// Changes a bound of the models that have it, for example `calls=4`.
+    /// Change a bound in the models that have it, for example `calls=4`.
     #[arg(long, value_name = "NAME=N")]
     bound: Vec<BoundChange>,
 
-    /// Threads, by default one for each core: several runs share them, a single one has them all. The
-    /// result does not depend on it.
+    /// Number of threads, shared among the runs (default: one per core). Does not affect the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 
-    /// Most states of one run; the result is the same at every invocation.
+    /// Maximum number of states in one run. The cutoff is deterministic.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_states: Option<u64>,
 
-    /// Longest time for all runs together, in seconds. The smallest models are finished first.
+    /// Maximum time for all runs together, in seconds. The smallest models are finished first.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
-    /// Most memory that the process may have, for example 500M or 2GiB.
+    /// Maximum memory of the process, for example 500M or 2GiB.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
-    /// Keeps on disk what does not fit into --memory (by default up to 2GiB): at most so much for one run, in TMPDIR or
-    /// the checkpoint. With --hosts or --workers, SIZE applies to each process or worker.
+    /// Spill states that exceed --memory (by default up to 2GiB) to TMPDIR or the checkpoint, using at most SIZE per
+    /// run. With --hosts or --workers, SIZE applies to each process or worker.
     #[arg(long, value_name = "SIZE", value_parser = parse_size, conflicts_with = "max_states")]
     disk: Option<usize>,
 
-    /// Searches on disk in this directory, so that `resume DIR` can go on however the check ends.
+    /// Search on disk in this directory, so that `resume DIR` can continue after any interruption.
     #[arg(long, value_name = "DIR", conflicts_with = "max_states")]
     #[serde(skip)]
     checkpoint: Option<PathBuf>,
 
-    /// Searches together with other processes: a file with one line HOST:PORT for each.
+    /// Run a distributed search. FILE has one line HOST:PORT per process.
     #[arg(
         long,
         value_name = "FILE",
@@ -125,17 +126,17 @@ pub struct Check {
     )]
     hosts: Option<PathBuf>,
 
-    /// Which of the --hosts this process is, counted from 0.
+    /// The index of this process in --hosts, counted from 0.
     #[arg(long, value_name = "I", requires = "hosts")]
     #[serde(skip)]
     process: Option<usize>,
 
-    /// Searches as so many processes would, within this one.
+    /// Run the distributed search with N in-process workers.
     #[arg(long, value_name = "N", conflicts_with_all = ["max_states", "hosts"])]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=MAX_WORKERS))]
     workers: Option<u16>,
 
-    /// Leaves out claims about liveness, and variants that violate no others.
+    /// Skip liveness properties, and the variants that violate only those.
     #[arg(long)]
     #[serde(default)]
     safety_only: bool,
@@ -165,7 +166,7 @@ pub struct Check {
     #[serde(default)]
     exact: bool,
 
-    /// Seed of the fingerprint function, for a second opinion.
+    /// Seed of the fingerprint function. A second run with another seed guards against collisions.
     #[arg(long, value_name = "S")]
     fingerprint_seed: Option<u64>,
 
@@ -178,31 +179,35 @@ pub struct Check {
     #[arg(long)]
     fail_fast: bool,
 
-    /// Shows every run, with its bounds and what caught it, and explains every failure.
+    /// Print every run with its bounds and the properties that caught it, and explain every failure.
     #[arg(short, long, conflicts_with = "quiet")]
     verbose: bool,
 
-    /// Shows nothing but the verdict.
+    /// Print only the verdict.
     #[arg(short, long)]
     quiet: bool,
 
-    /// What is shown of the states of a counterexample.
+    /// How much of each state to print in a counterexample.
     #[arg(long, value_enum, default_value_t)]
     states: StatesShown,
 
-    /// `json` prints one document `concord.check/1`.
+    #[command(flatten)]
+    #[serde(default)]
+    filter: StateFilter,
+
+    /// Output format. `json` prints one `concord.check/1` document.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 
-    /// Also writes a JUnit report to this file.
+    /// Also write a JUnit report to this file.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
 
-    /// Also saves every counterexample in this directory, for `concord rerun`.
+    /// Also save every counterexample in this directory, for `concord rerun`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
-    /// An option of the command over a program's own models.
+    /// The value of `--may-stop`, which only a program's own models have.
     #[arg(skip)]
     pub(crate) may_stop: bool,
 
@@ -225,13 +230,13 @@ pub struct Check {
 /// The level of detail of human output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verbosity {
-    /// The verdict.
+    /// Only the verdict.
     Verdict,
-    /// A line for each system, and what failed.
+    /// A line for each system, and the failures.
     Systems,
-    /// A row for each run, and what failed.
+    /// A row for each run, and the failures.
     Runs,
-    /// Everything.
+    /// Every run and every failure in detail.
     All,
 }
 
@@ -239,7 +244,7 @@ enum Verbosity {
 struct Finished {
     outcome: Outcome,
     assurance: Option<Assurance>,
-    /// By the names of their properties.
+    /// Keyed by property name.
     explanations: BTreeMap<String, Explanation>,
 }
 
@@ -289,7 +294,7 @@ impl Check {
             Err(error) if matches!(error.downcast_ref(), Some(SearchError::Lost { .. })) => {
                 console.error(error);
                 console.note(match self.resume_hint() {
-                    Some(command) => format!("start all again, this one with: {command}"),
+                    Some(command) => format!("restart all processes, this one with: {command}"),
                     None => "with --checkpoint DIR such a check can be resumed".to_owned(),
                 });
                 return Ok(exit::INCONCLUSIVE);
@@ -302,7 +307,7 @@ impl Check {
         let is_interrupted = done
             .iter()
             .any(|done| done.outcome.stop == Some(Stop::Interrupt));
-        // The run that was interrupted may have passed all the same, but those behind it were never made.
+        // The interrupted run may have passed, but the later runs never started.
         if is_interrupted && report.verdict == Judgement::Pass {
             report.verdict = Judgement::Inconclusive;
         }
@@ -318,6 +323,8 @@ impl Check {
                 let verbosity = self.verbosity(console);
                 if verbosity != Verbosity::Verdict {
                     console.print(failures::text(&self, verbosity, &done, console.width))?;
+                    let explanations = done.iter().flat_map(|done| done.explanations.values());
+                    self.filter.warn_unmatched(explanations, console);
                     console.print(summary::assurances(&done, verbosity == Verbosity::All))?;
                     console.print(summary::audit(audit.as_ref()))?;
                 }
@@ -377,7 +384,7 @@ impl Check {
                     if !silent.is_empty() {
                         let (name, silent) = (outcome.run.name(), silent.join(", "));
                         console.note(format_args!(
-                            "{name}: within these bounds nothing of {silent}"
+                            "{name}: never taken or reached within these bounds: {silent}"
                         ));
                     }
                 }
@@ -415,7 +422,7 @@ impl Check {
         Ok((all, audit))
     }
 
-    /// A bound that no selected model has is a mistake.
+    /// Applies `--bound`. Fails if no selected model has one of the bounds.
     fn change_bounds(&self, selected: &mut [Selected], console: &mut Console<'_>) -> Result<()> {
         for BoundChange { name, to } in &self.bound {
             let mut objections = Vec::new();
@@ -449,7 +456,7 @@ impl Check {
         options
     }
 
-    /// The reductions that are asked for, with their flags.
+    /// Returns the requested reductions, with their flags.
     fn reductions(&self) -> impl Iterator<Item = (Reduction, &str)> {
         let safety = self
             .safety_only
@@ -487,7 +494,7 @@ impl Check {
         ensure!(
             !selected.is_empty(),
             match self.property.is_empty() {
-                true => "nothing is selected: these variants violate only claims about liveness",
+                true => "nothing is selected: these variants violate only liveness properties",
                 false => "nothing is selected: the selected properties decide none of these runs",
             }
         );
@@ -530,7 +537,7 @@ impl Check {
         self.hosts.is_some() || self.workers.is_some()
     }
 
-    /// The command that goes on from the checkpoint.
+    /// Returns the command that resumes from the checkpoint.
     fn resume_hint(&self) -> Option<String> {
         let process = self.process.map(|index| format!(" --process {index}"));
         Some(format!(
@@ -542,7 +549,7 @@ impl Check {
         ))
     }
 
-    /// The command that gives one run again, alone.
+    /// Returns the command that reproduces one run.
     fn command(&self, run: &Run) -> String {
         let mut words = vec![format!(
             "{} check{} {}@{}",
@@ -581,7 +588,7 @@ impl Check {
     }
 }
 
-/// Bounds that somebody chose need not make everything happen. Names what does not, and expects it no more.
+/// Stops requiring the actions and witnesses that custom bounds make unreachable, and returns their names.
 fn relax(run: &mut Run) -> Vec<String> {
     let silent = run.actions.iter().filter(|(_, number)| **number == 0);
     let mut silent: Vec<String> = silent.map(|(kind, _)| kind.clone()).collect();
@@ -598,7 +605,7 @@ fn relax(run: &mut Run) -> Vec<String> {
     silent
 }
 
-/// Milliseconds are as much as anybody reads.
+/// Rounds to milliseconds.
 fn rounded(seconds: f64) -> f64 {
     (seconds * 1000.0).round() / 1000.0
 }

@@ -1,4 +1,4 @@
-//! `concord resume`: the check that a checkpoint belongs to, once more.
+//! `concord resume`: continues a check from its checkpoint.
 
 use std::fs;
 use std::io::{ErrorKind, Write as _};
@@ -12,27 +12,28 @@ use tempfile::NamedTempFile;
 use super::{Check, saved};
 use crate::options::{Format, parse_seconds, parse_size};
 
-/// The file of a checkpoint that has the arguments of its check.
+/// The file in a checkpoint that stores the arguments of the check.
 const ARGUMENTS: &str = "concord-check.json";
 
-/// Goes on with a `check --checkpoint DIR` that was interrupted, killed or ended by a limit.
+/// Resume a `check --checkpoint DIR` that was interrupted, killed or stopped by a limit.
 ///
-/// It has the arguments of that check, but for --timeout and what is given here, and ends with the same report.
+/// Reuses the original arguments, except --timeout and the options given here, and produces the report of an
+/// uninterrupted check.
 #[derive(Args)]
 pub struct Resume {
     /// The directory of the checkpoint.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 
-    /// Threads. The result does not depend on it.
+    /// Number of threads. Does not affect the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 
-    /// Longest time from now, in seconds.
+    /// Maximum time from now, in seconds.
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds)]
     timeout: Option<Duration>,
 
-    /// Most memory that the process may have.
+    /// Maximum memory of the process.
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<usize>,
 
@@ -40,21 +41,21 @@ pub struct Resume {
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     disk: Option<usize>,
 
-    /// Which process this is, of a check with --hosts.
+    /// The index of this process, for a check with --hosts.
     #[arg(long, value_name = "I")]
     process: Option<usize>,
 
-    /// Where these processes are now, if they have moved.
+    /// A new hosts file, if the processes have moved.
     #[arg(long, value_name = "FILE", requires = "process")]
     hosts: Option<PathBuf>,
 
-    /// `json` prints one document `concord.check/1`.
+    /// Output format. `json` prints one `concord.check/1` document.
     #[arg(long, value_enum)]
     format: Option<Format>,
 }
 
 impl Resume {
-    /// The check to make.
+    /// Returns the stored check, with these options applied.
     pub fn check(self) -> Result<Check> {
         let check = read(&self.directory)?.with_context(|| {
             let directory = self.directory.display();
@@ -63,9 +64,9 @@ impl Resume {
         let directory = self.directory.display();
         match (&check.hosts, self.process) {
             (Some(_), None) => {
-                bail!("{directory} is of several processes: say with --process I which this is")
+                bail!("{directory} is a multi-process checkpoint: pass --process I")
             }
-            (None, Some(_)) => bail!("{directory} is of one process: leave out --process"),
+            (None, Some(_)) => bail!("{directory} is a single-process checkpoint: omit --process"),
             _ => {}
         }
         Ok(Check {
@@ -83,13 +84,13 @@ impl Resume {
     }
 }
 
-/// Keeps the arguments of a check with its checkpoint, unless that is of other runs.
+/// Stores the arguments of a check in its checkpoint. Fails if the checkpoint belongs to a different check.
 pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
     if let Some(earlier) = read(directory)? {
         ensure!(
             runs(&earlier) == runs(check),
             "{0} is the checkpoint of a check with other names or bounds, or other search options; nothing was \
-             changed. Go on with `resume {0}`, or name another directory",
+             changed. Continue with `resume {0}`, or use another directory",
             directory.display()
         );
     }
@@ -98,7 +99,7 @@ pub(super) fn prepare(directory: &Path, check: &Check) -> Result<()> {
     write(directory, &file, check).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// The arguments that say which runs are made.
+/// Returns the arguments that determine the runs and their state spaces.
 fn runs(check: &Check) -> impl PartialEq {
     (
         &check.names,
@@ -118,7 +119,7 @@ fn runs(check: &Check) -> impl PartialEq {
 
 fn write(directory: &Path, file: &Path, check: &Check) -> Result<()> {
     let mut check = check.clone();
-    // It may be resumed from another folder.
+    // The check may be resumed from another working directory.
     for path in check
         .out
         .iter_mut()
@@ -143,7 +144,7 @@ fn read(directory: &Path) -> Result<Option<Check>> {
     let check = serde_json::from_slice(&text).map(Some);
     check.with_context(|| {
         format!(
-            "{} is not what this version writes; nothing was changed",
+            "{} has a format that this version cannot read; nothing was changed",
             file.display()
         )
     })

@@ -1,4 +1,4 @@
-//! Runs side by side, with their progress.
+//! Executes runs in parallel, and reports their progress.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,15 +20,15 @@ use crate::Console;
 use crate::registry::Selected;
 use crate::text::counted;
 
-/// With a time limit, no run has more states at first, so that small models are finished before large ones.
+/// The state limit of each run in the first round under a time limit, so that small models finish before large ones.
 const FIRST_ROUND: usize = 1 << 12;
-/// In each further round it may have so many times more.
+/// The factor by which the state limit grows in each round.
 const GROWTH: usize = 8;
 
 /// A run that lasts this long shows the steps of a violation without waiting for its report.
 const LONG_RUN: Duration = Duration::from_secs(2);
 
-/// Makes runs; the time limit is for all of them together.
+/// Executes the runs of a check under one shared time limit.
 pub(crate) struct Runner<'a> {
     budget: Budget,
     limits: Limits,
@@ -36,13 +36,13 @@ pub(crate) struct Runner<'a> {
     deadline: Option<Instant>,
     /// Every run in the order of the report.
     runs: Vec<(&'a Selected, Option<&'static str>)>,
-    /// Runs at a time.
+    /// The number of runs that execute at once.
     workers: usize,
-    /// Runs that nobody makes now, by the states that they may have and their place.
+    /// The queued runs by state limit and index, each with the result of its previous round.
     waiting: Mutex<BTreeMap<(usize, usize), Option<Assured>>>,
 }
 
-/// Whether runs are still wanted.
+/// Whether to continue with the remaining runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Continue,
@@ -56,17 +56,17 @@ pub(crate) type OnOutcome<'f, 'a, O, T> =
 /// An outcome with the conditions of its search.
 type Assured = (Outcome, Option<Assurance>);
 
-/// An outcome, why there is none, or what a run panicked with.
+/// The outcome, error or panic of a run.
 type RunResult = thread::Result<Result<Assured, SearchError>>;
 
-/// What those who make runs tell the thread that has the console.
+/// A message from a worker to the thread that owns the console.
 enum Event {
     Note(String),
     RunResult(usize, Box<RunResult>),
 }
 
 impl<'a> Runner<'a> {
-    /// Time begins to count now.
+    /// Creates a runner and starts its time limit.
     pub(crate) fn new(
         budget: Budget,
         limits: Limits,
@@ -78,8 +78,8 @@ impl<'a> Runner<'a> {
             variants.map(move |variant| (selected, *variant))
         };
         let runs: Vec<_> = selected.iter().flat_map(variants).collect();
-        // Two runs at a time take less time than two threads for one. They cannot share a limit of
-        // memory: which of them reached it would be chance.
+        // Two parallel runs are faster than two threads on one run. Under a memory limit, runs are sequential, because
+        // otherwise chance would decide which one reaches it.
         let is_in_memory = matches!(backend, Backend::Memory);
         let workers = match limits.memory {
             None if is_in_memory => limits.threads.min(runs.len()).max(1),
@@ -104,13 +104,12 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Whether there is one run only.
+    /// Returns whether there is exactly one run.
     pub(crate) fn is_alone(&self) -> bool {
         self.runs.len() == 1
     }
 
-    /// Makes all runs, and shows each outcome to `each` in their order, until one was interrupted or no more are
-    /// wanted.
+    /// Executes all runs and passes their outcomes to `each` in order, until a run is interrupted or `each` stops.
     pub(crate) fn run(
         &self,
         console: &mut Console<'_>,
@@ -151,7 +150,7 @@ impl<'a> Runner<'a> {
                     }
                 };
                 if is_last || !matches!(shown, Ok(Next::Continue)) {
-                    // Nobody waits for the others.
+                    // Cancel the remaining runs.
                     interrupt.store(true, Ordering::Relaxed);
                     return shown.map(drop);
                 }
@@ -160,7 +159,7 @@ impl<'a> Runner<'a> {
         })
     }
 
-    /// Makes runs that nobody makes, until there are none.
+    /// Executes queued runs until the queue is empty.
     fn work(&self, bar: &Bar, events: &mpsc::Sender<Event>) {
         loop {
             let next = self.waiting().pop_first();
@@ -181,7 +180,7 @@ impl<'a> Runner<'a> {
                 continue;
             }
             let has_failed = matches!(outcome, Ok(Err(_)));
-            // Once an outcome was not wanted, nobody listens.
+            // The receiver is gone once the check has stopped.
             if events
                 .send(Event::RunResult(at, Box::new(outcome)))
                 .is_err()
@@ -196,7 +195,7 @@ impl<'a> Runner<'a> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes a run that may have so many states. Without time, what an earlier round found is all.
+    /// Executes a run with a limit of `states`. After the deadline, returns the result of the previous round instead.
     fn make(
         &self,
         bar: &Bar,
@@ -260,7 +259,7 @@ struct Watcher<'a> {
 
 impl Watcher<'_> {
     fn note(&self, text: &str) {
-        // Once an outcome was not wanted, nobody listens.
+        // The receiver is gone once the check has stopped.
         let _ = self
             .events
             .send(Event::Note(format!("{}: {text}", self.name)));

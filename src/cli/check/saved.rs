@@ -1,4 +1,4 @@
-//! Counterexamples in files.
+//! Explains counterexamples and saves them to files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use concord_checker::checker::{Explanation, Outcome, Saved};
 use concord_checker::registry::Subject;
 
-/// Creates the directory, and a file in it, before anything is searched: a wrong one is known at once.
+/// Creates the directory and checks that it is writable, so that a bad path fails before the search.
 pub(crate) fn create(directory: &Path) -> Result<()> {
     fs::create_dir_all(directory)
         .with_context(|| format!("cannot create the directory {}", directory.display()))?;
@@ -24,7 +24,7 @@ pub(crate) fn explain(subject: &dyn Subject, outcome: &Outcome) -> BTreeMap<Stri
     pairs.collect()
 }
 
-/// Saves the counterexamples of a run, and writes the names of their files into it.
+/// Saves the counterexamples of a run, and records their file names in `outcome`.
 pub(crate) fn save(
     directory: &Path,
     outcome: &mut Outcome,

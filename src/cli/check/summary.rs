@@ -1,4 +1,4 @@
-//! One line for each system, and the verdict.
+//! The summary of a check: one line per system, and the verdict.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::table::verdict;
 use crate::registry::{AuditReport, Selected};
 use crate::text::{self, BOLD, DIM, GREEN, RED, YELLOW, counted};
 
-/// Words for what came of runs, in the order in which they are told.
+/// The verdicts of runs, in the order in which they are printed.
 const WORDS: [&str; 6] = [
     "holds",
     "caught",
@@ -21,7 +21,7 @@ const WORDS: [&str; 6] = [
 
 /// Lines that are printed as systems finish.
 pub(super) struct Lines {
-    /// Of the column with the systems.
+    /// The width of the system column.
     width: usize,
     system: Option<String>,
     numbers: BTreeMap<&'static str, usize>,
@@ -39,7 +39,7 @@ impl Lines {
         }
     }
 
-    /// The line of the system before, once a run of another one has ended.
+    /// Counts a finished run. Returns the previous system's line if this run begins a new system.
     pub(super) fn after(&mut self, run: &Run) -> String {
         let mut line = String::new();
         if self
@@ -54,7 +54,7 @@ impl Lines {
         line
     }
 
-    /// The line of the last system.
+    /// Returns the line of the current system, and resets the counts.
     pub(super) fn end(&mut self) -> String {
         let Some(system) = self.system.take() else {
             return String::new();
@@ -65,7 +65,7 @@ impl Lines {
     }
 }
 
-/// The part of a model's name that names its system.
+/// Returns the system part of a model's name.
 fn system(model: &str) -> &str {
     model.split('/').next().unwrap_or(model)
 }
@@ -83,7 +83,7 @@ fn words(numbers: &BTreeMap<&str, usize>) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// The last line: the verdict, and how many of all runs it is about.
+/// Returns the overall verdict, its colour, and the counts of runs out of `all`.
 pub(super) fn verdict_of(report: &Report, all: usize) -> (&'static str, anstyle::Style, String) {
     let (word, style) = match report.verdict {
         Judgement::Pass => ("PASS", GREEN),
@@ -134,7 +134,8 @@ pub(super) fn assurances(done: &[Finished], with_odds: bool) -> String {
         } else {
             "0".to_owned()
         };
-        text += &format!("{DIM}odds that a collision of fingerprints hid a state: {odds}{DIM:#}\n");
+        text +=
+            &format!("{DIM}probability that a fingerprint collision hid a state: {odds}{DIM:#}\n");
     }
     text
 }

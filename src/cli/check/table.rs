@@ -1,11 +1,11 @@
-//! A table as the runs finish: names first, within 80 columns.
+//! The table of runs, printed row by row within 80 columns.
 
 use concord_checker::checker::{Bounds, CORRECT, Judgement, PropertyVerdict, Run, Verdict};
 
 use crate::registry::Selected;
 use crate::text::{self, BOLD, DIM, GREEN, RED, WIDTH, YELLOW, counted, grouped};
 
-/// The word for what came of a run, and its colour.
+/// Returns the word for a run's verdict, and its colour.
 pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
     let is_violated = |property: &PropertyVerdict| property.verdict == Verdict::Violated;
     match (run.judgement(), run.is_correct()) {
@@ -20,11 +20,11 @@ pub fn verdict(run: &Run) -> (&'static str, anstyle::Style) {
 
 /// Rows that are printed one by one, so every width is known beforehand.
 pub(super) struct Table {
-    /// Of the column with the variants.
+    /// The width of the variant column.
     variant: usize,
-    /// Of the terminal, or of a page if it is none.
+    /// The width of the terminal, or the default width.
     width: usize,
-    /// Whether rows say what caught the variants.
+    /// Whether rows list the properties that caught each variant.
     is_full: bool,
     /// The model whose rows are printed, with the bounds that stand above them.
     heading: Option<(String, Bounds)>,
@@ -42,7 +42,7 @@ impl Table {
         }
     }
 
-    /// The row of a run, below a heading where its model begins.
+    /// Returns a run's row, after a heading if it is the model's first.
     pub(super) fn row(&mut self, run: &Run) -> String {
         let mut text = String::new();
         let width = self.variant;
@@ -73,8 +73,9 @@ impl Table {
         let own = own.filter(|(name, to)| bounds.get(*name) != Some(to));
         let own: Vec<_> = own.map(|(name, to)| text::bound(name, to)).collect();
         if !own.is_empty() {
-            let own = own.join(" ");
-            text.push_str(&format!("{DIM}      within {own}{DIM:#}\n"));
+            let own = format!("      within {}", own.join(" "));
+            let own = text::wrap(&own, 13, Some(self.width));
+            text.push_str(&format!("{DIM}{own}{DIM:#}\n"));
         }
         if self.is_full {
             for caught in caught_by(run) {
@@ -86,7 +87,7 @@ impl Table {
     }
 }
 
-/// The properties that catch a fault, each with the length of its counterexample.
+/// Returns the properties that catch a variant, each with the length of its counterexample.
 fn caught_by(run: &Run) -> impl Iterator<Item = String> {
     let expected = |property: &&PropertyVerdict| property.expected == Some(Verdict::Violated);
     let expected = run.properties.iter().filter(expected);

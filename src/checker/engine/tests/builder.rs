@@ -260,7 +260,7 @@ fn counterexamples_are_saved_and_executed_again() {
 }
 
 #[test]
-#[should_panic(expected = "nothing is claimed as \"smal\", only [\"small\"]")]
+#[should_panic(expected = "there is no property \"smal\", only [\"small\"]")]
 fn a_name_that_nobody_claimed_is_a_mistake() {
     let checked = Check::new(Numbers::new(restless))
         .always("small", |_, _| true)
@@ -376,6 +376,7 @@ fn what_fails_is_told_with_its_sentence() {
     let expected = "\
 Numbers: 3 states, 3 transitions, depth 2
   never_two: violated
+    step 2 leads to the state 2
     NUM-1: Nobody gets to two.
          initially 0
     1  1
