@@ -369,6 +369,16 @@ impl Protocol for Nodes {
         ])
     }
 
+    fn displayed_memory(&self, machine: &Machine) -> Value {
+        let mut memory = self.readable_memory(machine);
+        let snapshot = machine.state.as_ref().and_then(|it| it.state.as_deref());
+        // The readable form omits an empty list, which would look like null.
+        if let Some(list @ Value::Array(_)) = snapshot {
+            memory["state"] = list.clone();
+        }
+        memory
+    }
+
     fn readable_history(&self, ghost: &Ghost) -> Value {
         readable::parts([("replies", ghost.operations.replies().collect())])
     }

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
-use crate::support::with_console;
-use crate::support::{Ran, concord, toys};
+use crate::support::{Ran, concord, toys, with_console};
 
 /// The counterexamples of `tank`, changed by `change`, executed again.
 fn rerun(property: &str, change: impl FnOnce(&mut Value)) -> Ran {

@@ -114,17 +114,10 @@ impl<P: Protocol> Cluster<P> {
         };
         let backup = host.backup().filter(|_| self.outages.backups > 0);
         let cut = (0..8).filter(|from| host.outages().cut_from >> from & 1 == 1);
-        readable::parts([
+        // A node whose whole state is durable has no separate memory.
+        let memory = memory.or(lost).filter(|memory| *memory != disk);
+        let mut shown = readable::parts([
             ("runs", runs.into()),
-            // A node whose whole state is durable has no separate memory.
-            (
-                "memory",
-                memory
-                    .or(lost)
-                    .filter(|memory| *memory != disk)
-                    .unwrap_or_default(),
-            ),
-            ("disk", disk),
             ("backup", backup.map(disk_value).unwrap_or_default()),
             (
                 "cut off from",
@@ -134,7 +127,14 @@ impl<P: Protocol> Cluster<P> {
                 "not synced",
                 host.unsynced().iter().map(write_text).collect(),
             ),
-        ])
+        ]);
+        for (name, value) in [("memory", memory.unwrap_or_default()), ("disk", disk)] {
+            // `Some([])` must differ from `None`.
+            if !readable::is_empty(&value) || is_for_people && value.is_array() {
+                shown[name] = value;
+            }
+        }
+        shown
     }
 
     pub(super) fn all_lanes(&self, initial: &State<P>) -> Vec<Lane> {

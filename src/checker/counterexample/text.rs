@@ -161,9 +161,20 @@ fn final_state(explanation: &Explanation, is_liveness: bool) -> Vec<Line> {
     let is_touched = |name: &String| is_liveness || step.change.get(name).is_some();
     let touched = last.iter().filter(|(name, _)| is_touched(name));
     let touched = touched.map(|(name, part)| (name.clone(), part.clone()));
-    let mut all = readable::lines(&touched.collect());
-    let more = all.len().saturating_sub(MAX_FINAL_LINES);
-    all.truncate(MAX_FINAL_LINES);
+    let touched: Value = touched.collect();
+    let mut all = readable::lines(&touched);
+    let count = all.len();
+    if count > MAX_FINAL_LINES {
+        // Empty fields are the first to go.
+        let is_empty = |line: &String| {
+            [": []", ": {}", ": none"]
+                .iter()
+                .any(|it| line.ends_with(it))
+        };
+        all.retain(|line| !is_empty(line));
+        all.truncate(MAX_FINAL_LINES);
+    }
+    let more = count - all.len();
     if more > 0 {
         all.push(format!("… and {more} more (`--states full` shows all)"));
     }

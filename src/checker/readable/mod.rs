@@ -168,7 +168,7 @@ fn is_kept(value: &Value) -> bool {
     is_lossless() || !is_empty(value)
 }
 
-fn is_empty(value: &Value) -> bool {
+pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Array(elements) => elements.is_empty(),
