@@ -49,8 +49,8 @@ impl List {
         match self.format {
             Format::Json => console.print_document(&listing)?,
             Format::Human => {
-                let width = console.width.unwrap_or(WIDTH);
-                console.print(human(registry.systems, &listing, width).expect(WRITABLE))?;
+                let text = human(registry.systems, &listing, console.width);
+                console.print(text.expect(WRITABLE))?;
             }
         }
         Ok(exit::HOLDS)
@@ -89,42 +89,55 @@ impl List {
     }
 }
 
-fn human(systems: &[System], listing: &Listing, width: usize) -> Result<String, std::fmt::Error> {
+fn human(
+    systems: &[System],
+    listing: &Listing,
+    terminal: Option<usize>,
+) -> Result<String, std::fmt::Error> {
     let mut out = String::new();
     for listed in &listing.systems {
         let summary = systems.iter().find(|system| system.name == listed.name);
         let summary = summary.map_or("", |system| system.summary);
         writeln!(out, "{BOLD}{}{BOLD:#}  {summary}", listed.name)?;
         for model in &listed.models {
-            write_model(&mut out, model, width)?;
+            write_model(&mut out, model, terminal)?;
         }
         if !listed.not_expressible.is_empty() {
             writeln!(out, "\n  no model can express")?;
         }
         for defect in listed.not_expressible {
-            writeln!(out, "    {}  {}", defect.id, defect.reason)?;
+            let line = format!("    {}  {}", defect.id, defect.reason);
+            writeln!(out, "{}", text::wrap(&line, 8, terminal))?;
         }
         writeln!(out)?;
     }
     Ok(out)
 }
 
-fn write_model(out: &mut String, model: &ListedModel, width: usize) -> std::fmt::Result {
+fn write_model(out: &mut String, model: &ListedModel, terminal: Option<usize>) -> std::fmt::Result {
     writeln!(out, "\n  {BOLD}{}{BOLD:#}", model.name)?;
     for budget in ["quick", "full"] {
-        let bounds = text::bounds(&model.bounds[budget], "           ", width);
+        let bounds = text::bounds(
+            &model.bounds[budget],
+            "           ",
+            terminal.unwrap_or(WIDTH),
+        );
         writeln!(out, "    {DIM}{budget:<5}  {}{DIM:#}", bounds.trim_start())?;
     }
     for property in &model.properties {
-        write_property(out, property)?;
+        write_property(out, property, terminal)?;
     }
     for fault in &model.faults {
-        write_fault(out, fault)?;
+        write_variant(out, fault, terminal)?;
     }
     Ok(())
 }
 
-fn write_property(out: &mut String, property: &ListedProperty) -> std::fmt::Result {
+fn write_property(
+    out: &mut String,
+    property: &ListedProperty,
+    terminal: Option<usize>,
+) -> std::fmt::Result {
     let id = property.id.map(|id| format!(" {id}")).unwrap_or_default();
     let kind = property.kind.name();
     let fairness = property.fairness.as_ref().map(fairness).unwrap_or_default();
@@ -133,13 +146,13 @@ fn write_property(out: &mut String, property: &ListedProperty) -> std::fmt::Resu
         "    {}  {DIM}{kind}{id}{fairness}{DIM:#}",
         property.name
     )?;
-    writeln!(out, "        {}", property.statement)?;
+    writeln!(out, "{}", detail(property.statement, terminal))?;
     if let Some(witness) = property.witness {
         writeln!(out, "        {DIM}witness: {witness}{DIM:#}")?;
     }
     if !property.killed_by.is_empty() {
-        let faults = property.killed_by.join(", ");
-        writeln!(out, "        {DIM}catches: {faults}{DIM:#}")?;
+        let catches = format!("catches: {}", property.killed_by.join(", "));
+        writeln!(out, "{DIM}{}{DIM:#}", detail(&catches, terminal))?;
     }
     Ok(())
 }
@@ -151,7 +164,7 @@ fn fairness(fairness: &FairKinds) -> String {
     text.collect()
 }
 
-fn write_fault(out: &mut String, fault: &Variant) -> std::fmt::Result {
+fn write_variant(out: &mut String, fault: &Variant, terminal: Option<usize>) -> std::fmt::Result {
     let ids = fault.ids.join(" ");
     let origin = match (fault.origin, fault.status) {
         (Origin::Mutant, _) => "mutant",
@@ -165,10 +178,12 @@ fn write_fault(out: &mut String, fault: &Variant) -> std::fmt::Result {
         "    @{}  {DIM}{ids}{separator}{origin}{DIM:#}",
         fault.name
     )?;
-    writeln!(out, "        {}", fault.statement)?;
-    writeln!(
-        out,
-        "        {DIM}violates: {}{DIM:#}",
-        fault.violates.join(", ")
-    )
+    writeln!(out, "{}", detail(fault.statement, terminal))?;
+    let violates = format!("violates: {}", fault.violates.join(", "));
+    writeln!(out, "{DIM}{}{DIM:#}", detail(&violates, terminal))
+}
+
+/// Indents and wraps a line below the name of a property or variant.
+fn detail(line: &str, terminal: Option<usize>) -> String {
+    text::wrap(&format!("        {line}"), 8, terminal)
 }
