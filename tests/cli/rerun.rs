@@ -295,8 +295,9 @@ fn what_was_saved_is_shown_without_its_model() {
         "{ran:?}"
     );
     assert!(
-        ran.output
-            .contains("once violated never_overflows\n  TNK-S1: No tank"),
+        ran.output.contains(
+            "once violated never_overflows\n  step 4 leads to the state [4, 0]\n  TNK-S1"
+        ),
         "{ran:?}"
     );
     assert!(ran.output.contains("    4  fill tank 0"), "{ran:?}");
