@@ -23,7 +23,8 @@ pub(super) fn cause(
     explanation: &Explanation,
 ) -> Option<String> {
     if found.is_failure() {
-        let why = model.failure(path.last())?;
+        // Only a guarded model catches the panics of predicates.
+        let why = model.guarded().failure(path.last())?;
         let Some(last) = path.states.iter().rposition(|it| it.value().is_some()) else {
             return Some(why);
         };

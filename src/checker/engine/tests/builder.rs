@@ -109,7 +109,7 @@ fn a_path_ends_anywhere_only_if_that_is_said() {
     check().run().assert_holds();
     let stopped = check().may_stop().run();
     assert_eq!(stopped.verdict("two"), Verdict::Violated);
-    assert!(stopped.to_string().contains("a path may end anywhere"));
+    assert!(stopped.to_string().contains("a path may stutter"));
     check()
         .may_stop()
         .weakly_fair(|_| true)
@@ -245,7 +245,7 @@ fn limits_leave_claims_open() {
     let few = count().max_states(10).run();
     assert_eq!((few.states(), few.is_complete()), (10, false));
     let none = count().timeout(std::time::Duration::ZERO).run();
-    assert!(!none.is_complete() && none.to_string().contains("its time"));
+    assert!(!none.is_complete() && none.to_string().contains("the time limit"));
 }
 
 #[test]

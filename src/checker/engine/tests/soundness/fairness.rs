@@ -127,5 +127,5 @@ fn timeout_ends_a_cycle_that_is_costlier_than_the_search() {
     let check = ends(star).strongly_fair_by(|it| Some(it.id));
     let checked = check.timeout(Duration::from_millis(500)).run();
     assert_eq!(checked.verdict("ends"), Verdict::Unknown);
-    assert_says(checked, "its time");
+    assert_says(checked, "the time limit");
 }
