@@ -109,7 +109,7 @@ fn a_path_ends_anywhere_only_if_that_is_said() {
     check().run().assert_holds();
     let stopped = check().may_stop().run();
     assert_eq!(stopped.verdict("two"), Verdict::Violated);
-    assert!(stopped.to_string().contains("a path may end anywhere"));
+    assert!(stopped.to_string().contains("a path may stutter"));
     check()
         .may_stop()
         .weakly_fair(|_| true)
@@ -245,7 +245,7 @@ fn limits_leave_claims_open() {
     let few = count().max_states(10).run();
     assert_eq!((few.states(), few.is_complete()), (10, false));
     let none = count().timeout(std::time::Duration::ZERO).run();
-    assert!(!none.is_complete() && none.to_string().contains("its time"));
+    assert!(!none.is_complete() && none.to_string().contains("the time limit"));
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn counterexamples_are_saved_and_executed_again() {
 }
 
 #[test]
-#[should_panic(expected = "nothing is claimed as \"smal\", only [\"small\"]")]
+#[should_panic(expected = "there is no property \"smal\", only [\"small\"]")]
 fn a_name_that_nobody_claimed_is_a_mistake() {
     let checked = Check::new(Numbers::new(restless))
         .always("small", |_, _| true)
@@ -376,6 +376,7 @@ fn what_fails_is_told_with_its_sentence() {
     let expected = "\
 Numbers: 3 states, 3 transitions, depth 2
   never_two: violated
+    step 2 leads to the state 2
     NUM-1: Nobody gets to two.
          initially 0
     1  1
