@@ -8,31 +8,74 @@ use std::hash::Hash;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind, Stated};
+use crate::predicates::last_step;
+use crate::readable;
 use crate::registry::{Budget, VariantOf};
 
-/// The result of a comparison. An error describes the first difference.
+/// The result of a comparison. An error describes the first difference. Its second line, if any, names the values.
 pub(crate) type Comparison = Result<(), String>;
 
-/// Returns from the enclosing function with a description if the first value differs from the expected second one.
+/// Returns from the enclosing function with a description if the actual value differs from the expected one.
+///
+/// An optional first argument names the values in counterexamples. The default is the actual value's expression.
 macro_rules! compare {
-    ($actual:expr, $expected:expr $(,)?) => {
+    ($subject:expr, $actual:expr, $expected:expr $(,)?) => {
         match (&$actual, &$expected) {
             (actual, expected) if actual == expected => {}
             (actual, expected) => {
-                return Err($crate::lockstep::mismatch(actual, expected));
+                return Err($crate::lockstep::mismatch(&$subject, actual, expected));
             }
         }
+    };
+    ($actual:expr, $expected:expr $(,)?) => {
+        $crate::lockstep::compare!(concat!("`", stringify!($actual), "`"), $actual, $expected)
     };
 }
 pub(crate) use compare;
 
 #[cold]
-pub(crate) fn mismatch(actual: &dyn Debug, expected: &dyn Debug) -> String {
-    format!("got {actual:?}, expected {expected:?}")
+pub(crate) fn mismatch(subject: &str, actual: &dyn Debug, expected: &dyn Debug) -> String {
+    format!("got {actual:?}, expected {expected:?}\n{subject}")
+}
+
+/// The maximum number of characters of a compared value in a cause.
+const MAX_VALUE_LEN: usize = 100;
+
+/// Turns the error of a comparison into a sentence. Long values are shortened to their first difference.
+fn mismatch_text(error: &str) -> String {
+    let Some((values, subject)) = error.split_once('\n') else {
+        return error.to_owned();
+    };
+    let subject = Vec::from_iter(subject.split_whitespace()).join(" ");
+    let Some((actual, expected)) = values.trim_start_matches("got ").split_once(", expected ")
+    else {
+        return format!("{subject}: {values}");
+    };
+    let common = actual
+        .chars()
+        .zip(expected.chars())
+        .take_while(|(a, b)| a == b)
+        .count();
+    let is_long = actual.len().max(expected.len()) > MAX_VALUE_LEN;
+    let skipped = if is_long {
+        common.saturating_sub(MAX_VALUE_LEN / 2)
+    } else {
+        0
+    };
+    let [actual, expected] = [actual, expected].map(|value| {
+        let rest = readable::cut(value.chars().skip(skipped).collect(), MAX_VALUE_LEN);
+        if skipped > 0 {
+            format!("…{rest}")
+        } else {
+            rest
+        }
+    });
+    format!("{subject}: the code has {actual}, but the reference has {expected}")
 }
 
 /// The real code together with its reference.
@@ -70,6 +113,16 @@ pub(crate) trait Pair:
     fn step(&mut self, action: Self::Action) -> Comparison;
 
     fn is_witness(&self) -> bool;
+
+    /// Returns an action as counterexamples display it.
+    fn describe(action: &Self::Action) -> String {
+        format!("{action:?}")
+    }
+
+    /// Returns both sides as counterexamples display them.
+    fn displayed(&self) -> Value {
+        readable::without(readable::of(self), &["strategies", "settings"])
+    }
 }
 
 /// Returns the registry entry for a pair.
@@ -133,7 +186,8 @@ impl<P: Pair> Model for Lockstep<P> {
         match action {
             Action::Start(setup) => run.pair = Some(P::new(&setup, self.strategies)),
             Action::Step(action) => {
-                run.mismatch = run.pair.as_mut()?.step(action).err();
+                let error = run.pair.as_mut()?.step(action).err();
+                run.mismatch = error.and_then(|error| error.lines().next().map(str::to_owned));
                 // A step without an effect is a self-loop, which keeps the space small.
                 run.steps += u8::from(run != *last);
             }
@@ -166,8 +220,25 @@ impl<P: Pair> Checkable for Lockstep<P> {
     fn describe(&self, action: &Self::Action) -> String {
         match action {
             Action::Start(setup) => format!("start {setup}"),
-            Action::Step(action) => format!("{action:?}"),
+            Action::Step(action) => P::describe(action),
         }
+    }
+
+    fn displayed(&self, run: &Run<P>) -> Value {
+        let mut parts = run
+            .pair
+            .as_ref()
+            .map_or(Value::Object(Default::default()), P::displayed);
+        if let Some(parts) = parts.as_object_mut() {
+            // The name of the pair's type.
+            parts.remove("is");
+            parts.extend(
+                run.mismatch
+                    .is_some()
+                    .then(|| ("mismatch".to_owned(), true.into())),
+            );
+        }
+        parts
     }
 
     fn mark(&self, _: &Self::Action) -> Option<Mark> {
@@ -190,10 +261,40 @@ fn properties<P: Pair>(_: &Lockstep<P>) -> Vec<Stated<Lockstep<P>>> {
             run.mismatch.is_none()
         })
         .stated(P::STATEMENT)
+        .explains_path(mismatch_cause)
         .witness(witness),
         Claim::sometimes(witness, |_, run: &Run<P>| {
             run.pair.as_ref().is_some_and(P::is_witness)
         })
         .stated(statement),
     ]
+}
+
+/// Repeats the last step, because the state does not keep the name of the values that differ.
+fn mismatch_cause<P: Pair>(
+    _: &Lockstep<P>,
+    runs: &[Run<P>],
+    actions: &[Action<P::Action>],
+) -> String {
+    match (last_step(runs).0.pair.clone(), actions.last()) {
+        (Some(mut pair), Some(Action::Step(action))) => {
+            mismatch_text(&pair.step(action.clone()).err().unwrap_or_default())
+        }
+        _ => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_values_are_shortened_to_their_first_difference() {
+        let actual = vec![0; 500];
+        let mut expected = actual.clone();
+        expected[250] = 7;
+        let text = mismatch_text(&mismatch("the list", &actual, &expected));
+        assert!(text.starts_with("the list: the code has …"), "{text}");
+        assert!(text.contains('7') && text.len() < 300, "{text}");
+    }
 }

@@ -4,14 +4,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use concord_systems::merkle::{Block, Disk, Ids, Write};
+use concord_systems::merkle::value::decode;
+use concord_systems::merkle::{Block, Disk, Entry, Ids, Write};
 use serde_json::Value;
 
 use crate::checker::{Claim, Stated};
 use crate::cluster::{
     ClientProgram, Cluster, ClusterBounds, Protocol, Publications, State, Timers,
 };
-use crate::predicates::all_equal;
+use crate::predicates::{all_equal, invariant, node_images, node_name};
 use crate::readable;
 
 /// Returns the bounds that workloads start from: two replicas with these clients, and no faults.
@@ -37,13 +38,11 @@ pub(crate) trait Replicated: Protocol {
 }
 
 pub(crate) fn merge_function<P: Replicated>() -> Stated<Cluster<P>> {
-    Claim::<Cluster<P>>::always("merge_function", |cluster, state| {
-        let mut stores = cluster.images(state).map(P::store);
-        stores.all(entries_follow_from_blocks)
-    })
-    .stated(
+    invariant!(
+        "merge_function",
+        wrong_merge::<P>,
         "Every entry is the greatest write, by height and then by value, among the blocks that \
-         its replica merged.",
+         its replica merged."
     )
     .witness("concurrent_heads")
 }
@@ -53,6 +52,7 @@ pub(crate) fn agreement_at_rest<P: Replicated>() -> Stated<Cluster<P>> {
         !at_rest(cluster, state) || agree(cluster, state)
     })
     .stated("Running replicas with equal heads, no hole and nothing in flight have equal entries.")
+    .explains(|cluster, state| format!("the heads are equal, but {}", side_by_side(cluster, state)))
     .witness("rest_after_work")
 }
 
@@ -94,6 +94,71 @@ pub(crate) fn agree<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> bo
     all_equal(cluster.images(state).map(|disk| &P::store(disk).entries))
 }
 
+/// Describes a violation of convergence.
+pub(crate) fn divergence<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> String {
+    format!(
+        "the replicas never converge: {}",
+        side_by_side(cluster, state)
+    )
+}
+
+/// Returns the value that each replica reads, and the first entry on which the replicas differ.
+fn side_by_side<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> String {
+    let nodes = || node_images(cluster, state);
+    let reads = nodes().map(|(node, disk)| {
+        let view = state
+            .machine(node)
+            .and_then(|machine| cluster.protocol.view(disk, Some(machine)));
+        match view {
+            Some(view) => format!("{} reads {view}", node_name(node)),
+            None => format!("{} is stopped", node_name(node)),
+        }
+    });
+    let reads = Vec::from_iter(reads).join(", ");
+    let mut keys = nodes().flat_map(|(_, disk)| P::store(disk).entries.keys());
+    let Some(key) =
+        keys.find(|key| !all_equal(nodes().map(|(_, disk)| P::store(disk).entries.get(*key))))
+    else {
+        return reads;
+    };
+    let entries = nodes().map(|(node, disk)| {
+        format!(
+            "{} at {}",
+            entry_text(P::store(disk).entries.get(key)),
+            node_name(node)
+        )
+    });
+    format!(
+        "{reads}; the entry {key:?} is {}",
+        Vec::from_iter(entries).join(", ")
+    )
+}
+
+fn entry_text<I: Ids>(entry: Option<&Entry<I>>) -> String {
+    entry.map_or("missing".to_owned(), |entry| {
+        format!("{:?} (height {})", entry.value, entry.priority)
+    })
+}
+
+/// Returns the entries that are smaller or missing in `after`, each with its value before and after.
+pub(crate) fn fallen_entries<'a, I: Ids<Value = u64>>(
+    before: &'a Disk<I>,
+    after: &'a Disk<I>,
+) -> impl Iterator<Item = (&'a I::Key, u64, Option<u64>)> {
+    before.entries.iter().filter_map(|(key, entry)| {
+        let now = after.entries.get(key).map(|entry| entry.value);
+        (now < Some(entry.value)).then_some((key, entry.value, now))
+    })
+}
+
+/// Describes the change of a value that [`fallen_entries`] returned.
+pub(crate) fn fall_text(before: u64, after: Option<u64>) -> String {
+    match after {
+        Some(after) => format!("fell from {before} to {after}"),
+        None => format!("was {before} and is gone"),
+    }
+}
+
 /// Every name that [`crash_point`] returns.
 pub(crate) const CRASH_POINTS: &[&str] = &[
     "crash_block",
@@ -116,10 +181,19 @@ pub(crate) fn crash_point<I: Ids>(write: &Write<I>) -> &'static str {
     }
 }
 
-/// Whether every entry is the greatest write, by height and then by value, among the blocks merged
-/// for its key, and no key is without its entry. A block merged by a step that a crash cut short is
-/// stored and not marked, so an entry may stem from a stored block that outranks the marked ones.
-fn entries_follow_from_blocks<I: Ids>(disk: &Disk<I>) -> bool {
+fn wrong_merge<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> Option<String> {
+    node_images(cluster, state).find_map(|(node, disk)| {
+        Some(format!(
+            "at {}, {}",
+            node_name(node),
+            wrong_entry(P::store(disk))?
+        ))
+    })
+}
+
+/// Describes an entry that is missing, or is not the greatest write among the merged blocks of its key. A crash can
+/// leave a block merged but not marked, so an entry may also come from a stored block that outranks the marked ones.
+fn wrong_entry<I: Ids>(disk: &Disk<I>) -> Option<String> {
     let mut marked: BTreeMap<&I::Key, (u64, &I::Value)> = BTreeMap::new();
     let mut stored: BTreeMap<&I::Key, BTreeSet<(u64, &I::Value)>> = BTreeMap::new();
     for (address, block) in disk.blocks.iter() {
@@ -134,17 +208,30 @@ fn entries_follow_from_blocks<I: Ids>(disk: &Disk<I>) -> bool {
             *greatest = write.max(*greatest);
         }
     }
-    let entries: BTreeMap<&I::Key, (u64, &I::Value)> = disk
-        .entries
-        .iter()
-        .map(|(key, entry)| (key, (entry.priority, &entry.value)))
-        .collect();
-    let each_key_has_an_entry = marked.keys().all(|key| entries.contains_key(key));
-    each_key_has_an_entry
-        && entries.iter().all(|(key, entry)| {
-            let floor = marked.get(key);
-            floor.is_none_or(|floor| entry >= floor)
-                && stored.get(key).is_some_and(|writes| writes.contains(entry))
+    marked
+        .keys()
+        .copied()
+        .chain(disk.entries.keys())
+        .find_map(|key| {
+            let entry = disk.entries.get(key);
+            let write = entry.map(|entry| (entry.priority, &entry.value));
+            let reason = match marked.get(key) {
+                Some(&(height, value)) if write < Some((height, value)) => {
+                    format!("the greatest merged write is {value:?} (height {height})")
+                }
+                _ if stored
+                    .get(key)
+                    .zip(write)
+                    .is_some_and(|(writes, write)| writes.contains(&write)) =>
+                {
+                    return None;
+                }
+                _ => "no stored block has that write".to_owned(),
+            };
+            Some(format!(
+                "the entry {key:?} is {}, but {reason}",
+                entry_text(entry)
+            ))
         })
 }
 
@@ -174,4 +261,13 @@ pub(crate) fn readable<I: Ids>(
         ("unmerged", unmerged.map(named).collect()),
         ("dirty", disk.dirty.into()),
     ]))
+}
+
+/// Returns the entries of a store whose values are encoded totals, each under the name that `name` gives its key.
+pub(crate) fn totals<I: Ids<Value: AsRef<[u8]>>>(
+    disk: &Disk<I>,
+    name: impl Fn(&I::Key) -> String,
+) -> Value {
+    let entries = disk.entries.iter();
+    readable::parts(entries.map(|(key, entry)| (name(key), decode(entry.value.as_ref()).into())))
 }

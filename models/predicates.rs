@@ -1,7 +1,69 @@
 //! Predicates that the models of several systems share.
 
 use crate::checker::{Claim, Predicate, Stated};
-use crate::cluster::{Cluster, Protocol, State};
+use crate::cluster::{Cluster, Protocol, State, letter};
+
+/// Declares an invariant by its name, a function that describes a state's violation if there is one, and its statement.
+macro_rules! invariant {
+    ($name:literal, $violation:expr, $statement:expr $(,)?) => {
+        $crate::checker::Claim::always($name, |model, state| $violation(model, state).is_none())
+            .stated($statement)
+            .explains(|model, state| $violation(model, state).unwrap_or_default())
+    };
+}
+pub(crate) use invariant;
+
+/// Returns the states before and after the last step of a path. Without a step, both are the initial state.
+pub(crate) fn last_step<S>(states: &[S]) -> (&S, &S) {
+    let last = states.len() - 1;
+    (&states[last.saturating_sub(1)], &states[last])
+}
+
+/// Returns the letter that names a node.
+pub(crate) fn node_name(node: usize) -> char {
+    letter(node as u8)
+}
+
+/// Returns a node's disk as its process sees it, or the durable disk while the node is stopped.
+pub(crate) fn image<'a, P: Protocol>(
+    cluster: &'a Cluster<P>,
+    state: &'a State<P>,
+    node: usize,
+) -> &'a P::Disk {
+    let host = &state.hosts[node];
+    match &host.machine {
+        Some(machine) => cluster.protocol.disk(machine),
+        None => host.durable(&cluster.protocol),
+    }
+}
+
+/// Returns each node that is not dead, with its [`image`].
+pub(crate) fn node_images<'a, P: Protocol>(
+    cluster: &'a Cluster<P>,
+    state: &'a State<P>,
+) -> impl Iterator<Item = (usize, &'a P::Disk)> {
+    let live = (0..state.hosts.len()).filter(|node| !cluster.is_dead(state, *node));
+    live.map(|node| (node, image(cluster, state, node)))
+}
+
+/// Describes a violation of "every call returns" by the calls that are in progress.
+pub(crate) fn unreturned_calls<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> String {
+    let clients = cluster.bounds.clients.iter().zip(state.clients());
+    let calls = clients
+        .filter(|(_, client)| client.waiting)
+        .map(|(program, client)| {
+            let call = &program.calls[usize::from(client.made) - 1];
+            format!(
+                "{} at {}",
+                cluster.protocol.call_text(call),
+                node_name(program.node)
+            )
+        });
+    format!(
+        "clients wait forever; the calls in progress are: {}",
+        Vec::from_iter(calls).join("; ")
+    )
+}
 
 /// Returns a `sometimes` property for each of these crash points that the bounds allow.
 pub(crate) fn crashes_reached<P: Protocol>(

@@ -1,6 +1,7 @@
 //! Models of the broadcaster: threads that make calls on one of them.
 
 pub mod cases;
+mod causes;
 mod history;
 mod oracle;
 mod properties;

@@ -1,6 +1,8 @@
 //! What must be pending, told and in order, recomputed from what became of every message: slow,
 //! obvious, and independent of the queue and its counts.
 
+use std::fmt;
+
 use serde::Serialize;
 
 /// Something that became of a message. Messages are distinct.
@@ -34,8 +36,24 @@ pub(super) struct Account {
     pub(super) pending: Vec<u8>,
 }
 
+impl fmt::Display for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            received,
+            returned,
+            dropped,
+            rejected,
+            pending,
+        } = self;
+        write!(
+            f,
+            "{received} received, {returned} returned, {dropped} dropped, {rejected} rejected and the queue {pending:?}"
+        )
+    }
+}
+
 /// The messages of which this became, in order.
-fn all(events: &[Event], fate: Fate) -> Vec<u8> {
+pub(super) fn all(events: &[Event], fate: Fate) -> Vec<u8> {
     let events = events.iter().filter(|event| event.fate == fate);
     events.map(|event| event.message).collect()
 }

@@ -7,7 +7,9 @@ use concord_systems::broadcast::{
 };
 
 use crate::checker::{Fairness, Stated};
+use crate::predicates::invariant;
 
+use super::causes;
 use super::history::Fact;
 use super::oracle::{self, Account};
 use super::threads::{End, Process, Threads};
@@ -26,10 +28,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     vec![
         Claim::always("no_panic", |_, process| process.core.aborted().is_none())
             .stated("No interleaving appends to a closed queue or closes it twice.")
+            .explains_path(causes::panic)
             .id("BRC-S1")
             .witness("rejected_by_closed"),
         Claim::always("bounded", bounded)
             .stated("No more messages are pending than the capacity allows.")
+            .explains(causes::overfull)
             .id("BRC-S2")
             .witness("overflowed"),
         Claim::always("newest_kept", |_, process| {
@@ -39,31 +43,36 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "A Receive that ends before cancellation and close leaves its message queued or \
              already taken.",
         )
+        .explains_path(causes::newest_lost)
         .id("BRC-S3")
         .witness("overflowed"),
         Claim::always("fifo", |_, process| {
             oracle::in_order(&process.history.events)
         })
         .stated("Messages come out in the order in which their Receives held the mutex, with gaps.")
+        .explains(causes::wrong_output)
         .id("BRC-S4")
         .witness("several_returned"),
         Claim::always("exactly_once_out", |_, process| {
             oracle::once(&process.history.events)
         })
         .stated("Each message is returned by at most one Next, and only what was received.")
+        .explains(causes::wrong_output)
         .id("BRC-S5")
         .witness("several_returned"),
-        Claim::always("accounting", accounting)
-            .stated(
-                "While no Receive is in progress, counts and queue are those of the messages \
-                 received, returned, dropped and rejected.",
-            )
-            .id("BRC-S6")
-            .witness("every_fate"),
+        invariant!(
+            "accounting",
+            wrong_account,
+            "While no Receive is in progress, counts and queue are those of the messages \
+                 received, returned, dropped and rejected."
+        )
+        .id("BRC-S6")
+        .witness("every_fate"),
         Claim::always("drop_only_when_full", |_, process| {
             !process.history.saw(Fact::DroppedWithRoom)
         })
         .stated("A message is dropped only while the queue is full.")
+        .explains_path(causes::dropped_with_room)
         .id("BRC-S7")
         .witness("append_retried")
         .when(can_fill_again(threads.capacity)),
@@ -71,12 +80,14 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !process.history.saw(Fact::AppendedAfterClose) && !process.history.saw(Fact::Reopened)
         })
         .stated("A closed queue stays closed and takes no message.")
+        .explains_path(causes::changed_after_close)
         .id("BRC-S8")
         .witness("rejected_by_closed"),
         Claim::always("no_phantom", |_, process| {
             !process.history.saw(Fact::Phantom)
         })
         .stated("A Next returns a message or an error.")
+        .explains_path(causes::phantom)
         .id("BRC-S9")
         .witness("called_after_close"),
         Claim::always("close_needs_cancel", |_, process| {
@@ -84,6 +95,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !channel.is_closed() || channel.is_cancelled()
         })
         .stated("The queue is closed only after the cancellation.")
+        .explains(causes::closed_early)
         .id("BRC-S10")
         .witness("woken_by_cancel"),
         Claim::always("losses_told", |_, process| {
@@ -93,6 +105,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "A Next that returns a message tells how many were dropped since one was returned \
              before.",
         )
+        .explains_path(causes::wrong_loss_count)
         .witness("told_of_losses"),
         Claim::leads_to(
             "receive_returns",
@@ -101,6 +114,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["receive"]),
         )
         .stated("A Receive that has the mutex ends by its own steps, whatever others do.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |_, call| call.is_some_and(holds_mutex))
+        })
         .id("BRC-L1")
         .witness("drained_before_removal"),
         Claim::leads_to(
@@ -110,6 +126,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["next"]),
         )
         .stated("A Next of the first consumer goes on once a case is ready.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| thread == CONSUMERS[0])
+        })
         .id("BRC-L2")
         .witness("woken_by_message"),
         Claim::leads_to(
@@ -119,6 +138,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["next"]),
         )
         .stated("A Next of the second consumer goes on once a case is ready.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| thread == CONSUMERS[1])
+        })
         .id("BRC-L2")
         .witness("woken_by_message"),
         // Nothing goes round for ever once the only publication does not end: no fairness is needed.
@@ -132,6 +154,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "While a publication goes on for ever, Receives end, Nexts with a ready case go on \
              and those that close return.",
         )
+        .explains(|threads, process| {
+            let stuck = causes::stuck(threads, process, |thread, call| {
+                call.is_some_and(|call| is_busy_call(process, thread, call))
+            });
+            format!("a publication never ends, and there is {stuck}")
+        })
         .id("BRC-L3")
         .witness("stuck_publication_outlived"),
         Claim::leads_to(
@@ -144,6 +172,11 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "After the cancellation every consumer that calls Next again and again learns of the \
              end, whatever cases are chosen.",
         )
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| {
+                CONSUMERS.contains(&thread) && process.threads[thread as usize].end.is_none()
+            })
+        })
         .id("BRC-L4")
         .witness("pending_withheld_after_cancel"),
         Claim::sometimes("overflowed", |_, process| account(process).dropped > 0)
@@ -243,14 +276,14 @@ fn bounded(_: &Threads, process: &Process) -> bool {
     channel.pending().len() as u64 <= channel.capacity()
 }
 
-fn accounting(threads: &Threads, process: &Process) -> bool {
+fn wrong_account(threads: &Threads, process: &Process) -> Option<String> {
     let begun = |call| {
         let is_held = |message| oracle::was_held(&process.history.events, message);
         matches!(process.core.call(call), Some(Call::Receive(_)))
             && threads.message(process, call).is_some_and(is_held)
     };
     if threads.senders().any(begun) {
-        return true;
+        return None;
     }
     let channel = process.core.channel();
     let counts = channel.counts();
@@ -263,7 +296,8 @@ fn accounting(threads: &Threads, process: &Process) -> bool {
         rejected: counts.rejected,
         pending,
     };
-    is == account(process)
+    let expected = account(process);
+    (is != expected).then(|| format!("the broadcaster has {is}; expected {expected}"))
 }
 
 fn nexts(process: &Process) -> impl Iterator<Item = &Next> {
@@ -273,9 +307,12 @@ fn nexts(process: &Process) -> impl Iterator<Item = &Next> {
     })
 }
 
+fn holds_mutex(call: &Call<u8>) -> bool {
+    matches!(call, Call::Receive(receive) if receive.holds_mutex())
+}
+
 fn receive_holds(_: &Threads, process: &Process) -> bool {
-    let mut calls = process.core.calls();
-    calls.any(|(_, call)| matches!(call, Call::Receive(receive) if receive.holds_mutex()))
+    process.core.calls().any(|(_, call)| holds_mutex(call))
 }
 
 /// A thread is in a Next that waits, or is about to choose, although there is something to choose.
@@ -293,12 +330,22 @@ fn publishes_for_ever(process: &Process) -> bool {
     ends.any(|end| end == Some(End::Stuck))
 }
 
-/// Someone is in a Receive, has a case to choose, or closes.
 fn is_busy(process: &Process) -> bool {
     let mut calls = process.core.calls();
-    CONSUMERS.iter().any(|thread| is_ready(process, *thread))
-        || calls.any(|(_, call)| matches!(call, Call::Receive(_)))
-        || nexts(process).any(|next| next.at() == NextStep::Lock || next.is_closing())
+    calls.any(|(thread, call)| is_busy_call(process, thread, call))
+}
+
+/// Returns whether a call is a Receive, or a Next that has a ready case or closes the queue.
+fn is_busy_call(process: &Process, thread: CallId, call: &Call<u8>) -> bool {
+    match call {
+        Call::Receive(_) => true,
+        Call::Next(next, _) => {
+            CONSUMERS.contains(&thread) && is_ready(process, thread)
+                || next.at() == NextStep::Lock
+                || next.is_closing()
+        }
+        Call::Broadcast(_) => false,
+    }
 }
 
 fn drained_before_removal(_: &Threads, process: &Process) -> bool {

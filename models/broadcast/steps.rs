@@ -13,8 +13,10 @@ use concord_systems::broadcast::{
 };
 use concord_systems::machine::Machine as _;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::readable;
 
 const THREADS: CallId = 2;
 
@@ -260,12 +262,21 @@ impl Steps {
                 _ => {}
             }
         };
-        compare!((progress, removed), (expected, dropped));
         compare!(
+            "the progress and the dropped message of a fused Receive",
+            (progress, removed),
+            (expected, dropped)
+        );
+        compare!(
+            "the counts and the lock after a fused Receive",
             (channel.counts(), channel.is_locked()),
             (reference.counts, reference.is_locked())
         );
-        compare!(channel.pending().last(), reference.queue.back());
+        compare!(
+            "the newest message after a fused Receive",
+            channel.pending().last(),
+            reference.queue.back()
+        );
         Ok(())
     }
 }
@@ -356,16 +367,18 @@ impl Pair for Steps {
 
     fn step(&mut self, (call, action): Self::Action) -> Comparison {
         let (outputs, expected) = self.apply(call, action);
-        compare!(outputs, expected.as_slice());
+        compare!("the output of the step", outputs, expected.as_slice());
         let Self { core, reference } = &*self;
         let channel = core.channel();
         compare!(
+            "the queue",
             VecDeque::from_iter(channel.pending().copied()),
             reference.queue
         );
-        compare!(channel.counts(), reference.counts);
+        compare!("the counts", channel.counts(), reference.counts);
         let flags = [reference.is_locked(), reference.cancelled, reference.closed];
         compare!(
+            "the flags locked, cancelled and closed",
             [
                 channel.is_locked(),
                 channel.is_cancelled(),
@@ -373,14 +386,20 @@ impl Pair for Steps {
             ],
             flags
         );
-        compare!(channel.is_ordinary(), flags == [false; 3]);
+        compare!(
+            "whether the fast path applies",
+            channel.is_ordinary(),
+            flags == [false; 3]
+        );
         for (call, label) in (0..THREADS).zip(reference.threads) {
             let waits = matches!(label, Label::Idle | Label::Parked) || reference.is_blocked(label);
             compare!(
+                "whether the call exists and can advance",
                 (core.call(call).is_some(), core.can_advance(call)),
                 (label != Label::Idle, !waits)
             );
             compare!(
+                "the ready cases",
                 Vec::from_iter(core.choices(call).iter()),
                 reference.choices(label)
             );
@@ -389,6 +408,33 @@ impl Pair for Steps {
             }
         }
         self.compare_fused(THREADS)
+    }
+
+    fn describe((call, action): &Self::Action) -> String {
+        let text = match action {
+            Action::Receive | Action::Next | Action::Broadcast => &format!("calls {action:?}"),
+            Action::Advance(None) => "takes its next step",
+            Action::Advance(Some(choice)) => &format!("takes its next step, choosing {choice:?}"),
+            Action::Signal => "is told to give up",
+            Action::Withdraw => "withdraws its call",
+            Action::Published => "has published",
+            Action::Cancel => "cancels",
+        };
+        format!("thread {call} {text}")
+    }
+
+    fn displayed(&self) -> Value {
+        let reference = &self.reference;
+        let threads = (0..THREADS)
+            .zip(reference.threads)
+            .map(|(call, label)| (call.to_string(), format!("{label:?}").into()));
+        readable::flagged(readable::parts([
+            ("thread", readable::parts(threads)),
+            ("queue", format!("{:?}", reference.queue).into()),
+            ("unreported drops", reference.missed.into()),
+            ("cancelled", reference.cancelled.into()),
+            ("closed", reference.closed.into()),
+        ]))
     }
 
     fn is_witness(&self) -> bool {

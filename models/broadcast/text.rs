@@ -1,11 +1,16 @@
 //! Threads as the checker sees them: bounds, kinds of action, and steps for people.
 
-use concord_systems::broadcast::{Choice, NextStep, ReceiveStep};
+use concord_systems::broadcast::{
+    Broadcast, Call as InCall, CallId, Choice, NextStep, ReceiveStep, StateLayout as _,
+};
+use serde_json::Value;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark, MarkKind};
+use crate::readable;
 
+use super::oracle::{self, Fate};
 use super::properties;
-use super::threads::{Action, Call, Process, Threads};
+use super::threads::{Action, Call, End, Process, Threads};
 
 const KINDS: [&str; 10] = [
     "begin_receive",
@@ -105,6 +110,31 @@ impl Checkable for Threads {
         Some(Mark::new(MarkKind::Local, program.name))
     }
 
+    fn displayed(&self, process: &Process) -> Value {
+        let channel = process.core.channel();
+        let threads = (0..)
+            .zip(&self.programs)
+            .map(|(thread, program)| (program.name, thread_text(self, process, thread).into()));
+        let messages = |fate| oracle::all(&process.history.events, fate).into();
+        let parts = [
+            (
+                "queue",
+                format!("{:?}", Vec::from_iter(channel.pending())).into(),
+            ),
+            ("locked", channel.is_locked().into()),
+            ("cancelled", channel.is_cancelled().into()),
+            ("closed", channel.is_closed().into()),
+            (
+                "panic",
+                process.core.aborted().map(|abort| abort.to_string()).into(),
+            ),
+            ("returned", messages(Fate::Taken)),
+            ("dropped", messages(Fate::Dropped)),
+            ("rejected", messages(Fate::Rejected)),
+        ];
+        readable::flagged(readable::parts(threads.chain(parts)))
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![("capacity", Bound::number(&mut self.capacity))]
     }
@@ -115,7 +145,7 @@ impl Checkable for Threads {
 }
 
 impl Action {
-    const fn thread(&self) -> u8 {
+    pub(super) const fn thread(&self) -> u8 {
         match self {
             Self::Begin(thread)
             | Self::Receive(thread, ..)
@@ -125,6 +155,39 @@ impl Action {
             | Self::Stuck(thread) => *thread,
         }
     }
+}
+
+/// Describes the queue, such as `the closed queue holds [1, 2]`.
+pub(super) fn queue_text(process: &Process) -> String {
+    let channel = process.core.channel();
+    let closed = if channel.is_closed() { "closed " } else { "" };
+    format!(
+        "the {closed}queue holds {:?}",
+        Vec::from_iter(channel.pending())
+    )
+}
+
+/// Describes a thread's position: its call and the next step of that call.
+pub(super) fn thread_text(threads: &Threads, process: &Process, thread: CallId) -> String {
+    let text = match (
+        process.threads[thread as usize].end,
+        process.core.call(thread),
+    ) {
+        (Some(End::Done), _) => "done",
+        (Some(End::Stopped(stop)), _) => return format!("stopped with {stop:?}"),
+        (Some(End::Stuck), _) => "publishing forever",
+        (None, None) => "between calls",
+        (None, Some(InCall::Receive(receive))) => {
+            let message = threads.message(process, thread).unwrap_or_default();
+            return format!("Receive({message}) before {:?}", receive.at());
+        }
+        (None, Some(InCall::Next(next, _))) if next.is_parked() => "Next, parked",
+        (None, Some(InCall::Next(next, _))) => return format!("Next before {:?}", next.at()),
+        (None, Some(InCall::Broadcast(Broadcast::Locking(_)))) => "Broadcast before Lock",
+        (None, Some(InCall::Broadcast(Broadcast::Ready(_)))) => "Broadcast before Publish",
+        (None, Some(InCall::Broadcast(Broadcast::Publishing))) => "publishing",
+    };
+    text.to_owned()
 }
 
 fn receive(step: ReceiveStep, choice: Option<Choice>) -> &'static str {

@@ -11,8 +11,10 @@ use concord_systems::counter::{
 use concord_systems::machine::Machine as _;
 use concord_systems::merkle::{self, Disk, Entry};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::{merkle::totals, readable};
 
 type Keys = Text<u32>;
 type Returned = (CallId, Result<Option<u64>, Failure>);
@@ -225,16 +227,30 @@ impl Calls {
             reference,
         } = self;
         let counted = [0, 1].map(|at| reference.durable[at] + reference.unflushed[at]);
-        compare!(core.live_value(key), Ok(value(counted)));
-        compare!(core.has_unflushed(), counted != reference.durable);
-        compare!(core.has_waiting_writers(), !reference.waiting.is_empty());
+        compare!("the live value", core.live_value(key), Ok(value(counted)));
         compare!(
+            "whether bumps are unflushed",
+            core.has_unflushed(),
+            counted != reference.durable
+        );
+        compare!(
+            "whether writers wait",
+            core.has_waiting_writers(),
+            !reference.waiting.is_empty()
+        );
+        compare!(
+            "whether a block is being stored",
             core.store().storing().is_some(),
             reference.writing.is_some()
         );
         let flush = reference.writing.as_ref().filter(|write| write.is_flush);
-        compare!(core.is_flushing(), flush.is_some());
         compare!(
+            "whether a flush is in progress",
+            core.is_flushing(),
+            flush.is_some()
+        );
+        compare!(
+            "the callers of the current and the next flush",
             core.flush_callers(),
             [
                 flush.map_or(&[][..], |flush| &flush.callers),
@@ -244,11 +260,13 @@ impl Calls {
         for (at, direction) in DIRECTIONS.into_iter().enumerate() {
             let durable = reference.durable[at];
             compare!(
+                "the flushed and the counted total",
                 (core.flushed(direction, key), core.counted(direction, key)),
                 (durable, counted[at])
             );
             let entry = core.store().disk().entries.get(&full[at]);
             compare!(
+                format!("the stored total of {direction:?}, as bytes"),
                 entry.map_or(&[0; 8][..], |entry| &entry.value),
                 durable.to_be_bytes()
             );
@@ -256,7 +274,11 @@ impl Calls {
         let (mut released, mut expected) = (core.clone(), core.store().clone());
         released.release();
         expected.release();
-        compare!(*released.store(), expected);
+        compare!(
+            "the store after releasing its memory",
+            *released.store(),
+            expected
+        );
         Ok(())
     }
 
@@ -265,8 +287,13 @@ impl Calls {
         if let Input::Bump { direction, .. } | Input::Count { direction, .. } = input {
             let own = &self.full[*direction as usize];
             let unread = self.reference.unread[*direction as usize].then(|| Arc::clone(own));
-            compare!(self.core.lookups(input).keys, unread.as_slice());
             compare!(
+                "the entries that a write looks up",
+                self.core.lookups(input).keys,
+                unread.as_slice()
+            );
+            compare!(
+                "whether the node writes its own and the other entry",
                 [own, &self.full[2]].map(|key| self.core.writes(key)),
                 [true, false]
             );
@@ -393,9 +420,71 @@ impl Pair for Calls {
             Action::Read(_) if !self.reference.closed => Some(call),
             _ => None,
         };
-        compare!(requests, request.as_slice());
-        compare!(returned, self.reference.step(call, action));
+        compare!(
+            "the calls that publish or query",
+            requests,
+            request.as_slice()
+        );
+        compare!(
+            "the calls that returned",
+            returned,
+            self.reference.step(call, action)
+        );
         self.observe()
+    }
+
+    fn describe(action: &Action) -> String {
+        let text = match action {
+            Action::Bump(Direction::Incr) => "increment",
+            Action::Bump(Direction::Decr) => "decrement",
+            Action::Count(total) => return format!("hand over a total of {total} increments"),
+            Action::RawPut => "rewrite the entry of b",
+            Action::Flush => "flush",
+            Action::Read(QueryEnd::Complete) => "read",
+            Action::Read(QueryEnd::Cut(_)) => "read, whose query is cut short",
+            Action::Read(QueryEnd::Failed) => "read, whose query fails",
+            Action::Stored(true) => "the disk stores the write",
+            Action::Stored(false) => "the disk fails the write",
+            Action::Published(true) => "the publication succeeds",
+            Action::Published(false) => "the publication fails",
+            Action::Close => "close",
+        };
+        text.to_owned()
+    }
+
+    fn displayed(&self) -> Value {
+        let reference = &self.reference;
+        let entries = totals(self.core.store().disk(), |key| {
+            key.rsplit_once('/')
+                .map_or(&**key, |(path, _)| path)
+                .to_owned()
+        });
+        let by_direction = |[up, down]: [u64; 2]| Value::from(format!("+{up} -{down}"));
+        let writes = |writes: &VecDeque<Write>| {
+            writes
+                .iter()
+                .map(|write| format!("call {}", write.call))
+                .collect()
+        };
+        let reference = readable::parts([
+            ("durable", by_direction(reference.durable)),
+            ("unflushed", by_direction(reference.unflushed)),
+            ("waiting", writes(&reference.waiting)),
+            (
+                "writing",
+                reference
+                    .writing
+                    .as_ref()
+                    .map(|write| by_direction(write.adds))
+                    .into(),
+            ),
+            ("publishing", writes(&reference.publishing)),
+            ("closed", reference.closed.into()),
+        ]);
+        readable::parts([
+            ("entries", entries),
+            ("reference", readable::flagged(reference)),
+        ])
     }
 
     fn is_witness(&self) -> bool {

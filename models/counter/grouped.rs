@@ -3,15 +3,18 @@
 use concord_systems::counter::{
     Acknowledged, CallId, Commit, Direction, Failure, Small, SmallAddress, SmallKey, State,
 };
-use concord_systems::merkle::{Disk, SortedMap};
+use concord_systems::merkle::{Block, Disk, SortedMap};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::checker::Stated;
-use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of};
+use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of, letter};
+use crate::predicates::{invariant, node_name};
+use crate::readable;
 
-use super::oracle;
 use super::properties::{Cluster, DIRECTIONS, GlobalState, KEYS};
-use super::protocol::{Call, Counter, Timer, own_write};
+use super::protocol::{Call, Counter, Timer, bumps_text, own_write, read_text};
+use super::{causes, oracle};
 
 /// A sub-counter of the present life of a node.
 type Own = (u8, Direction, u8);
@@ -65,7 +68,10 @@ impl Promises {
         self.note_write(seen);
         if seen.crashed {
             self.asked.remove(&flush_token(node));
-            self.broken |= !self.kept(node, seen);
+            self.broken |= seen
+                .before
+                .and_then(|machine| self.lost_total(machine, seen.disk))
+                .is_some();
         }
     }
 
@@ -107,19 +113,53 @@ impl Promises {
         let (Some(machine), Some(written)) = (seen.before, own_write(seen)) else {
             return;
         };
-        let blocks = machine.store().disk().blocks.values();
-        let mut earlier = blocks.filter(|block| block.key == written.key);
-        self.total_fell |= earlier.any(|block| block.value >= written.value);
+        self.total_fell |= larger_total(machine, written).is_some();
     }
 
-    /// Whether a crash left on the disk what must survive it.
-    fn kept(&self, node: u8, seen: &Seen<'_, Counter>) -> bool {
-        let Some(machine) = seen.before else {
-            return true;
-        };
-        let mut owned = self.durable.iter().filter(|((of, ..), _)| *of == node);
-        owned.all(|(own, total)| stored(seen.disk, machine.generation(), *own) >= *total)
+    /// Describes a promised total that is not on the `disk` that a crash of `machine` left.
+    pub(super) fn lost_total(&self, machine: &State<Small>, disk: &Disk<Small>) -> Option<String> {
+        let mut owned = self
+            .durable
+            .iter()
+            .filter(|((node, ..), _)| node == machine.node());
+        owned.find_map(|(own, promised)| {
+            let stored = stored(disk, machine.generation(), *own);
+            (stored < *promised).then(|| format!(
+                "after the crash, the disk holds {stored} of {}, but returned calls promised {promised}", own_text(*own)
+            ))
+        })
     }
+
+    /// Returns the totals as counterexamples display them.
+    pub(super) fn displayed(&self) -> Value {
+        readable::parts([
+            ("counted", totals(&self.counted)),
+            ("promised durable", totals(&self.durable)),
+        ])
+    }
+}
+
+/// Returns an earlier total of the sub-counter that is at least the total in `written`.
+pub(super) fn larger_total(machine: &State<Small>, written: &Block<Small>) -> Option<u64> {
+    let blocks = machine.store().disk().blocks.values();
+    let totals = blocks
+        .filter(|block| block.key == written.key)
+        .map(|block| block.value);
+    totals.max().filter(|total| *total >= written.value)
+}
+
+/// Names an own sub-counter, such as `a's increments of k0`.
+pub(super) fn own_text((node, direction, key): Own) -> String {
+    format!("{}'s {}", letter(node), bumps_text(direction, key))
+}
+
+/// Returns totals under the names of their sub-counters.
+pub(super) fn totals(totals: &SortedMap<Own, u64>) -> Value {
+    readable::parts(
+        totals
+            .iter()
+            .map(|(own, total)| (own_text(*own), (*total).into())),
+    )
 }
 
 /// The call by which the timer of a node flushes; no client has it.
@@ -155,13 +195,14 @@ type Claim = crate::checker::Claim<Cluster>;
 /// What is claimed in place of properties of single bumps.
 pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     vec![
-        Claim::always("in_doubt_unflushed", in_doubt_unflushed)
-            .stated(
-                "The own sub-counter on the own replica is at least what calls that returned were \
-                 promised, and at most what was counted.",
-            )
-            .id("CTR-S6")
-            .witness("counted_during_flush"),
+        invariant!(
+            "in_doubt_unflushed",
+            total_out_of_range,
+            "The own sub-counter on the own replica is at least what calls that returned were \
+                 promised, and at most what was counted."
+        )
+        .id("CTR-S6")
+        .witness("counted_during_flush"),
         Claim::always("flushed_totals_rise", |_, state| {
             !state.ghost().promises.total_fell
         })
@@ -169,6 +210,7 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
             "Every total that one life writes to a sub-counter is above all that it wrote there \
              before.",
         )
+        .explains_path(causes::flushed_total_fell)
         .witness("flushed_two_keys"),
         Claim::always("acknowledged_survives", |_, state| {
             !state.ghost().promises.broken
@@ -177,19 +219,22 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
             "What was counted before a call that waits for a flush, its own bump included, \
              survives a crash once the call has returned.",
         )
+        .explains_path(causes::promise_broken)
         .witness("crashed_between_count_and_flush"),
-        Claim::always("announced_is_durable", announced_is_durable)
-            .stated(
-                "Every block of an announcement in flight is durable at its announcer: stored, \
-                 and processed if it wrote it. Assumes that no disk is lost.",
-            )
-            .witness("crashed_within_flush"),
-        Claim::always("live_value_is_current", live_value_is_current)
-            .stated(
-                "The live value is that of a read in which the own sub-counters are the bumps \
-                 counted in this life.",
-            )
-            .witness("counted_during_flush"),
+        invariant!(
+            "announced_is_durable",
+            undurable_announcement,
+            "Every block of an announcement in flight is durable at its announcer: stored, \
+                 and processed if it wrote it. Assumes that no disk is lost."
+        )
+        .witness("crashed_within_flush"),
+        invariant!(
+            "live_value_is_current",
+            wrong_live_value,
+            "The live value is that of a read in which the own sub-counters are the bumps \
+                 counted in this life."
+        )
+        .witness("counted_during_flush"),
         Claim::sometimes("flushed_two_keys", flushed_two_keys)
             .stated("One block of a flush is stored and the next is not."),
         Claim::sometimes("counted_during_flush", counted_during_flush)
@@ -213,36 +258,52 @@ pub(super) fn owns(node: usize) -> impl Iterator<Item = Own> {
     pairs.map(move |(direction, key)| (node as u8, direction, key))
 }
 
-fn in_doubt_unflushed(_: &Cluster, state: &GlobalState) -> bool {
+fn total_out_of_range(_: &Cluster, state: &GlobalState) -> Option<String> {
     let promises = &state.ghost().promises;
-    state.machines().all(|(node, machine)| {
-        owns(node).all(|own| {
+    state.machines().find_map(|(node, machine)| {
+        owns(node).find_map(|own| {
             let (_, direction, key) = own;
             let stored = stored(machine.store().disk(), machine.generation(), own);
-            let counted = promises.counted(own);
-            (promises.durable(own)..=counted).contains(&stored)
-                && machine.flushed(direction, &key) <= stored
-                && machine.counted(direction, &key) == counted
+            let (promised, counted) = (promises.durable(own), promises.counted(own));
+            let (flushed, in_memory) = (machine.flushed(direction, &key), machine.counted(direction, &key));
+            let error = if !(promised..=counted).contains(&stored) {
+                format!("{stored} stored, expected between the {promised} promised and the {counted} counted")
+            } else if flushed > stored {
+                format!("the node regards {flushed} as flushed, but has stored {stored}")
+            } else if in_memory != counted {
+                format!("the node counts {in_memory}, but clients made {counted}")
+            } else {
+                return None;
+            };
+            Some(format!("{}: {error}", own_text(own)))
         })
     })
 }
 
-fn announced_is_durable(cluster: &Cluster, state: &GlobalState) -> bool {
-    state.network.packets().iter().all(|packet| {
-        let announcer = &state.hosts[usize::from(packet.from)];
-        let disk = announcer.durable(&cluster.protocol);
-        let own = |block: &SmallAddress| {
-            let block = disk.blocks.get(block);
-            block.map(|block| block.key.node == packet.from)
-        };
-        let mut blocks = packet.message.0.iter();
-        blocks.all(|block| own(block).is_some_and(|own| !own || disk.processed.contains(block)))
+fn undurable_announcement(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    state.network.packets().iter().find_map(|packet| {
+        let disk = state.hosts[usize::from(packet.from)].durable(&cluster.protocol);
+        packet.message.0.iter().find_map(|address| {
+            let missing = match disk.blocks.get(address) {
+                None => "stored",
+                Some(block)
+                    if block.key.node == packet.from && !disk.processed.contains(address) =>
+                {
+                    "merged"
+                }
+                Some(_) => return None,
+            };
+            Some(format!(
+                "{} announced the block {address:?}, but has not durably {missing} it",
+                letter(packet.from)
+            ))
+        })
     })
 }
 
-fn live_value_is_current(_: &Cluster, state: &GlobalState) -> bool {
-    state.machines().all(|(node, machine)| {
-        KEYS.iter().all(|key| {
+fn wrong_live_value(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
+        KEYS.iter().find_map(|key| {
             let live = DIRECTIONS.map(|direction| {
                 let own = (node as u8, direction, *key);
                 let disk = machine.store().disk();
@@ -250,7 +311,11 @@ fn live_value_is_current(_: &Cluster, state: &GlobalState) -> bool {
                 let others = oracle::sum(disk, direction, *key).wrapping_sub(flushed);
                 others.wrapping_add(state.ghost().promises.counted(own))
             });
-            machine.live_value(key) == Ok(live[0].saturating_sub(live[1]))
+            let (read, expected) = (machine.live_value(key), live[0].saturating_sub(live[1]));
+            (read != Ok(expected)).then(|| format!(
+                "the live value of k{key} at {} is {}, expected {expected} (increments {}, decrements {})",
+                node_name(node), read_text(read), live[0], live[1]
+            ))
         })
     })
 }

@@ -1,6 +1,7 @@
 //! Models of the counter: replicas on a cluster, and the reads of one process.
 
 mod calls;
+mod causes;
 mod crdt;
 mod grouped;
 mod oracle;

@@ -1,20 +1,25 @@
 //! What the counter claims on a cluster.
 
-use concord_systems::counter::{Acknowledged, Commit, Direction, Small, State};
+use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallAddress, State};
 use concord_systems::merkle::Disk;
 
 use crate::checker::{Fairness, Predicate, Stated};
 use crate::cluster::{self, Faults, Publications};
 use crate::merkle::{self, Replicated, agree};
-use crate::predicates::{Crashed, all_equal, all_returned, crashed, crashes_reached, machines};
+use crate::predicates::{
+    Crashed, all_equal, all_returned, crashed, crashes_reached, invariant, machines, node_images,
+    node_name, unreturned_calls,
+};
 
-use super::grouped::{self, owns, stored};
+use super::causes::{self, sub_counter};
+use super::grouped::{self, own_text, owns, stored};
 use super::oracle;
-use super::protocol::{Call, Counter};
+use super::protocol::{Call, Counter, bumps_text, read_text};
 
 /// The counter on a cluster.
 pub(super) type Cluster = cluster::Cluster<Counter>;
 type Claim = crate::checker::Claim<Cluster>;
+type Explainer = fn(&Cluster, &GlobalState) -> String;
 pub(super) type GlobalState = cluster::State<Counter>;
 
 /// Counters that workloads use.
@@ -59,6 +64,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         merkle::merge_function().id("CTR-S1"),
         Claim::always("own_heights_rise", |_, state| !state.ghost().height_fell)
             .stated("The heights of one generation's successive writes strictly increase.")
+            .explains(explain)
+            .explains_path(causes::height_fell)
             .id("CTR-S2")
             .witness("concurrent_heads"),
         Claim::always("sub_counter_monotone", |_, state| !state.ghost().total_fell)
@@ -66,37 +73,45 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "With fresh generations and no foreign writer a sub-counter never decreases on \
                  any replica, its own total loss apart.",
             )
+            .explains_path(causes::sub_counter_fell)
             .id("CTR-S3")
             .witness("converged_after_every_fault"),
         Claim::always("single_writer", |_, state| !state.ghost().two_writers)
             .stated("No full key is ever written by two process lives.")
+            .explains_path(causes::second_writer)
             .id("CTR-S4")
             .witness("converged_after_every_fault")
             .when(!cluster.protocol.is_compact()),
-        Claim::always("acknowledged_kept", acknowledged_kept)
-            .stated(
-                "The own sub-counter holds every bump that was acknowledged since its store \
-                 began. Assumes that no store is restored from a backup.",
-            )
-            .id("CTR-S6")
-            .witness("converged_after_every_fault")
-            .when(cluster.protocol.is_compact()),
+        invariant!(
+            "acknowledged_kept",
+            lost_bump,
+            "The own sub-counter holds every bump that was acknowledged since its store \
+                 began. Assumes that no store is restored from a backup."
+        )
+        .id("CTR-S6")
+        .witness("converged_after_every_fault")
+        .when(cluster.protocol.is_compact()),
         Claim::always("sums_never_fall", |_, state| !state.ghost().sum_fell)
             .stated("The sum of a counter never falls on any replica, its own total loss apart.")
+            .explains_path(causes::sum_fell)
             .witness("converged_after_every_fault")
             .when(cluster.protocol.is_compact()),
-        Claim::always("no_invention", no_invention)
-            .stated("A sum on any replica is at most the number of bumps that clients attempted.")
-            .id("CTR-S5")
-            .witness("converged_after_every_fault"),
-        Claim::always("in_doubt_one", in_doubt_one)
-            .stated(
-                "The own sub-counter on the own replica is at least this generation's \
-                 acknowledged bumps and exceeds them by at most the calls in progress.",
-            )
-            .id("CTR-S6")
-            .witness("rest_after_work")
-            .when(is_single && !cluster.protocol.is_compact()),
+        invariant!(
+            "no_invention",
+            invented_bump,
+            "A sum on any replica is at most the number of bumps that clients attempted."
+        )
+        .id("CTR-S5")
+        .witness("converged_after_every_fault"),
+        invariant!(
+            "in_doubt_one",
+            total_out_of_range,
+            "The own sub-counter on the own replica is at least this generation's \
+                 acknowledged bumps and exceeds them by at most the calls in progress."
+        )
+        .id("CTR-S6")
+        .witness("rest_after_work")
+        .when(is_single && !cluster.protocol.is_compact()),
         Claim::always("ack_raises", |_, state| {
             !state.ghost().acknowledged_unraised
         })
@@ -104,61 +119,74 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             "An acknowledged bump raised its sum on the own replica by exactly one over the sum \
              just before it was written.",
         )
+        .explains_path(causes::sum_not_raised)
         .id("CTR-S7")
         .witness("rest_after_work")
         .when(is_single),
-        Claim::always("read_is_difference", read_is_difference)
-            .stated(
-                "A read is the difference of two sums over exactly the entries under its \
-                 prefixes, clamped at zero.",
-            )
-            .id("CTR-S8")
-            .witness("rest_after_work"),
-        Claim::always("heads_cover", heads_cover)
-            .stated("Every processed block is a head or an ancestor of a head.")
-            .id("CTR-S12")
-            .witness("concurrent_heads"),
-        Claim::always("heads_are_tips", heads_are_tips)
-            .stated(
-                "As long as every fetch succeeds and no node stops or is partitioned, no head is \
-                 a parent of a processed block, except during a walk.",
-            )
-            .id("CTR-S16")
-            .witness("concurrent_heads"),
-        Claim::always("processed_closed", processed_closed)
-            .stated(
-                "Every parent of a processed block is processed, or dirty is set, or a walk is \
-                 running.",
-            )
-            .id("CTR-S13")
-            .witness(hole),
-        Claim::always("loss_is_harmless", loss_is_harmless)
-            .stated(
-                "Once a replica that lost its data has processed the blocks that a running peer \
+        invariant!(
+            "read_is_difference",
+            wrong_read,
+            "A read is the difference of two sums over exactly the entries under its \
+                 prefixes, clamped at zero."
+        )
+        .id("CTR-S8")
+        .witness("rest_after_work"),
+        invariant!(
+            "heads_cover",
+            uncovered_block,
+            "Every processed block is a head or an ancestor of a head."
+        )
+        .id("CTR-S12")
+        .witness("concurrent_heads"),
+        invariant!(
+            "heads_are_tips",
+            inner_head,
+            "As long as every fetch succeeds and no node stops or is partitioned, no head is \
+                 a parent of a processed block, except during a walk."
+        )
+        .id("CTR-S16")
+        .witness("concurrent_heads"),
+        invariant!(
+            "processed_closed",
+            unmarked_hole,
+            "Every parent of a processed block is processed, or dirty is set, or a walk is \
+                 running."
+        )
+        .id("CTR-S13")
+        .witness(hole),
+        invariant!(
+            "loss_is_harmless",
+            unrecovered_total,
+            "Once a replica that lost its data has processed the blocks that a running peer \
                  had merged at the time of the loss, each of its sub-counters is at least as \
-                 large as on that peer then.",
-            )
-            .id("CTR-S14")
-            .witness("loss_healed_by_peer")
-            .when(loses_data),
-        Claim::always("bounded_keys", bounded_keys)
-            .stated(
-                "A replica has exactly one entry for each sub-counter of which it merged a write, \
-                 and no other; sub-counters belong to generations that were drawn.",
-            )
-            .id("CTR-S15")
-            .witness("rest_after_work"),
+                 large as on that peer then."
+        )
+        .id("CTR-S14")
+        .witness("loss_healed_by_peer")
+        .when(loses_data),
+        invariant!(
+            "bounded_keys",
+            unexpected_key,
+            "A replica has exactly one entry for each sub-counter of which it merged a write, \
+                 and no other; sub-counters belong to generations that were drawn."
+        )
+        .id("CTR-S15")
+        .witness("rest_after_work"),
         merkle::agreement_at_rest().id("CTR-L1"),
-        Claim::always("own_publication_only", own_publication_only)
-            .stated("No bump waits for the publication of another.")
-            .id("CTR-L4")
-            .witness("rest_after_work")
-            .when(awaits),
+        invariant!(
+            "own_publication_only",
+            blocked_writer,
+            "No bump waits for the publication of another."
+        )
+        .id("CTR-L4")
+        .witness("rest_after_work")
+        .when(awaits),
         leads_to("convergence", |_, _| true, Counter::converged)
             .stated(
                 "Eventually all replicas run, have equal entries and equal reads. Assumes that \
                  every stopped node restarts and every partition heals.",
             )
+            .explains(merkle::divergence)
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
         leads_to("recovery", lost, recovered)
@@ -166,11 +194,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 "Eventually a replica that lost its data has processed every block that a running \
                  peer has processed.",
             )
+            .explains(|_, state| unrecovered_block(state).unwrap_or_default())
             .id("CTR-L2")
             .witness("loss_healed_by_peer")
             .when(loses_data),
         leads_to("bump_returns", Cluster::some_client_waits, all_returned)
             .stated("Every bump returns, unless its node stops.")
+            .explains(unreturned_calls)
             .id("CTR-L4")
             .witness("rest_after_work")
             .when(returns_late),
@@ -193,7 +223,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         let mut others = clients.iter().filter(|client| client.node != node);
         loses_data || others.any(|client| !client.calls.is_empty())
     };
-    for (node, (name, from, to)) in (0..cluster.bounds.replicas).zip(NO_STALL) {
+    for (node, (name, from, to, explain)) in (0..cluster.bounds.replicas).zip(NO_STALL) {
         properties.push(
             leads_to(name, from, to)
                 .stated("Every fetch at this node ends, so it cannot block later announcements.")
@@ -211,10 +241,25 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
 }
 
 /// One claim per node: two nodes that try in turn what is nowhere to be had are no stall.
-const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>); 3] = [
-    ("no_stall_at_a", fetching_at::<0>, free_at::<0>),
-    ("no_stall_at_b", fetching_at::<1>, free_at::<1>),
-    ("no_stall_at_c", fetching_at::<2>, free_at::<2>),
+const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] = [
+    (
+        "no_stall_at_a",
+        fetching_at::<0>,
+        free_at::<0>,
+        stall_at::<0>,
+    ),
+    (
+        "no_stall_at_b",
+        fetching_at::<1>,
+        free_at::<1>,
+        stall_at::<1>,
+    ),
+    (
+        "no_stall_at_c",
+        fetching_at::<2>,
+        free_at::<2>,
+        stall_at::<2>,
+    ),
 ];
 
 /// One `sometimes` per crash point.
@@ -222,7 +267,7 @@ const CRASHED: &[Crashed<Counter>] = crashed!(
     "after_", "block", "merge", "mark", "head", "dirty", "attach"
 );
 
-fn no_invention(cluster: &Cluster, state: &GlobalState) -> bool {
+fn invented_bump(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let attempts = |direction, key| {
         let clients = cluster.bounds.clients.iter().zip(state.clients());
         let made = clients.flat_map(|(program, client)| &program.calls[..client.made.into()]);
@@ -235,41 +280,70 @@ fn no_invention(cluster: &Cluster, state: &GlobalState) -> bool {
         });
         attempts.count() as u64
     };
-    cluster.images(state).all(|disk| {
-        DIRECTIONS.iter().all(|direction| {
-            let mut keys = KEYS.iter();
-            keys.all(|key| oracle::sum(disk, *direction, *key) <= attempts(*direction, *key))
+    node_images(cluster, state).find_map(|(node, disk)| {
+        owns(node).find_map(|(_, direction, key)| {
+            let (sum, attempts) = (oracle::sum(disk, direction, key), attempts(direction, key));
+            (sum > attempts).then(|| {
+                format!(
+                    "at {}, the sum of {} is {sum}, but clients attempted only {attempts}",
+                    node_name(node),
+                    bumps_text(direction, key)
+                )
+            })
         })
     })
 }
 
-fn in_doubt_one(cluster: &Cluster, state: &GlobalState) -> bool {
-    state.machines().all(|(node, machine)| {
+fn total_out_of_range(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
         let clients = cluster.bounds.clients.iter().zip(state.clients());
         let in_progress = clients
             .filter(|(program, client)| program.node == node && client.waiting)
             .count() as u64;
-        owns(node).all(|own| {
+        owns(node).find_map(|own| {
             let stored = stored(machine.store().disk(), machine.generation(), own);
             let bumps = state.ghost().acknowledged.get(&own).copied().unwrap_or(0);
-            (bumps..=bumps + in_progress).contains(&stored)
+            (!(bumps..=bumps + in_progress).contains(&stored)).then(|| format!(
+                "{}: {stored} stored, but {bumps} acknowledged in this life and {in_progress} in progress", own_text(own)
+            ))
         })
     })
 }
 
-fn read_is_difference(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|machine| {
+fn wrong_read(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
         let disk = machine.store().disk();
-        let mut keys = KEYS.iter();
-        keys.all(|key| machine.value(key) == Ok(oracle::value(disk, *key)))
+        KEYS.iter().find_map(|key| {
+            let (read, expected) = (machine.value(key), oracle::value(disk, *key));
+            (read != Ok(expected)).then(|| {
+                let [up, down] = DIRECTIONS.map(|direction| oracle::sum(disk, direction, *key));
+                format!("{} reads k{key} as {}, expected {expected} (increments {up}, decrements {down})", node_name(node), read_text(read))
+            })
+        })
     })
 }
 
-fn heads_cover(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).all(Disk::heads_cover_processed)
+fn uncovered_block(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    let (node, disk) =
+        node_images(cluster, state).find(|(_, disk)| !disk.heads_cover_processed())?;
+    Some(format!(
+        "at {}, the heads {:?} and their ancestors do not include all processed blocks {:?}",
+        node_name(node),
+        Vec::from_iter(disk.heads.keys()),
+        Vec::from_iter(disk.processed.keys())
+    ))
 }
 
-fn heads_are_tips(cluster: &Cluster, state: &GlobalState) -> bool {
+/// Returns each processed block with each of its parents.
+fn parent_links(disk: &Disk<Small>) -> impl Iterator<Item = (&SmallAddress, &SmallAddress)> {
+    let blocks = disk
+        .processed
+        .keys()
+        .filter_map(|address| Some((address, disk.blocks.get(address)?)));
+    blocks.flat_map(|(address, block)| block.parents.iter().map(move |parent| (address, parent)))
+}
+
+fn inner_head(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let spent = cluster.spent(state);
     let harmless = Faults {
         losses: spent.losses,
@@ -277,57 +351,102 @@ fn heads_are_tips(cluster: &Cluster, state: &GlobalState) -> bool {
         failed_publications: spent.failed_publications,
         ..Faults::default()
     };
-    spent != harmless
-        || machines(state).all(|machine| {
-            let disk = machine.store().disk();
-            let processed = disk.processed.keys();
-            let mut blocks = processed.filter_map(|address| disk.blocks.get(address));
-            machine.store().is_exchanging()
-                || blocks.all(|block| {
-                    let mut parents = block.parents.iter();
-                    parents.all(|parent| !disk.heads.contains(parent))
-                })
+    if spent != harmless {
+        return None;
+    }
+    let mut idle = state
+        .machines()
+        .filter(|(_, machine)| !machine.store().is_exchanging());
+    idle.find_map(|(node, machine)| {
+        let disk = machine.store().disk();
+        let (child, head) = parent_links(disk).find(|(_, parent)| disk.heads.contains(*parent))?;
+        Some(format!(
+            "at {}, the block {head:?} is still a head, although its child {child:?} is processed",
+            node_name(node)
+        ))
+    })
+}
+
+/// Checks only the lower bound, because a bump that a crash interrupted may or may not be stored.
+fn lost_bump(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.ghost().acknowledged.iter().find_map(|(own, bumps)| {
+        let machine = state.machine(usize::from(own.0))?;
+        let stored = stored(machine.store().disk(), machine.generation(), *own);
+        (stored < *bumps).then(|| {
+            format!(
+                "{}: {stored} stored, but {bumps} acknowledged",
+                own_text(*own)
+            )
         })
+    })
 }
 
-/// Lower bounds only: a bump that a crash cut short may be there or not.
-fn acknowledged_kept(_: &Cluster, state: &GlobalState) -> bool {
-    state.ghost().acknowledged.iter().all(|(own, bumps)| {
-        let Some(machine) = state.machine(usize::from(own.0)) else {
-            return true;
+fn unmarked_hole(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    state.hosts.iter().enumerate().find_map(|(node, host)| {
+        let disk = match &host.machine {
+            Some(machine) => {
+                (!machine.store().holes_are_known()).then(|| machine.store().disk())?
+            }
+            None => Some(host.durable(&cluster.protocol))
+                .filter(|disk| !disk.dirty && !disk.processed_is_closed())?,
         };
-        stored(machine.store().disk(), machine.generation(), *own) >= *bumps
+        let hole = match parent_links(disk).find(|(_, parent)| !disk.processed.contains(*parent)) {
+            Some((child, parent)) => {
+                format!("the block {child:?} is processed and its parent {parent:?} is not")
+            }
+            None => "a processed block is not stored".to_owned(),
+        };
+        Some(format!(
+            "at {}, {hole}, but the dirty flag is not set, so no repair will fetch it",
+            node_name(node)
+        ))
     })
 }
 
-fn processed_closed(cluster: &Cluster, state: &GlobalState) -> bool {
-    state.hosts.iter().all(|host| match &host.machine {
-        Some(machine) => machine.store().holes_are_known(),
-        None => {
-            let disk = host.durable(&cluster.protocol);
-            disk.dirty || disk.processed_is_closed()
-        }
-    })
-}
-
-fn bounded_keys(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).all(|disk| {
+fn unexpected_key(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    node_images(cluster, state).find_map(|(node, disk)| {
         let processed = disk.processed.keys();
-        let mut keys = processed.filter_map(|address| disk.blocks.get(address));
-        let each_has_an_entry = keys.all(|block| disk.entries.contains(&block.key));
+        let mut blocks = processed.filter_map(|address| disk.blocks.get(address));
         let lives = |node: u8| state.hosts[usize::from(node)].lives;
-        let each_was_drawn = disk
-            .entries
-            .keys()
-            .all(|key| key.generation < lives(key.node));
         let is_written = |key| disk.blocks.values().any(|block| block.key == key);
-        let each_was_written = disk.entries.keys().copied().all(is_written);
-        each_has_an_entry && each_was_written && each_was_drawn
+        let keys = || disk.entries.keys();
+        let (key, error) =
+            if let Some(block) = blocks.find(|block| !disk.entries.contains(&block.key)) {
+                (
+                    &block.key,
+                    format!(
+                        "has no entry, although a write of {} was merged",
+                        block.value
+                    ),
+                )
+            } else if let Some(key) = keys().find(|key| key.generation >= lives(key.node)) {
+                (
+                    key,
+                    "has an entry, but no process drew that generation".to_owned(),
+                )
+            } else {
+                (
+                    keys().find(|key| !is_written(**key))?,
+                    "has an entry, but no stored block writes it".to_owned(),
+                )
+            };
+        Some(format!(
+            "at {}, {} {error}",
+            node_name(node),
+            sub_counter(key)
+        ))
     })
 }
 
-fn own_publication_only(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|machine| !machine.has_waiting_writers())
+fn blocked_writer(_: &Cluster, state: &GlobalState) -> Option<String> {
+    let (node, machine) = state
+        .machines()
+        .find(|(_, machine)| machine.has_waiting_writers())?;
+    let blocks = Vec::from_iter(machine.publications().map(|(_, block)| block));
+    Some(format!(
+        "at {}, a bump cannot write until the publication of {blocks:?} ends",
+        node_name(node)
+    ))
 }
 
 impl Replicated for Counter {
@@ -356,23 +475,39 @@ fn free_at<const NODE: usize>(cluster: &Cluster, state: &GlobalState) -> bool {
     !fetching_at::<NODE>(cluster, state)
 }
 
+fn stall_at<const NODE: usize>(_: &Cluster, state: &GlobalState) -> String {
+    let block = state
+        .machine(NODE)
+        .and_then(|machine| machine.store().fetching());
+    let cause = block.map(|block| {
+        format!(
+            "{} keeps fetching the block {block:?}, so it never handles another announcement",
+            node_name(NODE)
+        )
+    });
+    cause.unwrap_or_default()
+}
+
 fn hole_known(cluster: &Cluster, state: &GlobalState) -> bool {
     cluster
         .images(state)
         .any(|disk| disk.dirty && !disk.processed_is_closed())
 }
 
-fn loss_is_harmless(cluster: &Cluster, state: &GlobalState) -> bool {
+fn unrecovered_total(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let images: Vec<_> = cluster.images(state).collect();
-    state.ghost().owed.iter().all(|owed| {
+    state.ghost().owed.iter().find_map(|owed| {
         let disk = images[usize::from(owed.loser)];
-        let mut blocks = owed.processed.keys();
-        let exchanged = blocks.all(|block| disk.processed.contains(block));
-        !exchanged
-            || owed.totals.iter().all(|(key, total)| {
-                let entry = disk.entries.get(key);
-                entry.is_some_and(|entry| entry.value >= *total)
-            })
+        if !owed.processed.keys().all(|block| disk.processed.contains(block)) {
+            return None;
+        }
+        owed.totals.iter().find_map(|(key, total)| {
+            let now = disk.entries.get(key).map(|entry| entry.value);
+            (now < Some(*total)).then(|| format!(
+                "{} has recovered its peer's blocks, but {} is {}, expected at least the peer's {total}",
+                node_name(owed.loser.into()), sub_counter(key), now.map_or("missing".to_owned(), |now| now.to_string())
+            ))
+        })
     })
 }
 
@@ -381,16 +516,40 @@ fn lost(_: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn recovered(_: &Cluster, state: &GlobalState) -> bool {
-    state.ghost().owed.iter().all(|owed| {
-        let Some(machine) = state.machine(usize::from(owed.loser)) else {
-            return false;
+    missing_block(state).is_none()
+}
+
+/// Returns a node that lost its data and has not recovered. If it runs, also returns a peer and a block that it lacks.
+fn missing_block(state: &GlobalState) -> Option<(usize, Option<(usize, SmallAddress)>)> {
+    state.ghost().owed.iter().find_map(|owed| {
+        let node = usize::from(owed.loser);
+        let Some(machine) = state.machine(node) else {
+            return Some((node, None));
         };
         let own = &machine.store().disk().processed;
-        machines(state).all(|peer| {
-            let mut blocks = peer.store().disk().processed.keys();
-            blocks.all(|block| own.contains(block))
+        state.machines().find_map(|(peer, machine)| {
+            let mut blocks = machine.store().disk().processed.keys();
+            Some((
+                node,
+                Some((peer, *blocks.find(|block| !own.contains(*block))?)),
+            ))
         })
     })
+}
+
+fn unrecovered_block(state: &GlobalState) -> Option<String> {
+    let (node, missing) = missing_block(state)?;
+    let reason = match missing {
+        Some((peer, block)) => format!(
+            "it lacks the block {block:?}, which {} has",
+            node_name(peer)
+        ),
+        None => "it is stopped".to_owned(),
+    };
+    Some(format!(
+        "{} lost its data and never recovers: {reason}",
+        node_name(node)
+    ))
 }
 
 fn loss_healed(cluster: &Cluster, state: &GlobalState) -> bool {

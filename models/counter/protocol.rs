@@ -13,9 +13,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
+use crate::merkle::fallen_entries;
 use crate::readable;
 
 use super::grouped::{self, Promises, flush_token};
+use super::properties::KEYS;
 
 /// The counter on a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -94,7 +96,7 @@ pub struct History {
     /// Calls in progress whose local write did not raise the sum by one.
     unraised: SortedSet<CallId>,
     /// Which life of which node first wrote each key.
-    writers: SortedMap<SmallKey, (u8, u8)>,
+    pub(super) writers: SortedMap<SmallKey, (u8, u8)>,
     /// What each peer held when a node lost its data: loser, peer's processed blocks and entries.
     pub owed: Vec<Owed>,
     /// A generation wrote at a height that is not above its last.
@@ -413,6 +415,31 @@ impl Protocol for Counter {
         readable::without(changing(history), &["writers", "owed", "unraised"])
     }
 
+    fn displayed_history(&self, history: &History) -> Value {
+        readable::parts([
+            ("acknowledged", grouped::totals(&history.acknowledged)),
+            ("bumps", history.promises.displayed()),
+        ])
+    }
+
+    fn view(&self, _: &Disk<Small>, machine: Option<&State<Small>>) -> Option<String> {
+        let Some(machine) = machine else {
+            return Some("stopped".to_owned());
+        };
+        let reads = KEYS.iter().filter_map(|key| {
+            let (flushed, live) = (machine.value(key), machine.live_value(key));
+            let mut entries = machine.store().disk().entries.keys();
+            let is_used =
+                *key == KEYS[0] || live != flushed || entries.any(|entry| entry.key == *key);
+            let read = format!("k{key}={}", read_text(flushed));
+            is_used.then(|| match machine.has_unflushed() {
+                true => format!("{read} ({} with unflushed bumps)", read_text(live)),
+                false => read,
+            })
+        });
+        Some(Vec::from_iter(reads).join(" "))
+    }
+
     fn message_text(&self, message: &Announcement) -> String {
         let blocks: Vec<String> = message.0.iter().map(|b| format!("{b:?}")).collect();
         format!("{{{}}}", blocks.join(" "))
@@ -515,24 +542,16 @@ impl History {
         }
     }
 
-    /// Whether any sub-counter fell, as this node sees it.
+    /// Records whether a sub-counter or a sum fell on this node.
     fn note_entries(&mut self, protocol: &Counter, seen: &Seen<'_, Counter>) {
-        let visible =
-            |machine: Option<&State<Small>>, disk: &Disk<Small>| -> Vec<(SmallKey, u64)> {
-                let disk = machine.map_or(disk, |machine| machine.store().disk());
-                let entries = disk.entries.iter();
-                entries.map(|(key, entry)| (*key, entry.value)).collect()
-            };
-        let before = visible(seen.before, seen.disk_before);
-        let after: SortedMap<_, _> = visible(seen.after, seen.disk).into_iter().collect();
-        self.total_fell |= before
-            .iter()
-            .any(|(key, total)| after.get(key).is_none_or(|now| now < total));
-        if protocol.is_compact() {
-            let after = sums(after.iter().map(|(key, total)| (*key, *total)));
-            let mut before = sums(before).into_iter();
-            self.sum_fell |= before.any(|(of, sum)| after.get(&of).is_none_or(|now| *now < sum));
-        }
+        let before = seen
+            .before
+            .map_or(seen.disk_before, |machine| machine.store().disk());
+        let after = seen
+            .after
+            .map_or(seen.disk, |machine| machine.store().disk());
+        self.total_fell |= fallen_entries(before, after).next().is_some();
+        self.sum_fell |= protocol.is_compact() && fallen_sum(before, after).is_some();
     }
 
     /// Blocks that this node wrote itself in this step.
@@ -543,17 +562,10 @@ impl History {
         let life = (node, seen.life);
         let earlier = self.writers.insert(block.key, life);
         self.two_writers |= earlier.is_some_and(|writer| writer != life);
-        let generation = seen.before.map(State::generation);
-        let own = |key: SmallKey| key.node == node && Some(key.generation) == generation;
-        let blocks = seen.before.into_iter().flat_map(|machine| {
-            let disk = machine.store().disk();
-            // One that a crash left by itself was never written for anybody.
-            let counts = |address| !protocol.is_compact() || disk.processed.contains(address);
-            let blocks = disk.blocks.iter();
-            blocks.filter(move |(address, earlier)| own(earlier.key) && counts(*address))
-        });
-        let last = blocks.map(|(_, earlier)| earlier.height).max();
-        self.height_fell |= own(block.key) && last.is_some_and(|last| block.height <= last);
+        self.height_fell |= seen
+            .before
+            .and_then(|machine| higher_write(protocol, machine, block))
+            .is_some();
     }
 
     /// Which bumps raised the sum, and which were acknowledged. A publication may end in the step
@@ -605,13 +617,56 @@ impl History {
     }
 }
 
-/// Of each counter, by direction.
-fn sums(entries: impl IntoIterator<Item = (SmallKey, u64)>) -> BTreeMap<(Direction, u8), u64> {
-    let mut sums = BTreeMap::new();
-    for (key, total) in entries {
-        *sums.entry((key.direction, key.key)).or_default() += total;
+/// Returns the height of the generation's highest earlier write, if the new own `block` is not above it.
+pub(super) fn higher_write(
+    protocol: &Counter,
+    machine: &State<Small>,
+    block: &Block<Small>,
+) -> Option<u64> {
+    let own = |key: SmallKey| key.node == *machine.node() && key.generation == machine.generation();
+    let disk = machine.store().disk();
+    // A block that a crash left unprocessed was never visible.
+    let counts = |address| !protocol.is_compact() || disk.processed.contains(address);
+    let blocks = disk
+        .blocks
+        .iter()
+        .filter(|(address, earlier)| own(earlier.key) && counts(*address));
+    let last = blocks.map(|(_, earlier)| earlier.height).max()?;
+    (own(block.key) && block.height <= last).then_some(last)
+}
+
+/// Returns the direction and key of a sum that is smaller or missing in `after`, and its value before and after.
+pub(super) fn fallen_sum(
+    before: &Disk<Small>,
+    after: &Disk<Small>,
+) -> Option<((Direction, u8), u64, Option<u64>)> {
+    let [before, after] = [before, after].map(|disk| {
+        let mut sums: BTreeMap<_, u64> = BTreeMap::new();
+        for (key, entry) in disk.entries.iter() {
+            *sums.entry((key.direction, key.key)).or_default() += entry.value;
+        }
+        sums
+    });
+    let mut sums = before
+        .into_iter()
+        .map(|(of, sum)| (of, sum, after.get(&of).copied()));
+    sums.find(|(_, sum, now)| *now < Some(*sum))
+}
+
+/// Returns the result of a read as text.
+pub(super) fn read_text(read: Result<u64, Failure>) -> String {
+    read.map_or_else(
+        |failure| format!("error {failure:?}"),
+        |value| value.to_string(),
+    )
+}
+
+/// Names the bumps of one direction of a counter, such as `increments of k0`.
+pub(super) fn bumps_text(direction: Direction, key: u8) -> String {
+    match direction {
+        Direction::Incr => format!("increments of k{key}"),
+        Direction::Decr => format!("decrements of k{key}"),
     }
-    sums
 }
 
 /// The block that a node wrote itself in this step: what it fetched it did not write.

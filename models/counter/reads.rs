@@ -10,10 +10,13 @@ use concord_systems::counter::{
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::predicates::last_step;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::{merkle, readable};
 
 /// Keys that touch: each lies below the first as a path, and no two are the same counter. The node
 /// is called `a`.
@@ -295,6 +298,38 @@ impl Checkable for Reads {
         }
     }
 
+    fn displayed(&self, process: &Process) -> Value {
+        // The key of an entry ends with the generation, which is constant here.
+        let entries = merkle::totals(process.machine.store().disk(), |key| {
+            key.rsplit_once('/')
+                .map_or(&**key, |(path, _)| path)
+                .to_owned()
+        });
+        let values = KEYS
+            .into_iter()
+            .zip(process.counted)
+            .filter(|(_, bumps)| *bumps != (0, 0));
+        let values = values.map(|(key, bumps)| (key, difference(bumps).into()));
+        let reads = readable::of(&process.machine)["reads"].take();
+        let reads = reads.as_object().and_then(|reads| reads.values().next());
+        let read = process.reading.as_ref().map(|reading| {
+            readable::parts([
+                ("key", KEYS[usize::from(reading.key)].into()),
+                ("allowed results", reading.values.clone().into()),
+                (
+                    "increments seen",
+                    reads.map(|read| read["incr"].clone()).unwrap_or_default(),
+                ),
+            ])
+        });
+        readable::flagged(readable::parts([
+            ("entries", entries),
+            ("true value", readable::parts(values)),
+            ("read", read.unwrap_or_default()),
+            ("closed", process.machine.is_closed().into()),
+        ]))
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![
             ("bumps", Bound::number(&mut self.bumps)),
@@ -315,6 +350,7 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
                 "A read that nothing disturbs returns the clamped difference of two sums, each \
                  over exactly the entries under its prefix.",
             )
+            .explains_path(wrong_read)
             .id("CTR-S8")
             .witness("deficit"),
         Claim::always("atomic_read", |_, process| !process.flags.torn)
@@ -322,16 +358,19 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
                 "A read returns a value that the clamped difference had at some instant between \
                  call and return.",
             )
+            .explains_path(wrong_read)
             .id("CTR-S9")
             .witness("read_among_bumps"),
         Claim::always("no_silent_truncation", |_, process| {
             !process.flags.truncated
         })
         .stated("A read returns the full sums or an error.")
+        .explains_path(wrong_read)
         .id("CTR-S10")
         .witness("read_refused"),
         Claim::always("key_isolation", |_, process| !process.flags.leaked)
             .stated("Bumps of one data key never change the read of a different data key.")
+            .explains_path(wrong_read)
             .id("CTR-S11")
             .witness("deficit"),
         Claim::sometimes("read_among_bumps", |_, process| process.flags.interleaved)
@@ -343,6 +382,40 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
         })
         .stated("A key was decremented more often than incremented."),
     ]
+}
+
+/// Repeats the query that ended the read, and describes its result.
+fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
+    let (process, _) = last_step(states);
+    let (Some(reading), Some(&Action::Query(end))) = (&process.reading, actions.last()) else {
+        return String::new();
+    };
+    let result = match Reads::drive(
+        &mut State::clone(&process.machine),
+        Input::Queried { call: CALL, end },
+    ) {
+        Some(Ok(Some(value))) => format!("returned {value}"),
+        Some(Err(failure)) => format!("failed with {failure:?}"),
+        _ => "returned no value".to_owned(),
+    };
+    let key = KEYS[usize::from(reading.key)];
+    let allowed = Vec::from_iter(reading.values.iter().map(u64::to_string)).join(" or ");
+    let bumped = KEYS
+        .into_iter()
+        .zip(process.counted)
+        .filter(|(other, bumps)| *other != key && *bumps != (0, 0));
+    let bumped = Vec::from_iter(bumped.map(|(other, _)| other));
+    let context = if reading.cut || matches!(end, QueryEnd::Cut(_)) {
+        " or an error, because closing cut its query short".to_owned()
+    } else if reading.interleaved {
+        ", the only values that the counter had during the read".to_owned()
+    } else if !bumped.is_empty() {
+        format!("; the bumps of {} must not count", bumped.join(" and "))
+    } else {
+        let (up, down) = process.counted[usize::from(reading.key)];
+        format!(" (increments {up}, decrements {down})")
+    };
+    format!("the read of {key} {result}, expected {allowed}{context}")
 }
 
 /// The correct model.

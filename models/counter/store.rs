@@ -13,8 +13,10 @@ use concord_systems::merkle::{
     WalkRoot, Write,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::readable;
 
 /// Identifiers under which the address of a block is its index in the DAG.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
@@ -250,8 +252,8 @@ impl Replica {
         // An announced block and a parent each take at most two fetches.
         for _ in 0..4 * REMOTE.len() {
             let Some(input) = next.take() else {
-                compare!(disk, self.reference.disk());
-                compare!(*self.whole.disk(), disk);
+                compare!("the disk after all writes", disk, self.reference.disk());
+                compare!("the image in memory", *self.whole.disk(), disk);
                 return Ok(results);
             };
             let (mut outputs, mut of_working) = (Vec::new(), Vec::new());
@@ -259,7 +261,7 @@ impl Replica {
                 .supply(find(&disk, &self.working.lookups(&input)));
             self.working.step(input.clone(), &mut of_working);
             self.whole.step(input, &mut outputs);
-            compare!(of_working, outputs);
+            compare!("the outputs with a working image", of_working, outputs);
             let mut is_synced = true;
             for output in outputs {
                 match output {
@@ -288,6 +290,7 @@ impl Replica {
                 }
             }
             compare!(
+                "whether the records are released",
                 self.working.release_records(),
                 next.is_none() && !disk.dirty
             );
@@ -310,6 +313,7 @@ impl Replica {
         let mut driven = Driven(self.whole.clone());
         let mut disk = self.whole.disk().clone();
         compare!(
+            "the result of the exchange",
             self.run(input.clone(), unavailable, None)?,
             [Output::Exchanged(expected.clone())]
         );
@@ -322,7 +326,11 @@ impl Replica {
             }
             Ok::<_, Infallible>(())
         });
-        compare!((exchanged, &disk), (Some(expected), self.whole.disk()));
+        compare!(
+            "the result and the disk of the driver",
+            (exchanged, &disk),
+            (Some(expected), self.whole.disk())
+        );
         Ok(())
     }
 
@@ -335,7 +343,11 @@ impl Replica {
         };
         let Ok(()) = image.supply_working(|lookups| Ok::<_, Infallible>(find(&disk, lookups)));
         if !disk.dirty {
-            compare!(image, *self.working.disk());
+            compare!(
+                "the working image after a restart",
+                image,
+                *self.working.disk()
+            );
         }
         self.working = Store::open(image, self.strategies);
         self.whole = Store::open(disk, self.strategies);
@@ -445,11 +457,13 @@ impl Pair for Replica {
                 let input = Input::PutAll((0..keys).map(|key| (key, 0)).collect());
                 let last = self.reference.dag.len() - 1;
                 compare!(
+                    "the result of the put",
                     self.run(input, None, Some(first))?,
                     [Output::Put(Some(last))]
                 );
             }
             Action::FailedPut => compare!(
+                "the result of the failed put",
                 self.run(Input::Put { key: 0, value: 0 }, None, None)?,
                 [Output::Put(None)]
             ),
@@ -458,6 +472,7 @@ impl Pair for Replica {
                 let heads = Vec::from_iter(&self.reference.heads - &heard);
                 let expected = (!heads.is_empty()).then_some(Output::Announce(heads));
                 compare!(
+                    "the announcement",
                     self.run(Input::Reannounce, None, None)?,
                     expected.as_slice()
                 );
@@ -465,6 +480,7 @@ impl Pair for Replica {
             Action::Restart => self.restart()?,
         }
         compare!(
+            "whether all parents of processed blocks are processed",
             self.whole.disk().processed_is_closed(),
             self.reference.is_closed()
         );
@@ -476,14 +492,64 @@ impl Pair for Replica {
             ..
         } = &mut self.reference;
         heard.retain(|block| heads.contains(block) || !processed.contains(block));
-        compare!(self.whole.has_heard(), !heard.is_empty());
-        compare!(self.whole.unannounced(), Vec::from_iter(&*heads - heard));
+        compare!(
+            "whether any announcement is remembered",
+            self.whole.has_heard(),
+            !heard.is_empty()
+        );
+        compare!(
+            "the unannounced heads",
+            self.whole.unannounced(),
+            Vec::from_iter(&*heads - heard)
+        );
         if !*dirty {
             let kept = self.working.disk();
-            compare!(BTreeSet::from_iter(kept.blocks.keys().copied()), *heads);
-            compare!(kept.entries.len(), 0);
+            compare!(
+                "the blocks in the working image",
+                BTreeSet::from_iter(kept.blocks.keys().copied()),
+                *heads
+            );
+            compare!(
+                "the number of entries in the working image",
+                kept.entries.len(),
+                0
+            );
         }
         Ok(())
+    }
+
+    fn describe(action: &Action) -> String {
+        let except = |block: &Option<usize>| {
+            block.map_or(String::new(), |block| {
+                format!(", block {block} is unavailable")
+            })
+        };
+        match action {
+            Action::Announce {
+                blocks,
+                unavailable,
+            } => format!(
+                "a peer announces the blocks {blocks:?}{}",
+                except(unavailable)
+            ),
+            Action::Repair { unavailable } => format!("repair{}", except(unavailable)),
+            Action::Put { keys } => format!("put {}", readable::counted((*keys).into(), "key")),
+            Action::FailedPut => "put, which the disk fails".to_owned(),
+            Action::Reannounce => "reannounce".to_owned(),
+            Action::Restart => "restart".to_owned(),
+        }
+    }
+
+    fn displayed(&self) -> Value {
+        let disk = |disk: &Disk<Indexed>| {
+            crate::merkle::readable(disk, |address, block| {
+                format!("block {address} with parents {:?}", block.parents)
+            })
+        };
+        readable::parts([
+            ("code", disk(self.whole.disk())),
+            ("reference", disk(&self.reference.disk())),
+        ])
     }
 
     fn is_witness(&self) -> bool {

@@ -10,10 +10,14 @@ use concord_systems::stats::{
     Strategies, TweetStats, Write,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::readable;
 
+use super::display::{self, counter_text};
 use super::oracle::{self, Done};
+use super::protocol::op_text;
 use super::{NESTED, TWEET};
 
 type Outcome = Result<Returns<u8>, Failure>;
@@ -247,7 +251,7 @@ impl Calls {
                     output => next = next.or(output.answer(*action == Action::Finish(None))),
                 }
             }
-            compare!(*self.core.disk(), disk);
+            compare!("the synced disk", *self.core.disk(), disk);
             if next.is_some() && self.core.is_idle() {
                 return Err("the node is idle during a call".to_owned());
             }
@@ -367,25 +371,89 @@ impl Pair for Calls {
 
     fn step(&mut self, action: Action) -> Comparison {
         let call = self.reference.unused_call();
-        compare!(self.run(call, &action)?, self.reference.step(call, action));
+        compare!(
+            "the calls that returned",
+            self.run(call, &action)?,
+            self.reference.step(call, action)
+        );
         let Self { core, reference } = self;
         let storing = core.store().and_then(|store| store.storing());
         compare!(
+            "the value that is being stored",
             storing.map(|block| block.value),
             reference.puts.front().map(|put| put.value)
         );
-        compare!(core.is_idle(), reference.puts.is_empty());
-        compare!(core.tweet_stats(&EMPTY, false), Err(Failure::EmptyTweetId));
+        compare!(
+            "whether the node is idle",
+            core.is_idle(),
+            reference.puts.is_empty()
+        );
+        compare!(
+            "the statistics of an empty id",
+            core.tweet_stats(&EMPTY, false),
+            Err(Failure::EmptyTweetId)
+        );
         for (stat, id) in IDS
             .into_iter()
             .flat_map(|id| Stat::ALL.map(|stat| (stat, id)))
         {
             compare!(
+                format!("the count of {}", counter_text((stat, id))),
                 core.count(stat, &id, false),
                 reference.count((stat, id), false)
             );
         }
         Ok(())
+    }
+
+    fn describe(action: &Action) -> String {
+        match action {
+            Action::Call(op) => match refusal(op) {
+                Some(failure) => format!("{} (invalid: {failure:?})", op_text(op)),
+                None => op_text(op),
+            },
+            Action::Put(value) => format!("overwrite the own entry of the likes with {value}"),
+            Action::Query { fails: false } => "query the statistics".to_owned(),
+            Action::Query { fails: true } => "query the statistics, reads fail".to_owned(),
+            Action::Finish(None) => "the put succeeds".to_owned(),
+            Action::Finish(Some(failure)) => format!("the put ends with {failure:?}"),
+        }
+    }
+
+    fn displayed(&self) -> Value {
+        let (disk, reference) = (self.core.disk(), &self.reference);
+        let entries = disk
+            .store
+            .entries
+            .iter()
+            .map(|(key, entry)| (format!("{key:?}"), entry.value.into()));
+        let counters = reference
+            .touched
+            .keys()
+            .map(|counter| (counter_text(*counter), reference.local(*counter).into()));
+        let puts = reference
+            .puts
+            .iter()
+            .map(|put| format!("{} = {}", counter_text(put.counter), put.value));
+        let calls = reference.calls.iter().map(|(_, op)| op_text(op));
+        let reference = readable::parts([
+            ("counters", readable::parts(counters)),
+            ("puts", puts.collect()),
+            (
+                "waiting",
+                calls
+                    .chain(reference.queries.iter().map(|_| "query".to_owned()))
+                    .collect(),
+            ),
+        ]);
+        readable::parts([
+            (
+                "local",
+                display::local(&disk.local, |id| format!("t{id}"), |id| format!("u{id}")),
+            ),
+            ("entries", readable::parts(entries)),
+            ("reference", reference),
+        ])
     }
 
     fn is_witness(&self) -> bool {

@@ -6,6 +6,8 @@
 //! same workload on the counter is harmless.
 
 mod calls;
+mod causes;
+mod display;
 mod oracle;
 mod properties;
 mod protocol;

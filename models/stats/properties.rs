@@ -1,21 +1,25 @@
 //! What the statistics claim on a cluster.
 
 use concord_systems::merkle::Disk as Store;
-use concord_systems::stats::{Disk, Op, Small, SmallKey, Stat, State};
+use concord_systems::stats::{Disk, Op, Small, SmallKey, Space, Stat, State};
 
 use crate::checker::{Fairness, Stated};
 use crate::cluster;
 use crate::merkle::{self, Replicated, agree, at_rest};
-use crate::predicates::{Crashed, all_returned, crashed, crashes_reached, machines};
+use crate::predicates::{
+    Crashed, all_returned, crashed, crashes_reached, invariant, machines, node_images, node_name,
+    unreturned_calls,
+};
 use crate::subset;
 
+use super::display::{count_text, counter_text};
 use super::protocol::{Stats, counter_of, is_current};
-use super::{NESTED, TWEET, oracle};
+use super::{NESTED, TWEET, causes, oracle};
 
 /// The statistics on a cluster.
 pub(super) type Cluster = cluster::Cluster<Stats>;
 type Claim = crate::checker::Claim<Cluster>;
-type GlobalState = cluster::State<Stats>;
+pub(super) type GlobalState = cluster::State<Stats>;
 
 /// Counters that workloads use.
 const COUNTERS: [(Stat, u8); 2] = [(Stat::Likes, TWEET), (Stat::Likes, NESTED)];
@@ -59,22 +63,25 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
     let mut calls = calls.flat_map(|client| &client.calls);
     let takes_back = calls.any(|call| matches!(call.op(), Op::Unlike { .. }));
     let mut properties = vec![
-        Claim::always("per_user_once", per_user_once)
-            .stated(
-                "The local like count of a tweet is at most the number of users who like it \
-                 there, and the own entry at most the number of those who ever did.",
-            )
-            .id("STA-S1")
-            .witness("calls_queue"),
-        Claim::always("own_entry_current", own_entry_current)
-            .stated(
-                "With no call in progress the own entry equals the local counter, unless the \
-                 latest put failed or was cut short. Assumes that no node loses its data.",
-            )
-            .id("STA-S2")
-            .witness("calls_queue"),
+        invariant!(
+            "per_user_once",
+            excess_likes,
+            "The local like count of a tweet is at most the number of users who like it \
+                 there, and the own entry at most the number of those who ever did."
+        )
+        .id("STA-S1")
+        .witness("calls_queue"),
+        invariant!(
+            "own_entry_current",
+            stale_own_entry,
+            "With no call in progress the own entry equals the local counter, unless the \
+                 latest put failed or was cut short. Assumes that no node loses its data."
+        )
+        .id("STA-S2")
+        .witness("calls_queue"),
         Claim::always("one_writer", |_, state| !state.ghost().two_writers)
             .stated("Each key is written by one node only.")
+            .explains_path(causes::second_writer)
             .id("STA-S3")
             .witness("concurrent_heads"),
         Claim::always("read_your_writes", |_, state| !state.ghost().unraised)
@@ -82,18 +89,20 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
                 "A successful like by a new user raised the sum on its node by exactly one, \
                  unless the latest put before it failed. Assumes that no node loses its data.",
             )
+            .explains_path(causes::sum_not_raised)
             .id("STA-S4")
             .witness("rest_after_work")
             .when(is_documented),
-        Claim::always("sum_of_nodes", sum_of_nodes)
-            .stated(
-                "Once all nodes are synchronised, no call is in progress and no put is \
+        invariant!(
+            "sum_of_nodes",
+            wrong_settled_sum,
+            "Once all nodes are synchronised, no call is in progress and no put is \
                  outstanding, every sum is the number of distinct pairs of node and user that \
-                 like the tweet. Assumes that no node loses its data.",
-            )
-            .id("STA-S5")
-            .witness("rest_after_work")
-            .when(is_documented),
+                 like the tweet. Assumes that no node loses its data."
+        )
+        .id("STA-S5")
+        .witness("rest_after_work")
+        .when(is_documented),
         Claim::always("no_loss_after_recovery", |_, state| {
             !state.ghost().entry_fell
         })
@@ -102,25 +111,33 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
              was taken back. Assumes that no node loses its data: after a total loss, entries do \
              fall (T-3).",
         )
+        .explains_path(causes::entry_fell)
         .id("STA-S6")
         .witness("converged_after_every_fault")
         .when(is_documented),
-        Claim::always("local_never_negative", local_never_negative)
-            .stated("No local counter wraps below 0.")
-            .id("STA-S8")
-            .witness("rest_after_work"),
+        invariant!(
+            "local_never_negative",
+            negative_counter,
+            "No local counter wraps below 0."
+        )
+        .id("STA-S8")
+        .witness("rest_after_work"),
         merkle::merge_function().id("STA-S9"),
-        Claim::always("key_isolation", key_isolation)
-            .stated("A sum takes in the entries of its own tweet and statistic, and no other.")
-            .id("STA-S10")
-            .witness("rest_after_work")
-            .when(is_documented),
+        invariant!(
+            "key_isolation",
+            foreign_entry,
+            "A sum takes in the entries of its own tweet and statistic, and no other."
+        )
+        .id("STA-S10")
+        .witness("rest_after_work")
+        .when(is_documented),
         merkle::agreement_at_rest().id("STA-L1"),
         leads_to("convergence", |_, _| true, Stats::converged)
             .stated(
                 "Eventually all replicas run and have equal entries. Assumes that every stopped \
                  node restarts.",
             )
+            .explains(merkle::divergence)
             .id("STA-L1")
             .witness("converged_after_every_fault"),
         Claim::always("heal", |_, state| !state.ghost().unhealed)
@@ -128,14 +145,17 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
                 "After a failed put the next successful one of the same tweet and statistic makes \
                  the own entry equal the local counter.",
             )
+            .explains_path(causes::not_healed)
             .id("STA-L2")
             .witness("healed_after_failed_put"),
         Claim::always("count_is_sum", |_, state| !state.ghost().other_count)
             .stated("The count that a like or unlike returns is the sum at that time.")
+            .explains_path(causes::wrong_count)
             .witness("rest_after_work")
             .when(is_documented),
         leads_to("call_returns", Cluster::some_client_waits, all_returned)
             .stated("Every call returns, unless its node stops.")
+            .explains(unreturned_calls)
             .witness("calls_queue"),
         merkle::concurrent_heads(),
         Claim::sometimes("calls_queue", calls_queue)
@@ -162,23 +182,28 @@ const CRASHED: &[Crashed<Stats>] = crashed!(
     "after_", "commit", "block", "merge", "mark", "head", "dirty", "attach"
 );
 
-fn per_user_once(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).enumerate().all(|(node, disk)| {
-        let done = state.ghost().done_at(node as u8);
-        let mut counters = disk.local.counters.iter();
-        let counted = counters.all(|((stat, tweet), count)| {
-            *stat != Stat::Likes || *count <= oracle::count(done, Stat::Likes, tweet)
+fn excess_likes(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    node_images(cluster, state).find_map(|(node, disk)| {
+        let (done, name) = (state.ghost().done_at(node as u8), node_name(node));
+        let mut counters = disk.local.counters.iter().filter(|((stat, _), _)| *stat == Stat::Likes);
+        let counter = counters.find_map(|((_, tweet), count)| {
+            let users = oracle::count(done, Stat::Likes, tweet);
+            (*count > users).then(|| format!("{name} counts {count} likes of t{tweet} locally, but the number of its users who like it is {users}"))
         });
         let own = |key: &SmallKey| usize::from(key.node) == node && key.stat == Stat::Likes;
         let mut entries = disk.store.entries.iter().filter(|(key, _)| own(key));
-        counted
-            && entries
-                .all(|(key, entry)| entry.value <= oracle::ever_liked(done, &counter_of(key).1))
+        counter.or_else(|| entries.find_map(|(key, entry)| {
+            let users = oracle::ever_liked(done, &counter_of(key).1);
+            (entry.value > users).then(|| format!(
+                "at {name}, the own entry {key:?} is {}, but the number of its users who ever liked the tweet is {users}", entry.value
+            ))
+        }))
     })
 }
 
-fn own_entry_current(_: &Cluster, state: &GlobalState) -> bool {
-    state.machines().all(|(node, machine)| {
+fn stale_own_entry(_: &Cluster, state: &GlobalState) -> Option<String> {
+    let mut idle = state.machines().filter(|(_, machine)| machine.is_idle());
+    idle.find_map(|(node, machine)| {
         let has_failed = |(stat, id): (Stat, u8)| {
             let key = (node as u8, stat, id);
             state.ghost().failed.contains(&key)
@@ -188,42 +213,100 @@ fn own_entry_current(_: &Cluster, state: &GlobalState) -> bool {
         let written = written.filter(|key| key.node == *machine.node());
         let counted = disk.local.counters.keys();
         let counted = counted.map(|(stat, id)| machine.own_key(*stat, id));
-        !machine.is_idle()
-            || written
-                .copied()
-                .chain(counted)
-                .all(|key| has_failed(counter_of(&key)) || is_current(disk, &key))
+        let keys = written.copied().chain(counted);
+        keys.filter(|key| !has_failed(counter_of(key)))
+            .find_map(|key| stale_entry(node, disk, &key))
     })
 }
 
-fn local_never_negative(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.images(state).all(never_negative)
+/// Describes a node's own entry if it differs from the local counter.
+pub(super) fn stale_entry(node: usize, disk: &Disk<Small>, key: &SmallKey) -> Option<String> {
+    (!is_current(disk, key)).then(|| {
+        let (stat, id) = counter_of(key);
+        let entry = disk
+            .store
+            .entries
+            .get(key)
+            .map_or("missing".to_owned(), |entry| entry.value.to_string());
+        let local = disk.local.counter(stat, &id).unwrap_or(0);
+        format!(
+            "at {}, the own entry {key:?} is {entry}, while the local counter is {local}",
+            node_name(node)
+        )
+    })
 }
 
-/// Whether no local counter is so large that only wrapping can have made it so.
-pub(super) fn never_negative<S: concord_systems::stats::Space>(disk: &Disk<S>) -> bool {
-    disk.local.counters.values().all(|count| *count < 1 << 63)
+fn negative_counter(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    node_images(cluster, state).find_map(|(node, disk)| {
+        Some(format!(
+            "at {}, {}",
+            node_name(node),
+            wrapped_counter(disk, |id| format!("t{id}"))?
+        ))
+    })
 }
 
-fn key_isolation(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|machine| {
-        COUNTERS.iter().all(|(stat, id)| {
-            let sum = oracle::sum(&machine.disk().store, *stat, *id);
-            machine.aggregate(*stat, id, false) == Ok(sum)
+/// Describes a local counter that is so large that it must have wrapped. `tweet` turns an id into a name.
+pub(super) fn wrapped_counter<S: Space>(
+    disk: &Disk<S>,
+    tweet: impl Fn(&S::Id) -> String,
+) -> Option<String> {
+    let ((stat, id), count) = disk
+        .local
+        .counters
+        .iter()
+        .find(|(_, count)| **count >= 1 << 63)?;
+    Some(format!(
+        "the local counter of {} of {} wrapped below 0 to {count}",
+        stat.segment(),
+        tweet(id)
+    ))
+}
+
+fn foreign_entry(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
+        COUNTERS.into_iter().find_map(|(stat, id)| {
+            let (sum, expected) = (
+                machine.aggregate(stat, &id, false),
+                oracle::sum(&machine.disk().store, stat, id),
+            );
+            (sum != Ok(expected)).then(|| {
+                format!(
+                    "{} sums the {} to {}, but the entries of that counter add up to {expected}",
+                    node_name(node),
+                    counter_text((stat, id)),
+                    count_text(sum)
+                )
+            })
         })
     })
 }
 
-fn sum_of_nodes(cluster: &Cluster, state: &GlobalState) -> bool {
+fn wrong_settled_sum(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     let settled = at_rest(cluster, state)
         && machines(state).all(State::is_idle)
         && state.ghost().failed.is_empty();
-    !settled
-        || COUNTERS.iter().all(|(stat, id)| {
-            let nodes = state.ghost().done.values();
-            let expected = nodes.map(|done| oracle::count(done, *stat, id)).sum();
-            machines(state).all(|machine| machine.aggregate(*stat, id, false) == Ok(expected))
+    if !settled {
+        return None;
+    }
+    COUNTERS.into_iter().find_map(|(stat, id)| {
+        let nodes = state.ghost().done.values();
+        let expected: u64 = nodes.map(|done| oracle::count(done, stat, &id)).sum();
+        let sums = || {
+            state
+                .machines()
+                .map(|(node, machine)| (node, machine.aggregate(stat, &id, false)))
+        };
+        sums().any(|(_, sum)| sum != Ok(expected)).then(|| {
+            let sums =
+                sums().map(|(node, sum)| format!("{} reads {}", node_name(node), count_text(sum)));
+            format!(
+                "the nodes are in sync and the {} should be {expected}, but {}",
+                counter_text((stat, id)),
+                Vec::from_iter(sums).join(", ")
+            )
         })
+    })
 }
 
 impl Replicated for Stats {

@@ -12,10 +12,13 @@ use concord_systems::stats::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing};
+use crate::cluster::{Cause, Effect, Event, Faults, Protocol, Seen, call_of, changing, letter};
+use crate::merkle::fallen_entries;
 use crate::readable;
 
+use super::display::{self, count_text, counter_text};
 use super::oracle::{self, Done};
+use super::{NESTED, TWEET};
 
 /// The statistics on a cluster. Every node has a store.
 #[derive(Clone, Copy, Debug)]
@@ -80,7 +83,7 @@ pub struct History {
     /// Counters of a node whose last put failed or was never made.
     pub failed: SortedSet<(u8, Stat, u8)>,
     /// Which node first wrote each key.
-    writers: SortedMap<SmallKey, u8>,
+    pub(super) writers: SortedMap<SmallKey, u8>,
     /// A put that followed a failed one left the own entry as the local counter is.
     pub healed: bool,
     /// It did not.
@@ -343,6 +346,60 @@ impl Protocol for Stats {
         readable::without(changing(history), &["done", "open", "writers"])
     }
 
+    fn displayed_disk(&self, disk: &Disk<Small>) -> Value {
+        let store = crate::merkle::readable(&disk.store, |address, block| {
+            format!(
+                "{} ({:?}={}@{})",
+                block_text(address),
+                block.key,
+                block.value,
+                block.height
+            )
+        });
+        let local = display::local(&disk.local, |id| format!("t{id}"), |id| format!("u{id}"));
+        readable::parts([("local", local), ("store", store)])
+    }
+
+    fn displayed_memory(&self, machine: &State<Small>) -> Value {
+        let puts = machine
+            .committed()
+            .map(|(call, key, value)| (self.ticket_text(call), format!("{key:?}={value}").into()));
+        let store = machine.store();
+        let fetching = store.and_then(merkle::Store::fetching);
+        readable::flagged(readable::parts([
+            ("pending puts", readable::parts(puts)),
+            (
+                "publishing",
+                machine
+                    .publication()
+                    .map(|(_, block)| block_text(&block))
+                    .into(),
+            ),
+            ("fetching", fetching.as_ref().map(block_text).into()),
+            ("heard", store.is_some_and(merkle::Store::has_heard).into()),
+        ]))
+    }
+
+    fn displayed_history(&self, history: &History) -> Value {
+        let failed = history
+            .failed
+            .keys()
+            .map(|(node, stat, id)| format!("{} at {}", counter_text((*stat, *id)), letter(*node)));
+        readable::parts([("failed puts", failed.collect())])
+    }
+
+    fn view(&self, _: &Disk<Small>, machine: Option<&State<Small>>) -> Option<String> {
+        let Some(machine) = machine else {
+            return Some("stopped".to_owned());
+        };
+        let counts = [TWEET, NESTED].map(|id| (id, machine.count(Stat::Likes, &id, false)));
+        let counts = counts
+            .into_iter()
+            .filter(|(id, count)| *id == TWEET || *count != Ok(0));
+        let counts = counts.map(|(id, count)| format!("likes(t{id})={}", count_text(count)));
+        Some(Vec::from_iter(counts).join(" "))
+    }
+
     fn message_text(&self, message: &Announcement) -> String {
         let blocks: Vec<String> = message.0.iter().map(block_text).collect();
         format!("{{{}}}", blocks.join(" "))
@@ -389,7 +446,7 @@ pub(super) fn op_name<I>(op: &Op<I>) -> &'static str {
     }
 }
 
-fn op_text(op: &Op<u8>) -> String {
+pub(super) fn op_text(op: &Op<u8>) -> String {
     let name = op_name(op);
     match op {
         Op::Like { tweet, user } | Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {
@@ -485,22 +542,23 @@ impl History {
         }
     }
 
-    /// Whether an entry fell, as this node sees it, of whose counter nothing was taken back.
+    /// Records whether an entry fell on this node although nothing was taken back from its counter.
     fn note_entries(&mut self, seen: &Seen<'_, Stats>) {
-        let disk = |machine: Option<&'_ State<Small>>, disk: &Disk<Small>| {
-            let disk = machine.map_or(disk, State::disk);
-            let entries = disk.store.entries.iter();
-            entries
-                .map(|(key, entry)| (*key, entry.value))
-                .collect::<SortedMap<_, _>>()
-        };
-        let before = disk(seen.before, seen.disk_before);
-        let after = disk(seen.after, seen.disk);
-        self.entry_fell |= before.iter().any(|(key, value)| {
-            let fell = after.get(key).is_none_or(|now| now < value);
-            let (stat, id) = counter_of(key);
-            fell && !oracle::took_back(self.done_at(key.node), stat, &id)
-        });
+        let before = &seen.before.map_or(seen.disk_before, State::disk).store;
+        let after = &seen.after.map_or(seen.disk, State::disk).store;
+        self.entry_fell |= fallen_entries(before, after).any(|(key, ..)| !self.took_back(key));
+    }
+
+    /// Returns whether a user at the key's node took something back from the key's counter.
+    pub(super) fn took_back(&self, key: &SmallKey) -> bool {
+        let (stat, id) = counter_of(key);
+        oracle::took_back(self.done_at(key.node), stat, &id)
+    }
+
+    /// Returns the amount by which the node's own calls have raised the sum since this call began.
+    pub(super) fn raised(&self, token: u32) -> u64 {
+        let open = self.open.iter().find(|open| open.token == token);
+        open.map_or(0, |open| open.raised)
     }
 
     /// By how much a step of the node's own calls raised the sums that those begun before it are

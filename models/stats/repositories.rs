@@ -10,13 +10,17 @@ use concord_systems::stats::{
     CallId, Disk, Failure, Input, Layout, Op, Output, Query, Returns, Stat, State, Strategies, Text,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::predicates::{invariant, last_step};
 use crate::registry::{Budget, Status, VariantOf};
+use crate::{merkle, readable};
 
+use super::display::{self, count_text};
 use super::oracle::{self, Done};
-use super::properties::never_negative;
+use super::properties::wrapped_counter;
 use super::protocol::op_name;
 use super::variants::repeated_like_raises;
 
@@ -401,6 +405,30 @@ impl Checkable for Repositories {
         }
     }
 
+    fn displayed(&self, node: &Node) -> Value {
+        let runs = match &node.machine {
+            Some(machine) if machine.store().is_some() => "with store",
+            Some(_) => "without store",
+            None => "no",
+        };
+        let outstanding = node
+            .outstanding
+            .keys()
+            .map(|(stat, id)| format!("{} of {id}", stat.segment()));
+        readable::parts([
+            ("runs", runs.into()),
+            (
+                "local",
+                display::local(&node.image().local, Id::to_string, Id::to_string),
+            ),
+            (
+                "entries",
+                merkle::totals(&node.image().store, |key| key.to_string()),
+            ),
+            ("outstanding puts", outstanding.collect()),
+        ])
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![
             ("calls", Bound::number(&mut self.calls)),
@@ -455,20 +483,94 @@ impl Node {
     }
 }
 
-fn per_user_once(_: &Repositories, node: &Node) -> bool {
+fn excess_likes(_: &Repositories, node: &Node) -> Option<String> {
     let tweet = Id::from(TWEET);
-    let local = node.image().local.counter(Stat::Likes, &tweet);
-    let own = node.machine.as_ref();
-    let own = own.and_then(|machine| machine.own_entry(Stat::Likes, &tweet));
-    local.unwrap_or(0) <= oracle::count(&node.done, Stat::Likes, &tweet)
-        && own.unwrap_or(0) <= oracle::ever_liked(&node.done, &tweet)
+    let local = node.image().local.counter(Stat::Likes, &tweet).unwrap_or(0);
+    let users = oracle::count(&node.done, Stat::Likes, &tweet);
+    if local > users {
+        return Some(format!(
+            "the local counter has {local} likes of {tweet}, but the number of users who like it is {users}"
+        ));
+    }
+    let own = node.machine.as_ref()?.own_entry(Stat::Likes, &tweet)?;
+    let users = oracle::ever_liked(&node.done, &tweet);
+    (own > users).then(|| format!("the own entry has {own} likes of {tweet}, but the number of users who ever liked it is {users}"))
 }
 
-fn likers_of_tweet(_: &Repositories, node: &Node) -> bool {
+fn negative_counter(_: &Repositories, node: &Node) -> Option<String> {
+    wrapped_counter(node.image(), Id::to_string)
+}
+
+fn wrong_likers(_: &Repositories, node: &Node) -> Option<String> {
     let tweet = Id::from(TWEET);
     let expected = oracle::likers(&node.done, &tweet);
-    let machine = node.machine.as_ref();
-    machine.is_none_or(|machine| machine.likers(&tweet).iter().eq(expected))
+    let listed = node.machine.as_ref()?.likers(&tweet);
+    (!listed.iter().eq(expected.iter().copied()))
+        .then(|| format!("the node lists {listed:?} as likers of {tweet}, expected {expected:?}"))
+}
+
+/// Describes the result of the read that ends a path.
+fn wrong_read(_: &Repositories, nodes: &[Node], actions: &[Action]) -> String {
+    let (_, node) = last_step(nodes);
+    let (Some(machine), Some(Action::Read(counter, trouble))) = (&node.machine, actions.last())
+    else {
+        return String::new();
+    };
+    let (stat, id) = COUNTERS[usize::from(*counter)];
+    let (id, fails) = (Id::from(id), *trouble == Trouble::Read);
+    let count = count_text(machine.count(stat, &id, fails));
+    let read = format!("the count of {} of {id} is {count}", stat.segment());
+    if fails {
+        let local = machine
+            .local()
+            .counter(stat, &id)
+            .map_or(String::new(), |local| {
+                format!(" or the local counter {local}")
+            });
+        return format!("the store query failed, but {read}; expected an error{local}");
+    }
+    let liked = NEIGHBOURS
+        .into_iter()
+        .filter(|id| oracle::ever_liked(&node.done, &Id::from(*id)) > 0);
+    let liked: String = liked
+        .map(|id| format!("; the likes of {id} must not count"))
+        .collect();
+    format!(
+        "{read}, expected {}{liked}",
+        oracle::count(&node.done, stat, &id)
+    )
+}
+
+fn count_not_raised(_: &Repositories, nodes: &[Node], _: &[Action]) -> String {
+    let (before, after) = last_step(nodes);
+    let cause = after.done.last().and_then(|Done { op, .. }| {
+        let (stat, id) = oracle::counter(&before.done, op)?;
+        let count = |node: &Node| Some(node.machine.as_ref()?.count(stat, id, false).unwrap_or(0));
+        let (was, now) = (count(before)?, count(after)?);
+        Some(format!(
+            "{} took the count of {} of {id} from {was} to {now}, expected {}",
+            op_text(op),
+            stat.segment(),
+            was.wrapping_add(1)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+fn like_left_out(_: &Repositories, node: &Node) -> String {
+    match node.done.last() {
+        Some(Done {
+            op: op @ Op::Like { tweet, .. },
+            returned: Some(Returns::Count(count)),
+        }) => {
+            let likes = oracle::count(&node.done, Stat::Likes, tweet);
+            format!(
+                "{} succeeded and returned the count {count}, expected at least {likes}",
+                op_text(op)
+            )
+        }
+        _ => String::new(),
+    }
 }
 
 fn counted_across_lives(model: &Repositories, node: &Node) -> bool {
@@ -507,18 +609,20 @@ pub(super) fn correct(budget: Budget) -> Repositories {
 /// What is claimed.
 pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
     vec![
-        Claim::always("per_user_once", per_user_once)
-            .stated(
-                "The local like count of a tweet is at most the number of users who like it, and \
-                 the own entry at most the number of those who ever did.",
-            )
-            .id("STA-S1")
-            .witness("like_retried"),
+        invariant!(
+            "per_user_once",
+            excess_likes,
+            "The local like count of a tweet is at most the number of users who like it, and \
+                 the own entry at most the number of those who ever did."
+        )
+        .id("STA-S1")
+        .witness("like_retried"),
         Claim::always("read_your_writes", |_, node| !node.flags.unraised)
             .stated(
                 "A successful call that adds one raised its count by exactly one, unless an \
                  earlier change is outstanding over an own entry.",
             )
+            .explains_path(count_not_raised)
             .id("STA-S4")
             .witness("counted_across_lives"),
         Claim::always("sum_of_nodes", |_, node| !node.flags.miscounted)
@@ -526,22 +630,26 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
                 "A count on the only node is the number of distinct likes, retweets, replies or \
                  views that stand, unless a change is outstanding over an own entry.",
             )
+            .explains_path(wrong_read)
             .id("STA-S5")
             .witness("counter_back_at_zero"),
         Claim::always("error_visible", |_, node| !node.flags.hidden)
             .stated("A count whose store query fails is an error or the local counter.")
+            .explains_path(wrong_read)
             .id("STA-S7")
             .witness("count_fell_back"),
-        Claim::always("local_never_negative", |_, node| {
-            never_negative(node.image())
-        })
-        .stated("No local counter wraps below 0.")
+        invariant!(
+            "local_never_negative",
+            negative_counter,
+            "No local counter wraps below 0."
+        )
         .id("STA-S8")
         .witness("counter_back_at_zero"),
         Claim::always("key_isolation", |_, node| !node.flags.leaked)
             .stated(
                 "Likes of another tweet, whatever its id looks like, change no count of this one.",
             )
+            .explains_path(wrong_read)
             .id("STA-S10")
             .witness("neighbours_liked"),
         Claim::always("success_counts_own_like", |_, node| !node.flags.left_out)
@@ -549,10 +657,14 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
                 "A like that succeeds, repeated or not, returns a count with every like in it \
                  that stands on this node.",
             )
+            .explains(like_left_out)
             .witness("like_retried"),
-        Claim::always("likers_of_tweet", likers_of_tweet)
-            .stated("The listed likers of a tweet are the users who like it.")
-            .witness("neighbours_liked"),
+        invariant!(
+            "likers_of_tweet",
+            wrong_likers,
+            "The listed likers of a tweet are the users who like it."
+        )
+        .witness("neighbours_liked"),
         Claim::sometimes("count_fell_back", |_, node| node.flags.fell_back)
             .stated("A count whose store query failed was the local counter, and not 0."),
         Claim::sometimes("like_retried", |_, node| node.flags.retried)

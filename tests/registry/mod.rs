@@ -167,11 +167,15 @@ fn counterexamples_are_confirmed() {
 fn counterexamples_can_be_explained() {
     let mut steps = 0;
     let mut silent = 0;
+    let mut without_cause = Vec::new();
     for (checked, found) in counterexamples() {
         let name = found.file_name();
         let explanation = checked.subject.explain(found);
         let explanation = explanation.unwrap_or_else(|| panic!("{name} is not explained"));
         assert!(!explanation.statement.is_empty(), "{name}");
+        if explanation.cause.is_empty() {
+            without_cause.push(name.clone());
+        }
         let changes = explanation.changes();
         assert_eq!(changes.len(), found.steps.len(), "{name}");
         steps += changes.len();
@@ -181,6 +185,7 @@ fn counterexamples_can_be_explained() {
             .filter(|at| changes[*at].is_empty() && !is_loop(*at))
             .count();
     }
+    assert!(without_cause.is_empty(), "no cause: {without_cause:#?}");
     // Nearly every step changes something that is shown.
     assert!(silent * 50 < steps, "{silent} of {steps} steps");
 }

@@ -10,7 +10,7 @@ use super::host::{Ids, NAMES};
 use super::transition::{Action, Cluster, LinkStep, NodeStep};
 use crate::checker::{Checkable as _, Mark, MarkKind};
 
-fn name(model: &Transfer, node: u8) -> &'static str {
+pub(super) fn name(model: &Transfer, node: u8) -> &'static str {
     if node < model.nodes {
         NAMES[usize::from(node)]
     } else {

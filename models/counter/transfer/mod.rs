@@ -318,6 +318,15 @@ impl Checkable for Transfer {
         display::readable(cluster)
     }
 
+    fn views(&self, cluster: &Cluster) -> Vec<(String, String)> {
+        let cached = cluster.hosts.iter().map(|host| host.cached_sum);
+        let sums = cached.chain(cluster.block_peer.as_ref().map(|peer| peer.sum()));
+        (0..)
+            .zip(sums)
+            .map(|(node, sum)| (display::name(self, node).to_owned(), sum.to_string()))
+            .collect()
+    }
+
     fn claims(&self) -> Vec<Claim<Self>> {
         checker::claims(properties(self))
     }

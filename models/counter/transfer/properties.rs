@@ -1,8 +1,10 @@
 //! The properties of a cluster with state transfer.
 
-use super::transition::Cluster;
+use super::display::name;
+use super::transition::{Action, Cluster};
 use super::{Faults, Transfer};
 use crate::checker::{Claim, Fairness, Stated};
+use crate::predicates::{invariant, last_step};
 
 pub(super) const FAIR: Fairness = Fairness {
     weak: &["connect", "send", "deliver", "fetch"],
@@ -19,28 +21,24 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
         && model.stored > 0
         && model.faults.data_losses + model.faults.restores == 0;
     vec![
-        Claim::always("counted_exactly_once", counted_exactly_once)
+        Claim::always("counted_exactly_once", |model, cluster: &Cluster| !cluster.has_lost && wrong_sum(model, cluster).is_none())
             .stated(
                 "Every sum, stored or read, consists of distinct acknowledged increments. An increment is stored when it \
                  is acknowledged, and leaves a disk only if that disk is lost or restored.",
-            )
+            ).explains_path(miscount)
             .id("CTR-S17")
             .witness("converged_after_every_fault"),
-        Claim::always("bounded_storage", bounded_storage)
-            .stated("Without a peer that replicates by blocks, no disk holds more blocks than entries.")
+        invariant!("bounded_storage", excess_blocks, "Without a peer that replicates by blocks, no disk holds more blocks than entries.")
             .id("CTR-S18")
             .witness("converged_after_every_fault")
             .when(!model.has_block_peer),
-        Claim::always("complete_has_all", complete_has_all)
-            .stated(
-                "A complete node has every increment that any node had stored before the first \
-                 connection. Assumes that no disk is lost or restored.",
-            )
+        invariant!("complete_has_all", premature_completion, "A complete node has every increment that any node had stored before the first \
+                 connection. Assumes that no disk is lost or restored.")
             .id("CTR-S19")
             .witness("converged_after_every_fault")
             .when(is_relay),
         Claim::always("block_peer_runs", |_, cluster: &Cluster| cluster.block_peer.as_ref().is_none_or(|peer| !peer.has_stopped))
-            .stated("The block peer never fetches a block of its own generation, which would stop it if it resumes.")
+            .stated("The block peer never fetches a block of its own generation, which would stop it if it resumes.").explains(own_block_fetched)
             .id("CTR-S20")
             .witness("converged_after_every_fault")
             .when(model.has_block_peer),
@@ -48,7 +46,7 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .stated(match model.has_block_peer {
                 true => "Eventually all nodes have the same increments. Assumes that every stopped node restarts.",
                 false => "Eventually all nodes have the same increments and are complete. Assumes that every stopped node restarts.",
-            })
+            }).explains(divergence)
             .id("CTR-L1")
             .witness("converged_after_every_fault"),
         Claim::sometimes("converged_after_every_fault", |model: &Transfer, cluster| {
@@ -65,27 +63,110 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
     ]
 }
 
-fn counted_exactly_once(_: &Transfer, cluster: &Cluster) -> bool {
-    let mut hosts = cluster.hosts.iter();
-    !cluster.has_lost
-        && cluster.sums().all(|sum| sum & !cluster.acknowledged == 0)
-        && hosts.all(|host| host.cached_sum == host.disk.sum())
+/// Returns a sum with the increments that it consists of, such as `5 (1 + 4)`.
+fn sum_text(sum: u64) -> String {
+    let amounts = (0..u64::BITS)
+        .map(|bit| sum & 1 << bit)
+        .filter(|amount| *amount > 0);
+    match sum.count_ones() {
+        2..=8 => format!(
+            "{sum} ({})",
+            Vec::from_iter(amounts.map(|amount| amount.to_string())).join(" + ")
+        ),
+        _ => sum.to_string(),
+    }
 }
 
-fn bounded_storage(_: &Transfer, cluster: &Cluster) -> bool {
-    cluster
+fn wrong_sum(model: &Transfer, cluster: &Cluster) -> Option<String> {
+    if let Some((node, sum)) = (0..)
+        .zip(cluster.sums())
+        .find(|(_, sum)| sum & !cluster.acknowledged != 0)
+    {
+        return Some(format!(
+            "{} stores the sum {sum}, which is no sum of distinct increments among the acknowledged {}",
+            name(model, node),
+            sum_text(cluster.acknowledged)
+        ));
+    }
+    let host = cluster
         .hosts
         .iter()
-        .all(|host| host.disk.log.blocks.len() <= host.disk.table.len())
+        .find(|host| host.cached_sum != host.disk.sum())?;
+    Some(format!(
+        "{} reads {}, but its disk holds {}",
+        host.name(),
+        host.cached_sum,
+        sum_text(host.disk.sum())
+    ))
 }
 
-fn complete_has_all(model: &Transfer, cluster: &Cluster) -> bool {
+fn miscount(model: &Transfer, states: &[Cluster], actions: &[Action]) -> String {
+    let (before, after) = last_step(states);
+    let lost = actions
+        .last()
+        .and_then(|action| model.lost_increments(before, *action, after));
+    let lost = lost.map(|(node, sum, required)| {
+        format!(
+            "{} stores the sum {}, but must have the increments {}",
+            name(model, node),
+            sum_text(sum),
+            sum_text(required)
+        )
+    });
+    lost.or_else(|| wrong_sum(model, after)).unwrap_or_default()
+}
+
+fn excess_blocks(_: &Transfer, cluster: &Cluster) -> Option<String> {
+    cluster.hosts.iter().find_map(|host| {
+        let (blocks, entries) = (host.disk.log.blocks.len(), host.disk.table.len());
+        (blocks > entries).then(|| {
+            format!(
+                "{} holds {blocks} blocks, expected at most {entries}, one per entry",
+                host.name()
+            )
+        })
+    })
+}
+
+fn premature_completion(model: &Transfer, cluster: &Cluster) -> Option<String> {
     let stored = model.stored_sum();
     let mut complete = cluster
         .hosts
         .iter()
         .filter(|host| host.replica.is_complete());
-    complete.all(|host| host.disk.sum() & stored == stored)
+    let host = complete.find(|host| host.disk.sum() & stored != stored)?;
+    Some(format!(
+        "{} is complete with the sum {}, but the nodes had stored {} before the first connection",
+        host.name(),
+        sum_text(host.disk.sum()),
+        sum_text(stored)
+    ))
+}
+
+fn own_block_fetched(model: &Transfer, cluster: &Cluster) -> String {
+    let cause = cluster.block_peer.as_ref().map(|peer| format!(
+        "{} fetched a block that node a wrote under the peer's own generation {}, so the peer stops",
+        name(model, model.nodes), peer.core.generation().0[15]
+    ));
+    cause.unwrap_or_default()
+}
+
+fn divergence(model: &Transfer, cluster: &Cluster) -> String {
+    let nodes = (0..).zip(cluster.sums()).map(|(node, sum)| {
+        let host = cluster.hosts.get(usize::from(node));
+        let is_incomplete =
+            !model.has_block_peer && host.is_some_and(|host| !host.replica.is_complete());
+        let note = if is_incomplete {
+            " and is incomplete"
+        } else {
+            ""
+        };
+        format!("{} reads {}{note}", name(model, node), sum_text(sum))
+    });
+    format!(
+        "the nodes never converge: {}",
+        Vec::from_iter(nodes).join(", ")
+    )
 }
 
 fn is_converged(cluster: &Cluster) -> bool {

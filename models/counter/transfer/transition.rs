@@ -212,12 +212,10 @@ impl Model for Transfer {
 
     fn next_state(&self, last: &Cluster, action: Action) -> Option<Cluster> {
         let mut cluster = last.clone();
-        let mut required: Vec<u64> = last.sums().collect();
         match action {
             Action::Increment { call } => {
                 let ((node, key), amount) = (self.calls[usize::from(call)], 1 << call);
                 cluster.acknowledged |= amount;
-                required[usize::from(node)] |= amount;
                 if node < self.nodes {
                     cluster.host(node).count(key, amount);
                 } else {
@@ -231,12 +229,7 @@ impl Model for Transfer {
                     .position(|link| (link.from, link.to) == (from, to))?;
                 cluster.step_link(self, link, step)?;
             }
-            Action::Node { node, step } => {
-                cluster.step_node(self, node, step);
-                if matches!(step, NodeStep::LoseData | NodeStep::Restore) {
-                    required[usize::from(node)] = 0;
-                }
-            }
+            Action::Node { node, step } => cluster.step_node(self, node, step),
             Action::Blocks { end, step } => {
                 let peer = Arc::make_mut(cluster.block_peer.as_mut()?);
                 peer.exchange(Arc::make_mut(&mut cluster.hosts[0]), end, step);
@@ -263,7 +256,6 @@ impl Model for Transfer {
                 cluster.remaining.block_peer_losses -= 1;
                 let life = 1 + self.faults.block_peer_losses - cluster.remaining.block_peer_losses;
                 cluster.block_peer = Some(Arc::new(BlockPeer::new(life)));
-                required[usize::from(self.nodes)] = 0;
             }
             Action::Release => {
                 let host = cluster.host(0);
@@ -274,12 +266,35 @@ impl Model for Transfer {
             Action::Prune => cluster.host(0).prune(),
             Action::Heartbeat => {}
         }
-        let has_lost = cluster
-            .sums()
-            .zip(required)
-            .any(|(sum, required)| sum & required != required);
-        cluster.has_lost |= has_lost;
+        cluster.has_lost |= self.lost_increments(last, action, &cluster).is_some();
         Some(cluster)
+    }
+}
+
+impl Transfer {
+    /// Returns a node that lacks an increment after a step, its sum, and the sum of the increments that it must have.
+    pub(super) fn lost_increments(
+        &self,
+        before: &Cluster,
+        action: Action,
+        after: &Cluster,
+    ) -> Option<(u8, u64, u64)> {
+        (0..)
+            .zip(before.sums().zip(after.sums()))
+            .find_map(|(at, (earlier, sum))| {
+                let required = match action {
+                    Action::Increment { call } if self.calls[usize::from(call)].0 == at => {
+                        earlier | 1 << call
+                    }
+                    Action::Node {
+                        node,
+                        step: NodeStep::LoseData | NodeStep::Restore,
+                    } if node == at => 0,
+                    Action::LoseBlockPeer if at == self.nodes => 0,
+                    _ => earlier,
+                };
+                (sum & required != required).then_some((at, sum, required))
+            })
     }
 }
 

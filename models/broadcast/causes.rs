@@ -1,0 +1,153 @@
+//! Describes the violations of the broadcaster's properties by their values.
+
+use concord_systems::broadcast::{Call, CallId, Input, Output, StateLayout as _};
+
+use crate::predicates::last_step;
+
+use super::oracle::{self, Fate};
+use super::text::{queue_text, thread_text};
+use super::threads::{Action, Process, Threads};
+
+fn messages(process: &Process, fate: Fate) -> Vec<u8> {
+    oracle::all(&process.history.events, fate)
+}
+
+/// Returns the name of the thread that takes the last step.
+fn actor(threads: &Threads, actions: &[Action]) -> &'static str {
+    actions.last().map_or("setup", |action| {
+        threads.programs[usize::from(action.thread())].name
+    })
+}
+
+pub(super) fn panic(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
+    let abort = last_step(states).1.core.aborted();
+    abort.map_or(String::new(), |abort| {
+        format!("the {} panics: {abort}", actor(threads, actions))
+    })
+}
+
+pub(super) fn overfull(_: &Threads, process: &Process) -> String {
+    let channel = process.core.channel();
+    format!(
+        "{}, but its capacity is {}",
+        queue_text(process),
+        channel.capacity()
+    )
+}
+
+pub(super) fn newest_lost(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
+    let (before, after) = last_step(states);
+    let message = actions
+        .last()
+        .and_then(|action| threads.message(before, action.thread().into()));
+    message.map_or(String::new(), |message| {
+        format!(
+            "the Receive of message {message} ended, but no Next returned that message and {}",
+            queue_text(after)
+        )
+    })
+}
+
+pub(super) fn wrong_output(_: &Threads, process: &Process) -> String {
+    format!(
+        "Next returned the messages {:?}, but Receive took them in as {:?}",
+        messages(process, Fate::Taken),
+        messages(process, Fate::Held)
+    )
+}
+
+pub(super) fn dropped_with_room(_: &Threads, states: &[Process], _: &[Action]) -> String {
+    let (before, after) = last_step(states);
+    let channel = before.core.channel();
+    messages(after, Fate::Dropped)
+        .last()
+        .map_or(String::new(), |message| {
+            format!(
+                "message {message} was dropped while the queue held only {} of {} messages",
+                channel.pending().len(),
+                channel.capacity()
+            )
+        })
+}
+
+pub(super) fn changed_after_close(
+    threads: &Threads,
+    states: &[Process],
+    actions: &[Action],
+) -> String {
+    let (before, after) = last_step(states);
+    format!(
+        "{}; after the next step of the {}, {}",
+        queue_text(before),
+        actor(threads, actions),
+        queue_text(after)
+    )
+}
+
+pub(super) fn phantom(threads: &Threads, states: &[Process], actions: &[Action]) -> String {
+    format!(
+        "the {}'s Next returned success without a message, expected an error: {}",
+        actor(threads, actions),
+        queue_text(last_step(states).0)
+    )
+}
+
+pub(super) fn closed_early(_: &Threads, process: &Process) -> String {
+    format!(
+        "{}, but the broadcaster was not cancelled",
+        queue_text(process)
+    )
+}
+
+/// Repeats the last step, because states keep no results.
+pub(super) fn wrong_loss_count(_: &Threads, states: &[Process], actions: &[Action]) -> String {
+    let (before, _) = last_step(states);
+    let mut outputs = Vec::new();
+    if let Some(&Action::Next(thread, _, choice)) = actions.last() {
+        before.core.clone().apply(
+            Input::Advance {
+                call: thread.into(),
+                choice,
+            },
+            &mut outputs,
+        );
+    }
+    let cause = outputs.into_iter().find_map(|output| match output {
+        Output::Taken(_, Ok(taken)) => Some(format!(
+            "Next returned message {} and reported {} dropped since the previous one, expected {}",
+            taken.message?,
+            taken.missed,
+            oracle::missed(&before.history.events)
+        )),
+        _ => None,
+    });
+    cause.unwrap_or_default()
+}
+
+/// Describes a liveness violation by the positions of the threads that `is_stuck` selects.
+pub(super) fn stuck(
+    threads: &Threads,
+    process: &Process,
+    is_stuck: impl Fn(CallId, Option<&Call<u8>>) -> bool,
+) -> String {
+    let stuck = (0..)
+        .zip(&threads.programs)
+        .filter(|(thread, _)| is_stuck(*thread, process.core.call(*thread)));
+    let stuck = stuck.map(|(thread, program)| {
+        format!(
+            "the {} ({})",
+            program.name,
+            thread_text(threads, process, thread)
+        )
+    });
+    let cancelled = if process.core.channel().is_cancelled() {
+        " after the cancellation"
+    } else {
+        ""
+    };
+    format!(
+        "no progress for {}{cancelled}; {}",
+        Vec::from_iter(stuck).join(" and "),
+        queue_text(process)
+    )
+}

@@ -1,0 +1,145 @@
+//! Describes the violations that the history records only as flags, from the path that led to them.
+
+use concord_systems::counter::{Small, SmallKey, State};
+use concord_systems::merkle::Block;
+
+use crate::cluster::{Action, letter};
+use crate::merkle::{fall_text, fallen_entries};
+use crate::predicates::{image, last_step, node_images, node_name};
+
+use super::grouped::larger_total;
+use super::properties::{Cluster, GlobalState};
+use super::protocol::{self, Counter, bumps_text, higher_write};
+
+type Actions = [Action<Counter>];
+
+/// Names a sub-counter as steps do, and spells the name out.
+pub(super) fn sub_counter(key: &SmallKey) -> String {
+    let (node, bumps) = (letter(key.node), bumps_text(key.direction, key.key));
+    format!(
+        "the sub-counter {key:?} ({node}'s {bumps} in generation {})",
+        key.generation
+    )
+}
+
+/// Returns the node that stored a block of its own in a step, its machine before the step, and the block.
+fn own_block<'a>(
+    cluster: &'a Cluster,
+    (before, after): (&'a GlobalState, &'a GlobalState),
+) -> Option<(usize, &'a State<Small>, &'a Block<Small>)> {
+    before.machines().find_map(|(node, machine)| {
+        let store = machine.store();
+        let is_new =
+            |address| !store.disk().blocks.contains(&address) && store.fetching() != Some(address);
+        let mut blocks = image(cluster, after, node).blocks.iter();
+        let (_, block) = blocks.find(|(address, _)| is_new(**address))?;
+        Some((node, machine, &**block))
+    })
+}
+
+/// The cause if no disk shows the offending write.
+fn unstored_write() -> String {
+    "the last write repeats a stored block or was lost in the crash".to_owned()
+}
+
+pub(super) fn height_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let cause = own_block(cluster, last_step(states)).and_then(|(node, machine, block)| {
+        let last = higher_write(&cluster.protocol, machine, block)?;
+        Some(format!(
+            "{} wrote {:?}={} at height {}, but the same generation already wrote at height {last}",
+            node_name(node),
+            block.key,
+            block.value,
+            block.height
+        ))
+    });
+    cause.unwrap_or_else(unstored_write)
+}
+
+pub(super) fn flushed_total_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let cause = own_block(cluster, last_step(states)).and_then(|(node, machine, block)| {
+        let earlier = larger_total(machine, block)?;
+        Some(format!(
+            "{} wrote the total {} to {}, but expected more than the earlier total {earlier}",
+            node_name(node),
+            block.value,
+            sub_counter(&block.key)
+        ))
+    });
+    cause.unwrap_or_else(unstored_write)
+}
+
+pub(super) fn sub_counter_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+        let (key, was, now) = fallen_entries(disk, image(cluster, after, node)).next()?;
+        Some(format!(
+            "at {}, {} {}",
+            node_name(node),
+            sub_counter(key),
+            fall_text(was, now)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+pub(super) fn sum_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+        let ((direction, key), was, now) = protocol::fallen_sum(disk, image(cluster, after, node))?;
+        Some(format!(
+            "at {}, the sum of {} {}",
+            node_name(node),
+            bumps_text(direction, key),
+            fall_text(was, now)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = before.ghost().writers.iter().find_map(|(key, first)| {
+        let second = after
+            .ghost()
+            .writers
+            .get(key)
+            .filter(|second| *second != first)?;
+        let [first, second] =
+            [first, second].map(|(node, life)| format!("{} in life {}", letter(*node), life + 1));
+        Some(format!(
+            "{} was written by {first}, and then by {second}",
+            sub_counter(key)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+/// The write may precede its acknowledgement by several steps.
+pub(super) fn sum_not_raised(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let cause = states.windows(2).rev().find_map(|step| {
+        let (node, machine, block) = own_block(cluster, last_step(step))?;
+        let SmallKey { direction, key, .. } = block.key;
+        let [was, now] = [machine, step[1].machine(node)?].map(|machine| machine.sum(direction, &key));
+        let expected = was.wrapping_add(1);
+        (now != expected).then(|| format!(
+            "at {}, an acknowledged bump took the sum of {} from {was} to {now}, expected {expected}",
+            node_name(node), bumps_text(direction, key)
+        ))
+    });
+    cause.unwrap_or_else(unstored_write)
+}
+
+pub(super) fn promise_broken(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let mut crashed = before
+        .machines()
+        .filter(|(node, _)| after.machine(*node).is_none());
+    let cause = crashed.find_map(|(node, machine)| {
+        after
+            .ghost()
+            .promises
+            .lost_total(machine, image(cluster, after, node))
+    });
+    cause.unwrap_or_default()
+}

@@ -1,0 +1,165 @@
+//! Describes the violations that the history records only as flags, from the path that led to them.
+
+use concord_systems::stats::{Op, Returns, Small, State};
+
+use crate::cluster::{
+    Action, ActionOf, Effect, Event, Protocol as _, Publications, call_of, letter, token,
+};
+use crate::merkle::{fall_text, fallen_entries};
+use crate::predicates::{image, last_step, node_images, node_name};
+
+use super::display::counter_text;
+use super::oracle;
+use super::properties::{Cluster, GlobalState, stale_entry};
+use super::protocol::{Stats, counter_of};
+
+type Actions = [Action<Stats>];
+
+/// A like or unlike that returned a count.
+struct Reply<'a> {
+    token: u32,
+    /// The call and its node, as text.
+    call: String,
+    node: usize,
+    op: &'a Op<u8>,
+    count: u64,
+}
+
+/// Repeats the last step of a path, because states keep no replies. Returns the replies that carry a count.
+fn last_replies<'a>(
+    cluster: &'a Cluster,
+    states: &[GlobalState],
+    actions: &Actions,
+) -> Option<Vec<Reply<'a>>> {
+    let (before, _) = last_step(states);
+    let (protocol, programs) = (&cluster.protocol, &cluster.bounds.clients);
+    let (node, event) = match actions.last()?.clone() {
+        ActionOf::Call { client, call } => {
+            let client = usize::from(client);
+            let token = token(client, before.clients()[client].made.into());
+            (programs[client].node, Event::Call { token, call })
+        }
+        ActionOf::Tick { node, tick } => (node.into(), Event::Tick(tick)),
+        ActionOf::Publish { node, ticket } => (node.into(), Event::Published { ticket, ok: true }),
+        ActionOf::FailPublish { node, ticket } => {
+            (node.into(), Event::Published { ticket, ok: false })
+        }
+        _ => return None,
+    };
+    let (mut machine, mut effects) = (before.machine(node)?.clone(), Vec::new());
+    protocol.step(&mut machine, event, &mut effects);
+    while cluster.bounds.publications == Publications::AtOnce
+        && let Some((ticket, _)) = machine.publication()
+    {
+        protocol.step(
+            &mut machine,
+            Event::Published { ticket, ok: true },
+            &mut effects,
+        );
+    }
+    let replies = effects.into_iter().filter_map(|effect| {
+        let Effect::Reply {
+            token,
+            reply: Ok(Returns::Count(count)),
+        } = effect
+        else {
+            return None;
+        };
+        let (client, index) = call_of(token);
+        let call = &programs[client].calls[index];
+        let text = format!("{} at {}", protocol.call_text(call), node_name(node));
+        Some(Reply {
+            token,
+            call: text,
+            node,
+            op: call.op(),
+            count,
+        })
+    });
+    Some(replies.collect())
+}
+
+pub(super) fn wrong_count(cluster: &Cluster, states: &[GlobalState], actions: &Actions) -> String {
+    let (_, after) = last_step(states);
+    let mut replies = last_replies(cluster, states, actions).into_iter().flatten();
+    let cause = replies.find_map(
+        |Reply {
+             call,
+             node,
+             op,
+             count,
+             ..
+         }| {
+            let (stat, id) = oracle::counter(&[], op)?;
+            let sum = oracle::sum(&image(cluster, after, node).store, stat, *id);
+            (count != sum)
+                .then(|| format!("{call} returned {count}, but the node's entries sum to {sum}"))
+        },
+    );
+    cause.unwrap_or_default()
+}
+
+pub(super) fn sum_not_raised(
+    cluster: &Cluster,
+    states: &[GlobalState],
+    actions: &Actions,
+) -> String {
+    let (before, after) = last_step(states);
+    let mut replies = last_replies(cluster, states, actions).into_iter().flatten();
+    let cause = replies.find_map(|Reply { token, call, node, op, .. }| {
+        let (stat, id) = oracle::counter(&[], op).filter(|_| matches!(op, Op::Like { .. }))?;
+        let sum = |machine: &State<Small>| machine.aggregate(stat, id, false).unwrap_or(0);
+        let (was, now) = (sum(before.machine(node)?), sum(after.machine(node)?));
+        let raised = before.ghost().raised(token).wrapping_add(now.wrapping_sub(was)).cast_signed();
+        (raised != 1).then(|| format!(
+            "{call} succeeded and changed the {} by {raised}, to {now}; expected a change by 1", counter_text((stat, *id))
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = before.ghost().writers.iter().find_map(|(key, first)| {
+        let second = after
+            .ghost()
+            .writers
+            .get(key)
+            .filter(|second| *second != first)?;
+        Some(format!(
+            "the entry {key:?} was written by {}, and then by {}",
+            letter(*first),
+            letter(*second)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+pub(super) fn entry_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = node_images(cluster, before).find_map(|(node, disk)| {
+        let mut fallen = fallen_entries(&disk.store, &image(cluster, after, node).store);
+        let (key, was, now) = fallen.find(|(key, ..)| !after.ghost().took_back(key))?;
+        Some(format!(
+            "at {}, the entry {key:?} {}, although no user took anything back",
+            node_name(node),
+            fall_text(was, now)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+pub(super) fn not_healed(_: &Cluster, states: &[GlobalState], _: &Actions) -> String {
+    let (before, after) = last_step(states);
+    let cause = after.machines().find_map(|(node, machine)| {
+        let mut keys = machine.disk().store.entries.keys().filter(|key| {
+            let (stat, id) = counter_of(key);
+            key.node == *machine.node() && before.ghost().failed.contains(&(node as u8, stat, id))
+        });
+        keys.find_map(|key| stale_entry(node, machine.disk(), key))
+    });
+    format!(
+        "a put succeeded after a failed one, but {}",
+        cause.unwrap_or_default()
+    )
+}
