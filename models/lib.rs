@@ -1,14 +1,12 @@
 //! Models of the six systems. The checker's modules are re-exported from `concord-checker`.
 //!
-//! Deliberately absent: messages, states and transitions of any system. Those live in
-//! `concord-systems`, and a model instantiates them.
+//! The systems' messages, states and transitions are defined in `concord-systems`. A model only instantiates them.
 //!
 //! # A property that needs fairness
 //!
-//! A liveness property that holds only because some kinds of action are fair is accompanied by a
-//! variant named `unfair`: the same model, whose claim carries `Fairness::default()`. The variant
-//! must be violated by a cycle, so that the fairness is known to matter and not to be decoration.
-//! The cycle, executed on the correct model, violates nothing, since there it is not fair.
+//! If a liveness property holds only under fairness, its model has a variant named `unfair`, in which the property has
+//! `Fairness::default()`. A cycle must violate that variant, which shows that the fairness assumption is needed. On the
+//! correct model, the same cycle is unfair and therefore violates nothing.
 
 pub mod broadcast;
 pub mod catalog;

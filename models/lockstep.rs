@@ -82,7 +82,7 @@ fn mismatch_text(error: &str) -> String {
 pub(crate) trait Pair:
     Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
 {
-    /// The choices that a variant changes. The default is the correct code.
+    /// The strategies that a variant changes. The default is the correct code.
     type Strategies: Copy + Default + Send + Sync;
     type Action: Clone + Eq + Debug + Serialize + DeserializeOwned + Send + Sync;
 

@@ -1,6 +1,6 @@
-//! The replicated store in models. What its entries must be, recomputed from its blocks: slow, obvious, and
-//! independent of the store's own merging. The oracle of CTR-S1 for every system on that store.
-//! Also holds the bounds, properties and crash points that those systems share.
+//! The bounds, properties and crash points shared by the models of systems on the Merkle store.
+//!
+//! The oracle for spec CTR-S1 recomputes the entries from the blocks, independently of the store's own merging.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +81,7 @@ pub(crate) fn converged_after_every_fault<P: Replicated>() -> Stated<Cluster<P>>
     .stated("Every budgeted fault struck, all clients are done, and the replicas converged.")
 }
 
-/// Nothing is in flight and every running replica knows of no hole and has the same heads.
+/// Returns whether all replicas run and have equal heads, none has a known hole, and nothing is in flight.
 pub(crate) fn at_rest<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> bool {
     cluster.all_running(state)
         && cluster.quiet(state)
@@ -89,7 +89,7 @@ pub(crate) fn at_rest<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> 
         && all_equal(cluster.images(state).map(|disk| &P::store(disk).heads))
 }
 
-/// All replicas have equal entries.
+/// Returns whether all replicas have equal entries.
 pub(crate) fn agree<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> bool {
     all_equal(cluster.images(state).map(|disk| &P::store(disk).entries))
 }
@@ -235,7 +235,7 @@ fn wrong_entry<I: Ids>(disk: &Disk<I>) -> Option<String> {
         })
 }
 
-/// A store for people: entries as `value@priority`, and blocks and heads by their names.
+/// Returns a store in readable form: entries as `value@priority`, and blocks and heads as `name` names them.
 pub(crate) fn readable<I: Ids>(
     disk: &Disk<I>,
     name: impl Fn(&I::Address, &Block<I>) -> String,

@@ -1,4 +1,4 @@
-//! Predicates that the models of several systems share.
+//! Predicates and descriptions of violations that the models of several systems share.
 
 use crate::checker::{Claim, Predicate, Stated};
 use crate::cluster::{Cluster, Protocol, State, letter};
@@ -80,10 +80,10 @@ pub(crate) fn crashes_reached<P: Protocol>(
         .collect()
 }
 
-/// A crash point, the claim that it struck, and its predicate.
+/// A crash point, the name of the property that it is reached, and that property's predicate.
 pub(crate) type Crashed<P> = (&'static str, &'static str, Predicate<Cluster<P>>);
 
-/// One [`Crashed`] for each crash point `crash_POINT`, whose claim is `crashed_PREFIXPOINT`.
+/// Expands to one [`Crashed`] for each crash point `crash_POINT`, with the property name `crashed_PREFIXPOINT`.
 macro_rules! crashed {
     ($prefix:literal, $($point:literal),+ $(,)?) => {
         &[$((
@@ -95,13 +95,13 @@ macro_rules! crashed {
 }
 pub(crate) use crashed;
 
-/// Whether no two of the items differ.
+/// Returns whether all items are equal.
 pub(crate) fn all_equal<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
     let first = items.next();
     first.is_none_or(|first| items.all(|item| item == first))
 }
 
-/// No client awaits a reply.
+/// Returns whether no client awaits a reply.
 pub(crate) fn all_returned<P: Protocol>(cluster: &Cluster<P>, state: &State<P>) -> bool {
     !cluster.some_client_waits(state)
 }

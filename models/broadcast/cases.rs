@@ -1,8 +1,7 @@
-//! The interleavings of section 5, W1 to W9, and everything that each may end in.
+//! The concurrent scenarios W1 to W9 (spec section 5) and their possible outcomes.
 //!
-//! [`outcomes`] explores every order of atomic steps of [`super::Threads`]. A checker of the shell
-//! runs the same threads on real primitives and compares: the two sets are equal, if both prefer the
-//! same cases.
+//! [`outcomes`] explores every order of the atomic steps of [`super::Threads`]. The tests of the shell run the same
+//! threads on real primitives, and must find the same set of outcomes if both prefer the same select cases.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -17,16 +16,16 @@ pub use super::threads::{Call, Returned};
 use super::threads::{Process, Publications, Threads};
 use super::{ONE, TWO, program};
 
-/// Threads that each make a few calls on one broadcaster.
+/// A scenario: threads that each make a few calls on one broadcaster.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
-    /// As in the spec, with a letter where that lists several.
+    /// The scenario's name in the spec, with a letter appended if the spec lists several under it.
     pub name: &'static str,
-    /// Of the queue.
+    /// The capacity of the queue.
     pub capacity: NonZeroU64,
-    /// Messages received before, one after the other; as many as there is room for.
+    /// The messages that are queued initially, oldest first. They must fit the capacity.
     pub pending: &'static [u8],
-    /// Whether the parent was cancelled after that.
+    /// Whether the parent context is cancelled initially, after the pending messages were received.
     pub cancelled: bool,
     /// The calls of each thread. A Next of a thread is given the signal of that thread, which
     /// [`Call::Signal`] names by its index and sets to [`concord_systems::broadcast::Reason::Cancelled`].
@@ -34,29 +33,29 @@ pub struct Case {
     pub threads: &'static [&'static [Call]],
 }
 
-/// How a run ended.
+/// The results of all calls and the state of the queue at the end of a run.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Outcome {
-    /// What the calls of each thread returned, in order; fewer than its calls if it never ended.
+    /// The results of each thread's calls, in order. A thread that never ended has fewer results than calls.
     pub calls: Vec<Vec<Returned>>,
     /// Whether the queue is closed.
     pub closed: bool,
-    /// How many messages were dropped.
+    /// The number of dropped messages.
     pub dropped: u64,
-    /// How many messages were rejected.
+    /// The number of rejected messages.
     pub rejected: u64,
-    /// What is pending, oldest first.
+    /// The messages in the queue, oldest first.
     pub pending: Vec<u8>,
-    /// Why the process aborted, if it did.
+    /// The reason for which the process aborted, if it did.
     pub aborted: Option<Abort>,
 }
 
-/// Every way in which a case can end.
+/// All possible outcomes of a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Outcomes {
-    /// With all threads ended.
+    /// The outcomes in which all threads ended.
     pub ended: BTreeSet<Outcome>,
-    /// With threads that wait for ever, or with an abort.
+    /// The outcomes in which a thread waits forever or the process aborted.
     pub stuck: BTreeSet<Outcome>,
 }
 
@@ -110,14 +109,14 @@ pub const W9: Case = case(
     &[&[Broadcast(9)], &[Receive(2)], &[Cancel, Next]],
 );
 
-/// Every case.
+/// All scenarios.
 pub const ALL: [Case; 12] = [W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9];
 
-/// Everything that `case` can end in. Of several possible cases of a step the one that `order` names
-/// first is taken, as by the shell's `_preferring` calls; with an empty `order`, any.
+/// Returns all possible outcomes of `case`. If several select cases are ready, a step takes the first one in `order`,
+/// as the shell's `_preferring` calls do. With an empty `order`, it takes any.
 ///
 /// # Panics
-/// If more than 2^20 states are reached: a case is small.
+/// Panics if the scenario has more than 2^20 states.
 pub fn outcomes(case: &Case, strategies: Strategies, order: &[Choice]) -> Outcomes {
     let threads = Threads::of(case, strategies, order);
     let mut outcomes = Outcomes::default();
@@ -177,7 +176,7 @@ impl Outcomes {
 }
 
 impl fmt::Display for Outcome {
-    /// For example `a: queued | b: 1, 2 (1 missed) | dropped 1, rejected 0, pending [3]`.
+    /// Writes, for example, `a: queued | b: 1, 2 (1 missed) | dropped 1, rejected 0, pending [3]`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (thread, calls) in ('a'..).zip(&self.calls) {
             let calls: Vec<_> = calls.iter().map(Returned::to_string).collect();

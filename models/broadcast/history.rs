@@ -1,4 +1,4 @@
-//! What properties remember of a run: the fate of every message, and what the last step did.
+//! The history variables of the broadcaster's properties: the fate of every message, and the effects of the last step.
 
 use concord_systems::broadcast::{
     Call, CallId, NextStep, Output, Receipt, ReceiveStep, StateLayout as _, Stop, Taken,
@@ -10,21 +10,21 @@ use crate::processes::{Part, Parts};
 use super::oracle::{self, Event, Fate};
 use super::state::State;
 
-/// What has happened so far.
+/// The history variables of a run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// What became of messages, in order.
+    /// The fates of the messages, in order of occurrence.
     pub(super) events: Part<Vec<Event>>,
-    /// What the last step did.
+    /// The facts about the last step.
     seen: Part<Seen>,
 }
 
-/// Something that a step did. The first six must not happen.
+/// A fact about a step. The first six are violations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fact {
     /// A Next returned neither a message nor an error.
     Phantom,
-    /// A Receive ended, neither cancelled nor closed, and its message is gone.
+    /// A Receive ended before cancellation and close, and its message is neither queued nor taken.
     NewestLost,
     /// A message was dropped while there was room.
     DroppedWithRoom,
@@ -32,7 +32,7 @@ pub(super) enum Fact {
     AppendedAfterClose,
     /// A closed queue was opened.
     Reopened,
-    /// A Next told another number of dropped messages than were dropped since the one before.
+    /// A Next reported a wrong number of messages dropped since the previous returned message.
     Mistold,
     /// A parked Next was woken by a message.
     WokenByMessage,
@@ -48,15 +48,15 @@ pub(super) enum Fact {
     RejectedByCancellation,
     /// A Next returned a message after the cancellation.
     DeliveredAfterCancel,
-    /// A Next told of the cancellation while a message was pending.
+    /// A Next reported the cancellation while a message was pending.
     WithheldAfterCancel,
-    /// A Next told of dropped messages.
+    /// A Next reported dropped messages.
     ToldOfLosses,
     /// A Next closed a queue that was closed already.
     ClosedAgain,
 }
 
-/// A set of facts.
+/// A set of [`Fact`]s as a bit mask.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen(u32);
 
@@ -71,17 +71,17 @@ impl History {
         parts.add(&mut self.events).add(&mut self.seen);
     }
 
-    /// Forgets what the step before did.
+    /// Clears the facts about the previous step.
     pub(super) fn begin_step(&mut self) {
         self.seen.set(Seen::default());
     }
 
-    /// Whether the last step did this.
+    /// Returns whether `fact` holds for the last step.
     pub(super) fn saw(&self, fact: Fact) -> bool {
         self.seen.0 & 1 << fact as u32 != 0
     }
 
-    /// Notes what a step did. `message` is the message of a Receive.
+    /// Records the effects of a step. `message` returns the message of a Receive call.
     pub(super) fn note(
         &mut self,
         last: &State,
@@ -217,7 +217,7 @@ fn is_parked(call: Option<&Call<u8>>) -> bool {
     matches!(call, Some(Call::Next(next, _)) if next.is_parked())
 }
 
-/// Whether a call that was like this is not any more.
+/// Returns whether some call satisfies `is` in `last` but not in `next`.
 fn left(last: &State, next: &State, is: impl Fn(&Call<u8>) -> bool) -> bool {
     let mut calls = last.changed_calls(next);
     calls.any(|(_, before, after)| before.is_some_and(&is) && !after.is_some_and(&is))

@@ -1,4 +1,4 @@
-//! Models of the broadcaster: threads that make calls on one of them.
+//! Models of the broadcaster: threads that make concurrent calls on one instance.
 
 pub mod cases;
 mod causes;
@@ -25,7 +25,7 @@ use variants::variants;
 
 pub use threads::{Action, Call, End, Process, Program, Publications, Returned, Thread, Threads};
 
-/// The broadcaster.
+/// The registry entry of the broadcaster system.
 pub const SYSTEM: System = System {
     name: "broadcast",
     summary: "Gossip broadcaster: a drop-oldest queue between network and store, with cancellation",
@@ -74,7 +74,7 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 const ONE: NonZeroU64 = NonZeroU64::MIN;
 const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
 
-/// With a caller that gives up.
+/// A queue of capacity 1, with a consumer whose caller gives up.
 fn capacity_one(budget: Budget) -> Threads {
     let mut threads = match budget {
         Budget::Quick => loops(ONE, &[1], [&[2], &[3]]),
@@ -85,7 +85,7 @@ fn capacity_one(budget: Budget) -> Threads {
     threads
 }
 
-/// Where messages can be dropped with room.
+/// A queue of capacity 2, the smallest in which a message can be dropped while there is room.
 fn capacity_two(budget: Budget) -> Threads {
     match budget {
         Budget::Quick => loops(TWO, &[1, 2], [&[3], &[4]]),
@@ -93,8 +93,8 @@ fn capacity_two(budget: Budget) -> Threads {
     }
 }
 
-/// Two consumers that loop as the store does, two senders, a publisher that goes on for ever, and one
-/// cancellation.
+/// Returns two consumers that loop as the store does, two senders, a publisher that repeats forever, and a thread that
+/// cancels.
 fn loops(capacity: NonZeroU64, pending: &[u8], senders: [&[u8]; 2]) -> Threads {
     let sender = |name, messages: &[u8]| {
         let calls: Vec<_> = messages.iter().copied().map(Call::Receive).collect();

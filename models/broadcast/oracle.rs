@@ -1,38 +1,38 @@
-//! What must be pending, told and in order, recomputed from what became of every message: slow,
-//! obvious, and independent of the queue and its counts.
+//! The oracle for the queue: recomputes its contents, counts and order from the fate of every message, independently of
+//! the queue itself.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// Something that became of a message. Messages are distinct.
+/// A change in a message's fate. Messages are distinct.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Event {
     pub(super) message: u8,
     pub(super) fate: Fate,
 }
 
-/// What became of a message.
+/// A stage in a message's life.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Fate {
-    /// Its Receive took the mutex.
+    /// The message's Receive took the mutex.
     Held,
-    /// A Next returned it.
+    /// A Next returned the message.
     Taken,
-    /// It was dropped because the queue was full.
+    /// The message was dropped because the queue was full.
     Dropped,
-    /// It was discarded because the broadcaster is cancelled or closed.
+    /// The message was discarded because the broadcaster is cancelled or closed.
     Rejected,
 }
 
-/// What there must be when no Receive is in progress.
+/// The counts and the queue at a time when no Receive is in progress.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Account {
     pub(super) received: u64,
     pub(super) returned: u64,
     pub(super) dropped: u64,
     pub(super) rejected: u64,
-    /// Ascending.
+    /// The queued messages, in ascending order.
     pub(super) pending: Vec<u8>,
 }
 
@@ -52,25 +52,25 @@ impl fmt::Display for Account {
     }
 }
 
-/// The messages of which this became, in order.
+/// Returns the messages that met `fate`, in order.
 pub(super) fn all(events: &[Event], fate: Fate) -> Vec<u8> {
     let events = events.iter().filter(|event| event.fate == fate);
     events.map(|event| event.message).collect()
 }
 
-/// Whether a Next returned this message.
+/// Returns whether a Next returned this message.
 pub(super) fn was_taken(events: &[Event], message: u8) -> bool {
     let fate = Fate::Taken;
     events.contains(&Event { message, fate })
 }
 
-/// Whether the Receive of this message has taken the mutex.
+/// Returns whether the Receive of this message has taken the mutex.
 pub(super) fn was_held(events: &[Event], message: u8) -> bool {
     let fate = Fate::Held;
     events.contains(&Event { message, fate })
 }
 
-/// Whether messages were returned in the order in which their Receives held the mutex, with gaps.
+/// Returns whether messages were returned in the order in which their Receives held the mutex. Gaps are allowed.
 pub(super) fn in_order(events: &[Event]) -> bool {
     let held = all(events, Fate::Held);
     let position = |message: &u8| held.iter().position(|other| other == message);
@@ -79,21 +79,21 @@ pub(super) fn in_order(events: &[Event]) -> bool {
     pairs.all(|pair| position(&pair[0]) <= position(&pair[1]))
 }
 
-/// Whether each message was returned at most once, and only what was received.
+/// Returns whether every returned message was received, and was returned only once.
 pub(super) fn once(events: &[Event]) -> bool {
     let times = |event| events.iter().filter(|other| *other == event).count();
     let mut taken = events.iter().filter(|event| event.fate == Fate::Taken);
     taken.all(|event| was_held(events, event.message) && times(event) == 1)
 }
 
-/// How many messages were dropped since one was last returned.
+/// Returns the number of messages dropped since a message was last returned.
 pub(super) fn missed(events: &[Event]) -> u64 {
     let is_taken = |event: &Event| event.fate == Fate::Taken;
     let since = events.rsplit(is_taken).next().unwrap_or_default();
     all(since, Fate::Dropped).len() as u64
 }
 
-/// The account of all messages.
+/// Returns the expected counts and queue after `events`.
 pub(super) fn account(events: &[Event]) -> Account {
     let gone = [Fate::Taken, Fate::Dropped, Fate::Rejected].map(|fate| all(events, fate));
     let is_gone = |message: &u8| gone.iter().any(|gone| gone.contains(message));

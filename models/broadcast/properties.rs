@@ -1,4 +1,4 @@
-//! What the broadcaster promises, section 4 of its spec, and the cases that must occur.
+//! The broadcaster's properties (spec section 4), and the witnesses that must be reachable.
 
 use std::num::NonZeroU64;
 
@@ -14,12 +14,12 @@ use super::history::Fact;
 use super::oracle::{self, Account};
 use super::threads::{End, Process, Threads};
 
-/// The threads that consume, in every model.
+/// The indices of the consumer threads in every model.
 const CONSUMERS: [CallId; 2] = [0, 1];
 
 type Claim = crate::checker::Claim<Threads>;
 
-/// What a model claims.
+/// Returns the properties of a model.
 pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     let weak = |weak| Fairness {
         weak: if threads.fair { weak } else { &[] },
@@ -143,7 +143,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         })
         .id("BRC-L2")
         .witness("woken_by_message"),
-        // Nothing goes round for ever once the only publication does not end: no fairness is needed.
+        // No cycle remains once the only publication is stuck, so no fairness is needed.
         Claim::leads_to(
             "publication_delays_nobody",
             |_, process| publishes_for_ever(process) && is_busy(process),
@@ -254,8 +254,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     ]
 }
 
-/// Whether a queue can have room and still hold a message. Where it cannot, nothing that is dropped
-/// is dropped with room.
+/// Returns whether a queue can hold a message and still have room. Otherwise no message can be dropped while there is
+/// room.
 fn can_fill_again(capacity: NonZeroU64) -> bool {
     capacity > NonZeroU64::MIN
 }
@@ -264,7 +264,7 @@ fn account(process: &Process) -> Account {
     oracle::account(&process.history.events)
 }
 
-/// How each consumer ended, if it did.
+/// Returns how each consumer ended, or `None` for one that still runs.
 fn consumers(process: &Process) -> impl Iterator<Item = Option<End>> {
     CONSUMERS
         .into_iter()
@@ -315,7 +315,7 @@ fn receive_holds(_: &Threads, process: &Process) -> bool {
     process.core.calls().any(|(_, call)| holds_mutex(call))
 }
 
-/// A thread is in a Next that waits, or is about to choose, although there is something to choose.
+/// Returns whether a thread is in a Next that waits or is about to choose, and one of its select cases is ready.
 fn is_ready(process: &Process, thread: CallId) -> bool {
     let Some(Call::Next(next, caller)) = process.core.call(thread) else {
         return false;

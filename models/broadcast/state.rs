@@ -10,7 +10,8 @@ use crate::processes::{Part, Parts};
 
 use super::threads::{self, Program};
 
-/// Has the debug and JSON forms of [`concord_systems::broadcast::State`], and runs its code.
+/// The broadcaster's state. It has the debug and JSON forms of [`concord_systems::broadcast::State`] and runs the same
+/// code.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {
     channel: Part<Channel<u8>>,
@@ -22,7 +23,7 @@ pub(super) struct State {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Calls {
     slots: Vec<Part<Option<Call<u8>>>>,
-    /// Only this many of the first slots can hold a Next, so waking reads no others.
+    /// The number of leading slots that can hold a Next. Waking reads no other slots.
     consumers: usize,
 }
 

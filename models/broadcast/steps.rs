@@ -1,4 +1,4 @@
-//! Two threads on one broadcaster, against the table of atomic steps in section 3 of the specification.
+//! Compares two threads on one broadcaster with the table of atomic steps in spec section 3.
 //!
 //! Unlike the other models, this one also tries the steps that must change nothing: blocked calls, impossible choices
 //! and stray inputs. It compares the shell's fused Receive with the single steps in every state.
@@ -68,10 +68,10 @@ pub(super) struct Steps {
     reference: Reference,
 }
 
-/// A queue of capacity 1. Each thread sends its own number.
+/// The reference broadcaster, with a queue of capacity 1. Each thread sends its own number.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Reference {
-    /// The last thread makes only whole Receive calls.
+    /// The next step of each thread. The last thread makes only whole Receive calls.
     threads: [Label; THREADS as usize + 1],
     queue: VecDeque<u8>,
     cancelled: bool,

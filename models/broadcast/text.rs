@@ -1,4 +1,4 @@
-//! Threads as the checker sees them: bounds, kinds of action, and steps for people.
+//! Implements `Checkable` for the threads: bounds, action kinds, and the display of steps and states.
 
 use concord_systems::broadcast::{
     Broadcast, Call as InCall, CallId, Choice, NextStep, ReceiveStep, StateLayout as _,

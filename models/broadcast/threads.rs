@@ -1,5 +1,5 @@
-//! Threads that make calls on one broadcaster. Every atomic step of section 3 is an action, with every
-//! case that it may choose, so anything may come between two steps of a call.
+//! Models threads that make calls on one broadcaster. Each atomic step (spec section 3) with each of its select cases
+//! is an action, so other threads may run between any two steps of a call.
 
 use std::num::NonZeroU64;
 
@@ -16,77 +16,77 @@ use crate::processes::{Part, Parts, Processes};
 use super::history::History;
 use super::state::State;
 
-/// Threads and the broadcaster that they share.
+/// The model of threads that share one broadcaster.
 #[derive(Clone, Debug)]
 pub struct Threads {
-    /// Of the queue.
+    /// The capacity of the queue.
     pub capacity: NonZeroU64,
-    /// Of the broadcaster.
+    /// The strategies of the broadcaster.
     pub strategies: Strategies,
-    /// What each thread does.
+    /// The program of each thread.
     pub programs: Vec<Program>,
-    /// Messages received before, as many as there is room for.
+    /// The messages that are queued initially. They must fit the capacity.
     pub pending: Vec<u8>,
-    /// Whether the parent was cancelled before, once those were received.
+    /// Whether the parent context is cancelled initially, after the pending messages were received.
     pub cancelled: bool,
-    /// When publications end.
+    /// The times at which publications may end.
     pub publications: Publications,
-    /// Which of several possible cases is taken: the first that stands here, or any if none does.
+    /// The order of preference among ready select cases. If none of them is listed, each one is explored.
     pub order: Vec<Choice>,
-    /// Whether the state keeps what each call returned.
+    /// Whether the state keeps the result of each call.
     pub keeps_returns: bool,
-    /// Whether liveness is judged under fairness.
+    /// Whether liveness properties assume fairness.
     pub fair: bool,
 }
 
-/// What one thread does.
+/// The calls that one thread makes.
 #[derive(Clone, Debug)]
 pub struct Program {
-    /// For people.
+    /// The thread's name in counterexamples.
     pub name: &'static str,
-    /// Its calls, one after the other.
+    /// The calls, in order.
     pub calls: Vec<Call>,
-    /// Whether it starts over. Then it ends only when a Next tells that there will be no more, or
-    /// that its caller gave up: the loop of the store.
+    /// Whether the thread repeats its calls, as the store's loop does. It then ends only when a Next reports that the
+    /// broadcaster has ended or that the caller gave up.
     pub repeats: bool,
 }
 
-/// A call of a thread.
+/// A call that a thread makes on the broadcaster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Call {
-    /// BRC-5. Messages of one model are distinct.
+    /// Hands a message from the network to the queue (spec BRC-5). The messages of one model are distinct.
     Receive(u8),
-    /// BRC-6, with a signal that is the thread's own.
+    /// Takes the next message, or waits for one until the thread's own signal is set (spec BRC-6).
     Next,
-    /// BRC-4.
+    /// Publishes a message (spec BRC-4).
     Broadcast(u8),
-    /// X.
+    /// Cancels the parent context (step X of the spec).
     Cancel,
     /// Sets the signal of the thread with this index.
     Signal(u8),
 }
 
-/// When publications end.
+/// The times at which publications may end.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Publications {
-    /// At any time, or never.
+    /// A publication ends at any time, or never.
     Whenever,
-    /// Once every thread that does not publish has ended.
+    /// A publication ends once every thread that does not publish has ended.
     Last,
 }
 
-/// What a call returned.
+/// The result of a call.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub enum Returned {
-    /// A Receive.
+    /// The result of a Receive.
     Received(Receipt),
-    /// A Next.
+    /// The result of a Next.
     Taken(Result<Taken<u8>, Stop>),
-    /// A Broadcast, a cancellation or the setting of a signal.
+    /// The completion of a Broadcast, a cancellation or a signal.
     Done,
 }
 
-/// The broadcaster, where its threads are, and what properties remember.
+/// The model's state: the broadcaster, the positions of its threads, and the history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Process {
     pub(super) core: State,
@@ -94,44 +94,44 @@ pub struct Process {
     pub(super) history: History,
 }
 
-/// Where a thread is. Its call in progress stands in the core, under its index.
+/// The position of a thread in its program. The core holds its call in progress under the thread's index.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Thread {
-    /// Index of the call that it makes, or makes next.
+    /// The index of the thread's current or next call.
     at: u8,
     pub(super) end: Option<End>,
-    /// Its signal, once set.
+    /// The reason for which the thread's caller gave up, once its signal is set.
     signal: Option<Reason>,
-    /// Only where the model keeps them.
+    /// The results of the thread's calls, if [`Threads::keeps_returns`] is set.
     pub(super) returns: Vec<Returned>,
 }
 
-/// How a thread ended.
+/// The reason for which a thread ended.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum End {
-    /// It made its last call.
+    /// The thread made its last call.
     Done,
-    /// A Next told it not to call again.
+    /// A Next returned an error that ends the thread's loop.
     Stopped(Stop),
-    /// Its publication never ends.
+    /// The thread's publication never ends.
     Stuck,
 }
 
-/// What can happen. Each names the index of a thread.
+/// A step of one thread. The first field is the thread's index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
-    /// It begins its next call. Cancelling and setting a signal is done at once.
+    /// The thread begins its next call. A cancellation or a signal completes in this step.
     Begin(u8),
-    /// Its Receive takes this step, with this case.
+    /// The thread's Receive takes this step, with this select case.
     Receive(u8, ReceiveStep, Option<Choice>),
-    /// Its Next takes this step, with this case.
+    /// The thread's Next takes this step, with this select case.
     Next(u8, NextStep, Option<Choice>),
-    /// Its Broadcast takes the next step.
+    /// The thread's Broadcast takes its next step.
     Broadcast(u8),
-    /// Its publication ends.
+    /// The thread's publication ends.
     Published(u8),
-    /// Its publication never ends.
+    /// The thread's publication blocks forever.
     Stuck(u8),
 }
 
@@ -139,7 +139,7 @@ pub enum Action {
 const SETUP: CallId = 0;
 
 impl Threads {
-    /// The call that a thread makes, or makes next.
+    /// Returns a thread's current or next call, unless the thread has ended.
     fn call(&self, process: &Process, thread: u8) -> Option<Call> {
         let state = process.threads.get(usize::from(thread))?;
         if state.end.is_some() {
@@ -149,7 +149,7 @@ impl Threads {
         calls.get(usize::from(state.at)).copied()
     }
 
-    /// Whether some thread sets a signal.
+    /// Returns whether some thread sets a signal.
     pub(super) fn has_signals(&self) -> bool {
         let mut calls = self.programs.iter().flat_map(|program| &program.calls);
         calls.any(|call| matches!(call, Call::Signal(_)))
@@ -162,7 +162,7 @@ impl Threads {
         programs.filter_map(move |(thread, it)| it.calls.iter().any(receives).then_some(thread))
     }
 
-    /// The message of a Receive.
+    /// Returns the message of a thread's current or next call, if that call is a Receive.
     pub(super) fn message(&self, process: &Process, call: CallId) -> Option<u8> {
         match self.call(process, call as u8)? {
             Call::Receive(message) => Some(message),
@@ -207,7 +207,7 @@ impl Threads {
         }
     }
 
-    /// Every way to choose.
+    /// Calls `each` with every select case that may be taken, or with `None` if no case is ready.
     fn each_case(&self, cases: Choices, mut each: impl FnMut(Option<Choice>)) {
         let mut order = self.order.iter().copied();
         if cases.is_empty() {
@@ -247,7 +247,7 @@ impl Threads {
         Some(())
     }
 
-    /// Takes a step of a thread's call if it is at that step.
+    /// Advances a thread's call if `is_at` accepts the call and `choice` is possible.
     fn advance(
         &self,
         last: &State,

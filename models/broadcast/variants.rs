@@ -1,4 +1,4 @@
-//! Variants of the broadcaster: one remedy taken out, or one step replaced.
+//! The variants of the broadcaster. Each removes a remedy or replaces a step.
 
 use std::num::NonZeroU64;
 
@@ -14,7 +14,7 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Threads>;
 
-/// Variants of the model with this capacity. What B-3 drops takes room for two.
+/// Returns the variants of the model with this capacity. Defect B-3 needs a capacity of at least 2.
 pub(super) fn variants(capacity: NonZeroU64) -> Vec<Variant> {
     let mut variants = if capacity > NonZeroU64::MIN {
         vec![
@@ -58,7 +58,7 @@ fn upstream(ids: &'static [&'static str], violates: &'static [&'static str]) -> 
     )
 }
 
-/// Variants of every model.
+/// Returns the variants that apply to every capacity.
 fn common() -> Vec<Variant> {
     vec![
         Variant::upstream(

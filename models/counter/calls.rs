@@ -1,4 +1,4 @@
-//! Overlapping calls on one counter with text keys, against a queue of writes over two totals.
+//! Compares overlapping calls on one counter with a reference: a queue of writes over two totals.
 
 use std::collections::VecDeque;
 use std::mem;

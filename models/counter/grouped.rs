@@ -1,4 +1,4 @@
-//! Grouped commits: what clients counted and were promised, and what the counter claims of it.
+//! The history variables and properties of the counter with grouped commits.
 
 use concord_systems::counter::{
     Acknowledged, CallId, Commit, Direction, Failure, Small, SmallAddress, SmallKey, State,
@@ -16,31 +16,32 @@ use super::properties::{Cluster, DIRECTIONS, GlobalState, KEYS};
 use super::protocol::{Call, Counter, Timer, bumps_text, own_write, read_text};
 use super::{causes, oracle};
 
-/// A sub-counter of the present life of a node.
-type Own = (u8, Direction, u8);
+/// The node, direction and key of a sub-counter that the node's current incarnation writes.
+type OwnKey = (u8, Direction, u8);
 
-/// What clients of grouped commits counted and were promised. The present life of each node only.
+/// The bumps that clients made under grouped commits, and the totals promised to be durable. Covers only each node's
+/// current incarnation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Promises {
-    /// Bumps that were taken in.
-    counted: SortedMap<Own, u64>,
+    /// The number of bumps that each sub-counter accepted.
+    counted: SortedMap<OwnKey, u64>,
     /// Totals that must survive a crash.
-    durable: SortedMap<Own, u64>,
-    /// Totals that must survive once this call has returned.
-    asked: SortedMap<CallId, Vec<(Own, u64)>>,
+    durable: SortedMap<OwnKey, u64>,
+    /// For each call in progress, the totals that must survive a crash once it returns.
+    asked: SortedMap<CallId, Vec<(OwnKey, u64)>>,
     /// A total that must survive was not on the disk after a crash.
     broken: bool,
-    /// A life wrote a total that is not above all that it wrote before.
+    /// An incarnation wrote a total that does not exceed all its earlier totals.
     total_fell: bool,
 }
 
 impl Promises {
-    /// Bumps of a node's present life.
-    pub(super) fn counted(&self, own: Own) -> u64 {
+    /// Returns the number of bumps that the node's current incarnation accepted for a sub-counter.
+    pub(super) fn counted(&self, own: OwnKey) -> u64 {
         self.counted.get(&own).copied().unwrap_or(0)
     }
 
-    fn durable(&self, own: Own) -> u64 {
+    fn durable(&self, own: OwnKey) -> u64 {
         self.durable.get(&own).copied().unwrap_or(0)
     }
 
@@ -102,7 +103,7 @@ impl Promises {
         self.asked.insert(token, own);
     }
 
-    fn promise(&mut self, asked: Vec<(Own, u64)>) {
+    fn promise(&mut self, asked: Vec<(OwnKey, u64)>) {
         for (own, total) in asked {
             let total = total.max(self.durable(own));
             self.durable.insert(own, total);
@@ -149,12 +150,12 @@ pub(super) fn larger_total(machine: &State<Small>, written: &Block<Small>) -> Op
 }
 
 /// Names an own sub-counter, such as `a's increments of k0`.
-pub(super) fn own_text((node, direction, key): Own) -> String {
+pub(super) fn own_text((node, direction, key): OwnKey) -> String {
     format!("{}'s {}", letter(node), bumps_text(direction, key))
 }
 
 /// Returns totals under the names of their sub-counters.
-pub(super) fn totals(totals: &SortedMap<Own, u64>) -> Value {
+pub(super) fn totals(totals: &SortedMap<OwnKey, u64>) -> Value {
     readable::parts(
         totals
             .iter()
@@ -162,13 +163,13 @@ pub(super) fn totals(totals: &SortedMap<Own, u64>) -> Value {
     )
 }
 
-/// The call by which the timer of a node flushes; no client has it.
+/// Returns the call id of a node's timer-driven flush. No client call has this id.
 pub(super) fn flush_token(node: u8) -> CallId {
     CallId::MAX - CallId::from(node)
 }
 
-/// What a node with grouped commits does of itself: flush what is counted, unless its timer has asked
-/// for that already, and bring a block to the disk.
+/// Returns the enabled ticks of a node with grouped commits: flushing the counted bumps, unless the timer already
+/// requested a flush, and storing a block.
 pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
     let [now, next] = machine.flush_callers();
     let token = flush_token(*machine.node());
@@ -179,8 +180,8 @@ pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
     flush.into_iter().chain(store.then_some(Timer::Store))
 }
 
-/// The entry of a sub-counter.
-pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): Own) -> u64 {
+/// Returns the stored total of a sub-counter, or 0 if it has no entry.
+pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): OwnKey) -> u64 {
     let own = SmallKey {
         direction,
         key,
@@ -192,7 +193,7 @@ pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key):
 
 type Claim = crate::checker::Claim<Cluster>;
 
-/// What is claimed in place of properties of single bumps.
+/// Returns the properties of grouped commits, which replace the properties of single bumps.
 pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     vec![
         invariant!(
@@ -249,8 +250,8 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     ]
 }
 
-/// Every sub-counter that a life of `node` may write.
-pub(super) fn owns(node: usize) -> impl Iterator<Item = Own> {
+/// Returns every sub-counter that an incarnation of `node` may write.
+pub(super) fn owns(node: usize) -> impl Iterator<Item = OwnKey> {
     let pairs = DIRECTIONS.iter().flat_map(|direction| {
         let keys = KEYS.iter();
         keys.map(move |key| (*direction, *key))
@@ -327,7 +328,7 @@ fn flushed_two_keys(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// Whether any of these blocks is stored and not merged.
+/// Returns whether any of the blocks is stored but not merged.
 fn unmerged<'a>(disk: &Disk<Small>, blocks: impl IntoIterator<Item = &'a SmallAddress>) -> bool {
     let mut blocks = blocks.into_iter();
     blocks.any(|block| disk.blocks.contains(block) && !disk.processed.contains(block))

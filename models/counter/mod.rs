@@ -1,4 +1,5 @@
-//! Models of the counter: replicas on a cluster, and the reads of one process.
+//! Models of the counter: clusters of replicas, state transfer, reads within one process, and comparisons with
+//! references.
 
 mod calls;
 mod causes;
@@ -28,7 +29,7 @@ use properties::{Cluster, properties};
 
 pub use protocol::{Call, Counter, Generations};
 
-/// The counter.
+/// The registry entry of the counter system.
 pub const SYSTEM: System = System {
     name: "counter",
     summary: "PN-counter with per-process generations on a Merkle-CRDT key-value store",
@@ -141,7 +142,7 @@ fn recovery(budget: Budget) -> Cluster {
     cluster(Commit::EachBump, bounds)
 }
 
-/// Restarted nodes go on with the generation of their store.
+/// A cluster in which a restarted node keeps the generation of its store.
 fn restarts(budget: Budget) -> Cluster {
     let mut restarts = recovery(budget);
     restarts.protocol.generations = Generations::OfStore;
@@ -173,20 +174,20 @@ fn publication(budget: Budget) -> Cluster {
     cluster(Commit::EachBump, bounds)
 }
 
-/// Every bump returns once it is flushed: clients share flushes.
+/// A cluster in which each bump returns once it is flushed, so clients share flushes.
 fn grouped(budget: Budget) -> Cluster {
     let bounds = committed_later(budget, &[(0, &[UP, UP]), (0, &[Call::Decrement(1)])], 0);
     cluster(Commit::Grouped(Acknowledged::Flushed), bounds)
 }
 
-/// Bumps return at once; a timer flushes, and so does a client that wants to be sure.
+/// A cluster in which bumps return at once. A timer or a client's call flushes them.
 fn deferred(budget: Budget) -> Cluster {
     let calls = [UP, Call::Decrement(1), Call::Flush, UP];
     let bounds = committed_later(budget, &[(0, &calls)], 1);
     cluster(Commit::Grouped(Acknowledged::Counted), bounds)
 }
 
-/// Clients of one node, whose other node receives and within full bounds also counts.
+/// Returns the bounds for grouped commits: `clients` on node a, and one client on node b in the full budget.
 fn committed_later(budget: Budget, clients: &[(usize, &[Call])], duplicates: u8) -> Bounds {
     let mut bounds: Bounds = pair(clients);
     bounds.faults.crashes = 1;

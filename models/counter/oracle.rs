@@ -1,10 +1,9 @@
-//! What sums must be, recomputed from the entries: slow, obvious, and independent of the counter's own
-//! queries.
+//! The oracle for reads: recomputes sums from the entries, independently of the counter's own queries.
 
 use concord_systems::counter::{Direction, Small};
 use concord_systems::merkle::Disk;
 
-/// The sum of one direction of a counter.
+/// Returns the sum of a counter's increments or decrements.
 pub(super) fn sum(disk: &Disk<Small>, direction: Direction, key: u8) -> u64 {
     let mut sum = 0_u64;
     for (full, entry) in disk.entries.iter() {
@@ -15,7 +14,7 @@ pub(super) fn sum(disk: &Disk<Small>, direction: Direction, key: u8) -> u64 {
     sum
 }
 
-/// What a read must return.
+/// Returns the value that a read must return: increments minus decrements, clamped at zero.
 pub(super) fn value(disk: &Disk<Small>, key: u8) -> u64 {
     let (incr, decr) = (
         sum(disk, Direction::Incr, key),

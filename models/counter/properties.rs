@@ -1,4 +1,4 @@
-//! What the counter claims on a cluster.
+//! The properties of a cluster of counters.
 
 use concord_systems::counter::{Acknowledged, Commit, Direction, Small, SmallAddress, State};
 use concord_systems::merkle::Disk;
@@ -22,17 +22,17 @@ type Claim = crate::checker::Claim<Cluster>;
 type Explainer = fn(&Cluster, &GlobalState) -> String;
 pub(super) type GlobalState = cluster::State<Counter>;
 
-/// Counters that workloads use.
+/// The keys of the counters that workloads use.
 pub(super) const KEYS: [u8; 2] = [0, 1];
 pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
-/// Timers fire, what is sent again and again arrives, what can be answered is.
+/// Timers fire, a message that is sent infinitely often arrives, and answerable fetches are answered.
 const FAIR: Fairness = Fairness {
     weak: &["start", "publish", "answer", "give_up", "heal"],
     strong: &["deliver", "reannounce", "repair"],
 };
 
-/// Where commits are grouped, what is counted is flushed, and what is flushed reaches the disk.
+/// The fairness of grouped commits: in addition, bumps are flushed and flushed blocks reach the disk.
 const FAIR_GROUPED: Fairness = Fairness {
     weak: &[
         "start", "publish", "answer", "give_up", "heal", "flush", "store",
@@ -40,7 +40,7 @@ const FAIR_GROUPED: Fairness = Fairness {
     ..FAIR
 };
 
-/// What a cluster claims, according to its bounds.
+/// Returns the properties that apply within a cluster's bounds.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let contract = cluster.protocol.contract;
     let fairness = match contract {
@@ -217,7 +217,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     if let Commit::Grouped(acknowledged) = contract {
         properties.extend(grouped::properties(acknowledged));
     }
-    // A node fetches what others wrote, or what it wrote itself and lost.
+    // A node fetches other nodes' blocks, or its own after losing its data.
     let clients = &cluster.bounds.clients;
     let fetches = |node: usize| {
         let mut others = clients.iter().filter(|client| client.node != node);
@@ -240,7 +240,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties
 }
 
-/// One claim per node: two nodes that try in turn what is nowhere to be had are no stall.
+/// One property per node, because two nodes that alternately fetch an unavailable block are not stalled.
 const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] = [
     (
         "no_stall_at_a",
@@ -262,7 +262,7 @@ const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] =
     ),
 ];
 
-/// One `sometimes` per crash point.
+/// One `sometimes` property per crash point.
 const CRASHED: &[Crashed<Counter>] = crashed!(
     "after_", "block", "merge", "mark", "head", "dirty", "attach"
 );

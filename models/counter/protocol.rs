@@ -1,4 +1,4 @@
-//! The counter as the cluster model drives it: translation, and the history its properties need.
+//! Adapts the counter to the cluster model, and records the history variables that its properties need.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,101 +19,101 @@ use crate::readable;
 use super::grouped::{self, Promises, flush_token};
 use super::properties::KEYS;
 
-/// The counter on a cluster.
+/// The counter as a [`Protocol`] of the cluster model.
 #[derive(Clone, Copy, Debug)]
 pub struct Counter {
-    /// The choices of every replica.
+    /// The strategies that every replica uses.
     pub strategies: Strategies,
-    /// How clients are told that bumps are committed, which decides what is claimed.
+    /// The commit mode that clients are promised. It selects the properties.
     pub contract: Commit,
-    /// Where the generation of a process life comes from.
+    /// The source of each incarnation's generation.
     pub generations: Generations,
-    /// Whether the disk is told to sync.
+    /// Whether the core's sync requests reach the disk.
     pub syncs: bool,
-    /// Whether liveness is judged under fairness.
+    /// Whether liveness properties assume fairness.
     pub fair: bool,
 }
 
-/// Where the generation of a process life comes from.
+/// The source of an incarnation's generation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Generations {
-    /// Never drawn twice (CTR-5).
+    /// Each incarnation has a new generation (spec CTR-5).
     Fresh,
-    /// The same in every life of a node.
+    /// All incarnations of a node have the same generation.
     Reused,
-    /// That of the node's store: a new one where there is none (CTR-21).
+    /// The store keeps the generation, and only an empty store gets a new one (spec CTR-21).
     OfStore,
 }
 
-/// What a client asks of its node.
+/// A client's call to its node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Up by one.
+    /// Increments the counter with this key.
     Increment(u8),
-    /// Down by one.
+    /// Decrements the counter with this key.
     Decrement(u8),
-    /// Up by one, while the own total cannot be read back.
+    /// Increments the counter with this key, while reading back the node's own total fails.
     IncrementUnreadable(u8),
-    /// Make durable what is counted.
+    /// Makes all counted bumps durable.
     Flush,
-    /// A dishonest write to the first life of the sub-counter of node a.
+    /// Forges this total for node a's increments of this key in generation 0.
     Forge(u8, u64),
 }
 
-/// Blocks that a replica tells of.
+/// The addresses of the blocks that a replica announces.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Announcement(pub Vec<SmallAddress>);
 
-/// What a peer serves.
+/// A peer's answer to a fetch.
 #[derive(Clone, Debug)]
 pub enum Served {
     Block(Arc<Block<Small>>),
-    /// Something that cannot be decoded.
+    /// An answer that cannot be decoded.
     Garbage,
 }
 
-/// A timer.
+/// A step that a node takes without external input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Announce the heads not heard of.
+    /// Announces the heads that no peer has announced.
     Reannounce,
-    /// Repair, because dirty is set.
+    /// Starts a repair, because the dirty flag is set.
     Repair,
-    /// Flush what is counted.
+    /// Flushes the counted bumps.
     Flush,
-    /// A block reaches the disk. Where commits are grouped other things happen before it does.
+    /// Stores a block on the disk. With grouped commits, other steps may come first.
     Store,
 }
 
-/// What properties must remember.
+/// The history variables of the counter's properties.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// Acknowledged bumps of each node's present life.
+    /// The number of acknowledged bumps of each node's current incarnation, by node, direction and key.
     pub acknowledged: SortedMap<(u8, Direction, u8), u64>,
     /// Calls in progress whose local write did not raise the sum by one.
     unraised: SortedSet<CallId>,
-    /// Which life of which node first wrote each key.
+    /// The node and incarnation that last wrote each key.
     pub(super) writers: SortedMap<SmallKey, (u8, u8)>,
-    /// What each peer held when a node lost its data: loser, peer's processed blocks and entries.
+    /// The contents of each peer at the time that a node lost its data.
     pub owed: Vec<Owed>,
-    /// A generation wrote at a height that is not above its last.
+    /// A generation wrote a block that is not higher than its previous block.
     pub height_fell: bool,
     /// A sub-counter fell on some replica.
     pub total_fell: bool,
-    /// The sum of a counter fell on some replica, where sub-counters are meant to change places.
+    /// A counter's sum fell on some replica. Tracked only if sub-counters are reused or folded.
     pub sum_fell: bool,
-    /// A key was written by two lives.
+    /// Two incarnations wrote the same key.
     pub two_writers: bool,
     /// A bump was acknowledged that had not raised the sum by one.
     pub acknowledged_unraised: bool,
-    /// Where commits are grouped.
+    /// The history variables of grouped commits.
     pub promises: Promises,
 }
 
-/// What a peer held when a node lost its data (CTR-S14).
+/// The contents of a peer at the time that a node lost its data (spec CTR-S14).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Owed {
     /// The node that lost its data.
@@ -127,13 +127,13 @@ pub struct Owed {
 type Effects = Vec<Effect<Counter>>;
 
 impl Counter {
-    /// Whether fewer sub-counters are kept than there were lives.
+    /// Returns whether incarnations reuse or fold sub-counters, so that restarts add no entries.
     pub(super) fn is_compact(&self) -> bool {
         let is_folded = matches!(self.strategies.total, TotalSource::Folded(_));
         is_folded || self.generations == Generations::OfStore
     }
 
-    /// Steps the core and answers at once what needs no one else.
+    /// Steps the core, and immediately answers the outputs that involve no other node.
     fn drive(&self, machine: &mut State<Small>, input: Input<Small>, effects: &mut Effects) {
         let mut outputs = Vec::new();
         machine.step(input, &mut outputs);
@@ -158,7 +158,7 @@ impl Counter {
                     token: call,
                     reply: result,
                 }),
-                // Asked for by `ticks`, `queries` and `publications`.
+                // The cluster polls for these through `ticks`, `queries` and `publications`.
                 Output::Store(merkle::Output::Store(_) | merkle::Output::Fetch { .. })
                 | Output::Publish { .. } => {}
                 Output::Store(merkle::Output::Put(_) | merkle::Output::Exchanged(_)) => {}
@@ -166,7 +166,7 @@ impl Counter {
         }
     }
 
-    /// Brings a block to the disk.
+    /// Writes a block to the disk and reports its address to the core.
     fn store(&self, machine: &mut State<Small>, block: Arc<Block<Small>>, effects: &mut Effects) {
         let address = SmallAddress::of(&block);
         effects.push(Effect::Write(Write::Block(address, block)));
@@ -274,7 +274,7 @@ impl Protocol for Counter {
         self.drive(machine, input, effects);
     }
 
-    /// Announcements queue, one exchange at a time (5.4); the queue is the network's.
+    /// A node runs one exchange at a time (spec 5.4). Other announcements wait in the network.
     fn ready(&self, machine: &State<Small>, _: &Announcement) -> bool {
         !machine.store().is_exchanging()
     }
@@ -326,7 +326,7 @@ impl Protocol for Counter {
         true
     }
 
-    /// The record of a generation names its node, and history the node that lost its data.
+    /// Nodes are not interchangeable if a generation record or the history of a data loss names one.
     fn has_anonymous_listeners(&self, faults: &Faults) -> bool {
         self.generations != Generations::OfStore && faults.data_losses == 0
     }
@@ -375,7 +375,7 @@ impl Protocol for Counter {
 
     fn readable_disk(&self, disk: &Disk<Small>) -> Value {
         let store = crate::merkle::readable(disk, |address, _| format!("{address:?}"));
-        // What a read gives, by counter.
+        // The signed value of each counter.
         let mut sums: BTreeMap<String, i64> = BTreeMap::new();
         for (key, entry) in disk.entries.iter() {
             let total = entry.value as i64;
@@ -396,7 +396,7 @@ impl Protocol for Counter {
     }
 
     fn readable_memory(&self, machine: &State<Small>) -> Value {
-        // Of an exchange, what is asked for tells how far it has come.
+        // The block being fetched is enough to show the progress of an exchange.
         let derived = [
             "node",
             "generation",
@@ -445,7 +445,7 @@ impl Protocol for Counter {
         format!("{{{}}}", blocks.join(" "))
     }
 
-    /// Client and call, both from 1.
+    /// Returns `#CLIENT.CALL`, both counted from 1.
     fn ticket_text(&self, ticket: u32) -> String {
         let (client, call) = call_of(ticket);
         format!("#{}.{}", client + 1, call + 1)
@@ -462,10 +462,10 @@ impl Protocol for Counter {
     }
 }
 
-/// The key of the record that says which generation a store has. No bump writes there.
+/// The key of the record that holds a store's generation. No bump writes this key.
 const RECORD: u8 = 15;
 
-/// The record of a store's generation: a block that nothing refers to, so that the store itself knows nothing of it.
+/// Returns the record of a store's generation. It is an unreferenced block, so the store ignores it.
 fn generation_record(node: u8, generation: u8) -> (SmallAddress, Arc<Block<Small>>) {
     let record = Block {
         height: 0,
@@ -554,7 +554,7 @@ impl History {
         self.sum_fell |= protocol.is_compact() && fallen_sum(before, after).is_some();
     }
 
-    /// Blocks that this node wrote itself in this step.
+    /// Records the writer and the height of the block that this node wrote in this step.
     fn note_writes(&mut self, protocol: &Counter, node: u8, seen: &Seen<'_, Counter>) {
         let Some(block) = own_write(seen) else {
             return;
@@ -568,8 +568,8 @@ impl History {
             .is_some();
     }
 
-    /// Which bumps raised the sum, and which were acknowledged. A publication may end in the step
-    /// that begins it.
+    /// Records which bumps raised the sum and which were acknowledged. A publication may end in the step that begins
+    /// it.
     fn note_calls(&mut self, node: u8, seen: &Seen<'_, Counter>) {
         let (Some(before), Some(after)) = (seen.before, seen.after) else {
             return;
@@ -606,7 +606,7 @@ impl History {
             let Some((_, key)) = bumps.iter().find(|(call, _)| call == token) else {
                 continue;
             };
-            // With the remedy of C-1 a bump that is applied and not announced counts as well.
+            // With the remedy of defect C-1, a bump that was applied but not announced also counts.
             if matches!(reply, Ok(_) | Err(Failure::PublishFailed)) && key.node == node {
                 let of = (node, key.direction, key.key);
                 let bumps = self.acknowledged.get(&of).map_or(1, |bumps| bumps + 1);
@@ -669,7 +669,7 @@ pub(super) fn bumps_text(direction: Direction, key: u8) -> String {
     }
 }
 
-/// The block that a node wrote itself in this step: what it fetched it did not write.
+/// Returns the block that a node wrote in this step, unless the node fetched it.
 pub(super) fn own_write<'a>(seen: &Seen<'a, Counter>) -> Option<&'a Arc<Block<Small>>> {
     if matches!(seen.cause, Cause::Event(Event::Answered { .. })) {
         return None;

@@ -1,4 +1,4 @@
-//! Reads of one process while others of its callers write: keys as text, queries one by one.
+//! Models reads that interleave with bumps in one process. Keys are text, and each query is a separate step.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,11 +18,10 @@ use crate::predicates::last_step;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::{merkle, readable};
 
-/// Keys that touch: each lies below the first as a path, and no two are the same counter. The node
-/// is called `a`.
+/// The keys of three distinct counters. The last two are paths below the first, and `a` is also the node's name.
 const KEYS: [&str; 3] = ["/LIKES/t1", "/LIKES/t1/x", "/LIKES/t1/a"];
 
-/// One replica with callers that bump and read.
+/// The model of one replica whose callers bump and read.
 #[derive(Debug)]
 pub(super) struct Reads {
     strategies: Strategies,
@@ -31,47 +30,47 @@ pub(super) struct Reads {
     closes: bool,
 }
 
-/// The replica and its callers.
+/// The state of the replica and its callers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Process {
     machine: Arc<State<Text<u32>>>,
     bumps: u8,
     reads: u8,
-    /// The read under way.
+    /// The read in progress.
     reading: Option<Reading>,
-    /// Bumps of each key, up and down, as callers counted them.
+    /// The number of successful increments and decrements of each key.
     counted: [(u64, u64); KEYS.len()],
     flags: Flags,
 }
 
-/// A read under way: its key, and every value that the counter had since the call.
+/// A read in progress: its key, and every value that the counter had since the call.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Reading {
     key: u8,
     values: Vec<u64>,
     cut: bool,
-    /// Whether a bump came between.
+    /// Whether a bump occurred during the read.
     interleaved: bool,
 }
 
-/// What reads and bumps were seen to do.
+/// The history variables: the kinds of read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
     /// A read returned a value that the counter never had during it.
     torn: bool,
-    /// A read returned something else than the difference, and no other key was ever bumped.
+    /// A read did not return the difference of the sums, and no other key was ever bumped.
     wrong: bool,
-    /// A read whose query was cut returned a value.
+    /// A read returned a wrong value after closing cut its query short.
     truncated: bool,
-    /// A read during which nothing was bumped was wrong, and other keys had been bumped before.
+    /// A read without concurrent bumps was wrong, and other keys had been bumped before.
     leaked: bool,
-    /// A read returned although a bump came between.
+    /// A read succeeded although a bump occurred during it.
     interleaved: bool,
     /// A read was refused because the store was closed.
     refused: bool,
 }
 
-/// What can happen.
+/// A step of a caller or of the store.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -92,12 +91,12 @@ impl Reads {
         DataKey::new(KEYS[usize::from(key)])
     }
 
-    /// Steps the core and answers at once what a disk and a network answer.
+    /// Steps the core, and immediately answers its disk and network requests. Returns the result of a call that ended.
     fn drive(
         machine: &mut State<Text<u32>>,
         input: Input<Text<u32>>,
     ) -> Option<Result<Option<u64>, Failure>> {
-        // One replica makes its blocks one after the other: none repeats.
+        // A single replica writes its blocks in sequence, so their count is a unique address.
         let address = machine.store().disk().blocks.len() as u32;
         let mut returned = None;
         let Ok(()) = drive(
@@ -107,7 +106,7 @@ impl Reads {
             |output| {
                 match output {
                     Output::Returned { result, .. } => returned = Some(result),
-                    // It runs when the model says so.
+                    // The action `Query` answers it later.
                     Output::Query { .. } => {}
                     output => return Ok(output.answer(true)),
                 }
@@ -169,7 +168,7 @@ impl Reads {
     }
 }
 
-/// The value of a counter, from what its callers counted: the oracle.
+/// Returns the expected value of a counter from its numbers of increments and decrements.
 fn difference((up, down): (u64, u64)) -> u64 {
     up.saturating_sub(down)
 }
@@ -342,7 +341,7 @@ impl Checkable for Reads {
     }
 }
 
-/// What is claimed.
+/// Returns the properties of `counter/reads`.
 pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     vec![
         Claim::always("read_is_difference", |_, process| !process.flags.wrong)
@@ -418,7 +417,7 @@ fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
     format!("the read of {key} {result}, expected {allowed}{context}")
 }
 
-/// The correct model.
+/// Returns the model without defects.
 pub(super) fn correct(budget: Budget) -> Reads {
     let (bumps, reads) = match budget {
         Budget::Quick => (3, 1),
@@ -434,7 +433,7 @@ pub(super) fn correct(budget: Budget) -> Reads {
 
 type Variant = VariantOf<Reads>;
 
-/// The variants.
+/// Returns the variants of `counter/reads`.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     const UPSTREAM: Strategies = Strategies::UPSTREAM;

@@ -1,4 +1,4 @@
-//! One replica of the Merkle store against the rules CTR-16 to CTR-20, stated over sets of blocks.
+//! Compares one replica of the Merkle store with a reference that states spec CTR-16 to CTR-20 over sets of blocks.
 //!
 //! The replica runs twice: with its whole image, and with a working image that it releases after every step.
 
@@ -90,7 +90,7 @@ impl Reference {
         is_missing
     }
 
-    /// Returns whether the unavailable block was needed.
+    /// Merges the announced blocks. Returns whether the unavailable block was needed.
     fn announce(&mut self, blocks: &[usize], unavailable: Option<usize>) -> bool {
         let mut is_missing = false;
         for &block in blocks {
@@ -107,7 +107,7 @@ impl Reference {
         is_missing
     }
 
-    /// Returns whether the unavailable block was needed.
+    /// Merges all ancestors of the heads. Returns whether the unavailable block was needed.
     fn repair(&mut self, unavailable: Option<usize>) -> bool {
         let mut queue: VecDeque<_> = self.heads.iter().copied().collect();
         while let Some(block) = queue.pop_front() {

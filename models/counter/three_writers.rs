@@ -51,7 +51,7 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
         })
 }
 
-/// Gives this many nodes one call each. The third node decrements.
+/// Gives the first `count` nodes one call each. The third node decrements.
 fn set_writers(model: &mut Cluster, count: usize) {
     let program = |node| ClientProgram {
         node,
@@ -61,7 +61,7 @@ fn set_writers(model: &mut Cluster, count: usize) {
     model.bounds.clients = (0..count).map(program).collect();
 }
 
-/// Without an interruption, no fetch is given up and nothing is repaired.
+/// Declares that `give_up` and `repair` never occur if no fault can interrupt a fetch.
 fn declare_kinds(model: &mut Cluster) {
     let is_interrupted = INTERRUPTIONS
         .iter()

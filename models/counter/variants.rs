@@ -1,4 +1,4 @@
-//! Variants of the counter: one remedy taken out, one step replaced, or one budget opened.
+//! The variants of the counter. Each removes a remedy, replaces a step, or allows another fault.
 
 use concord_systems::counter::{
     Acknowledged, Commit, Difference, FlushedTotal, Fold, Lock, PublishFailure, Strategies,
@@ -19,7 +19,7 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Cluster>;
 
-/// Variants of every cluster: each needs nothing but two nodes.
+/// Returns the variants that apply to every cluster of at least two nodes.
 fn common() -> Vec<Variant> {
     vec![
         orphan_after_crash(),
@@ -89,7 +89,7 @@ fn common() -> Vec<Variant> {
     ]
 }
 
-/// These, and of the common ones those that have other names.
+/// Adds the common variants whose names are not in `variants` yet.
 fn with_common(mut variants: Vec<Variant>) -> Vec<Variant> {
     let is_taken = |name| variants.iter().any(|own| own.variant().name == name);
     let mut others = common();
@@ -323,8 +323,8 @@ pub(super) fn publication() -> Vec<Variant> {
     ])
 }
 
-/// Variants of a cluster with grouped commits, where flushes write totals that are counted in memory: a
-/// failed announcement leaves nothing to be forgotten (C-1), and no total is read back (C-H1).
+/// Adds the variants that apply to grouped commits. Flushes write totals from memory, so a failed announcement forgets
+/// nothing (defect C-1) and no total is read back (defect C-H1).
 fn with_grouped(mut variants: Vec<Variant>) -> Vec<Variant> {
     variants.extend([
         Variant::mutant(
@@ -391,7 +391,7 @@ pub(super) fn deferred() -> Vec<Variant> {
     with_grouped(vec![unfair(&["convergence", "no_stall_at_b"])])
 }
 
-/// Variants of `counter/restarts`: rules by which storage would not grow with restarts, either.
+/// Variants of `counter/restarts`: alternative rules that also keep storage from growing with restarts.
 pub(super) fn restarts() -> Vec<Variant> {
     let folded = |name, violates, statement, fold| {
         Variant::mutant(name, violates, statement, move |cluster| {
@@ -438,7 +438,7 @@ pub(super) fn restarts() -> Vec<Variant> {
         ),
         unfair(&["convergence", "recovery", "no_stall_at_a", "no_stall_at_b"]),
     ]);
-    // The first stands above, and with totals that begin at the own entry nothing is forgotten (C-1).
+    // The first is defined above. The second (defect C-1) is harmless if totals start from the own entry.
     let others = ["generation_reused", "publish_failure_forgets"];
     variants.retain(|variant| !others.contains(&variant.variant().name));
     variants

@@ -1,4 +1,4 @@
-//! Workloads of a cluster of counters, drawn from a seed: what property tests and benches run.
+//! Seeded workloads for a cluster of counters, used by property tests and benchmarks.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -7,54 +7,53 @@ use concord_systems::counter::Direction;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-/// How large a workload is.
+/// The size of a workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
-    /// Nodes, numbered from 0; at least one.
+    /// The number of nodes, at least one. Nodes are numbered from 0.
     pub nodes: u8,
-    /// Data keys, numbered from 0; at least one.
+    /// The number of data keys, at least one. Keys are numbered from 0.
     pub keys: u8,
     pub operations: usize,
     /// Whether writes fail, blocks are withheld, and nodes crash and lose their data.
     pub faults: bool,
 }
 
-/// One thing that happens to a cluster. Node 1 after three crashes is in its fourth life: whoever
-/// crashes is up again at once, with a new generation.
+/// An event in a cluster. A node that crashes restarts at once with a new generation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Operation {
     /// A node increments or decrements.
     Bump {
         node: u8,
-        /// Up or down.
+        /// Whether the bump is an increment or a decrement.
         direction: Direction,
         key: u8,
-        /// What goes wrong.
+        /// The fault that strikes the bump, if any.
         fault: Option<BumpFault>,
     },
     /// A node reads a counter.
     Read { node: u8, key: u8 },
-    /// A node hears of the heads of another and fetches from it.
+    /// A node receives the heads of `source` and fetches blocks from it.
     Exchange {
         node: u8,
         source: u8,
-        /// What goes wrong.
+        /// The faults that strike the exchange.
         trouble: Trouble,
     },
-    /// A node repairs, fetching from another.
+    /// A node repairs its store by fetching blocks from `source`.
     Repair {
         node: u8,
         source: u8,
-        /// What goes wrong.
+        /// The faults that strike the repair.
         trouble: Trouble,
     },
     /// A node crashes.
     Crash { node: u8 },
-    /// A node crashes and its disk is gone.
+    /// A node crashes and loses its disk.
     LoseData { node: u8 },
 }
 
-/// What goes wrong with a bump.
+/// A fault that strikes a bump.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BumpFault {
     /// The block cannot be stored.
@@ -65,23 +64,23 @@ pub enum BumpFault {
     CrashAfterBlock,
 }
 
-/// What goes wrong with an exchange; nothing by default.
+/// The faults that strike an exchange. The default has none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Trouble {
-    /// The block that was written nth cannot be fetched if bit n modulo 64 is set.
+    /// A bit mask of unavailable blocks: the nth written block cannot be fetched if bit n modulo 64 is set.
     pub withheld: u64,
-    /// The node crashes after so many durable writes.
+    /// The number of durable writes after which the node crashes.
     pub crash_after: Option<u8>,
 }
 
 impl Trouble {
-    /// Whether the block that was written nth can be fetched.
+    /// Returns whether the nth written block can be fetched.
     pub fn serves(&self, nth: u32) -> bool {
         self.withheld >> (nth % 64) & 1 == 0
     }
 }
 
-/// The operations that `seed` gives. A shorter workload of the same seed is a prefix of a longer one.
+/// Returns the operations for `seed`. A shorter workload of the same seed is a prefix of a longer one.
 pub fn workload(seed: u64, shape: Shape) -> Vec<Operation> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let operations = 0..shape.operations;
@@ -150,8 +149,8 @@ fn trouble(rng: &mut ChaCha8Rng, shape: Shape) -> Trouble {
     trouble
 }
 
-/// A trace of `steps` bumps, reads and whole exchanges without faults, as `concord replay` reads it.
-/// Its results do not come from the counter: they are counted here.
+/// Returns a trace of `steps` bumps, reads and complete exchanges without faults, for `concord replay`. The expected
+/// results are computed independently of the counter.
 pub fn trace(seed: u64, nodes: u8, keys: u8, steps: usize) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut counted: Vec<Counted> = (0..nodes).map(|_| Counted::default()).collect();
@@ -214,7 +213,7 @@ fn line(text: &mut String, op: &str, args: &str, returns: &str) {
     line.expect("a string takes any text");
 }
 
-/// What one node knows.
+/// The blocks that one node has merged, and their sums.
 #[derive(Default)]
 struct Counted {
     blocks: BTreeSet<usize>,

@@ -1,4 +1,5 @@
-//! One group of `causal` in the framed profile: a writer sends to every member until that confirms (6.3 of its spec).
+//! Simulates one `causal` group in the framed profile: a writer resends to each member until the member confirms (spec
+//! 6.3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,17 +23,17 @@ pub(super) enum Packet {
     Confirmation { upto: u64 },
 }
 
-/// Time to send again what this peer has not confirmed.
+/// The timer for resending the operations that this peer has not confirmed.
 pub(super) struct Retry(usize);
 
 pub(super) struct Causal {
     replicas: Vec<State>,
     /// Senders and peers for which a [`Retry`] is pending.
     retries: BTreeSet<(usize, usize)>,
-    /// Equal bulks share their memory: thousands are in flight, each with a clock of the whole group.
+    /// Interned bulk messages. Thousands are in flight, each with a clock of the whole group.
     bulks: BTreeSet<Bytes>,
     operations: u64,
-    /// The oracle: how many operations each member acknowledged, and what they leave.
+    /// The oracle: the number of operations that each member acknowledged, and the resulting mailboxes.
     clock: Clock,
     mailboxes: BTreeSet<Name>,
 }
@@ -47,7 +48,7 @@ fn recover(settings: Settings, disk: Disk) -> State {
 }
 
 impl Causal {
-    /// The answer to an input. Its writes are in the disk image of the core already.
+    /// Steps a replica and returns its answer. The core's disk image already contains the writes.
     fn step(&mut self, at: usize, input: Input) -> Option<Output> {
         let mut outputs = Vec::new();
         self.replicas[at].step(input, &mut outputs);
@@ -97,7 +98,7 @@ impl Driver for Causal {
     type Packet = Packet;
     type Timer = Retry;
 
-    /// That takes a new incarnation, which is a protocol around this core.
+    /// Recovering from a lost disk needs a new incarnation, which a protocol outside this core provides.
     const SURVIVES_DISK_LOSS: bool = false;
 
     fn new(strategies: Strategies, replicas: usize, _: &mut ChaCha8Rng) -> Self {
@@ -135,8 +136,8 @@ impl Driver for Causal {
         self.retries.retain(|&(sender, _)| sender != at);
     }
 
-    /// Every third operation deletes the newest mailbox that its replica sees, which works in causal order only.
-    /// No name is created twice, so the oracle need not know what was concurrent.
+    /// Creates a mailbox, but every third operation deletes the newest one that its replica sees, which requires causal
+    /// order. No name is created twice, so the oracle need not track concurrency.
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool {
         self.operations += 1;
         let newest = self.set(at).values().last().cloned();

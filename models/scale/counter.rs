@@ -1,4 +1,4 @@
-//! Replicas of `counter` that announce blocks to their neighbours and fetch from them (section 6 of its spec).
+//! Simulates `counter` replicas that announce blocks to their neighbours and fetch from them (spec section 6).
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -17,7 +17,7 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-/// Blocks are numbered, and an address is counted as the SHA-256 that it stands for.
+/// Block addresses are numbers. Traffic and storage count each as a SHA-256 hash.
 type Ids = Text<u32>;
 const ADDRESS_BYTES: usize = 32;
 const HEIGHT_BYTES: usize = size_of::<u64>();
@@ -27,7 +27,7 @@ const REPAIR_MS: u64 = 5_000;
 const FETCH_TIMEOUT_MS: u64 = 1_000;
 
 pub(super) enum Packet {
-    /// The sender begins to listen, and is told the heads.
+    /// The sender subscribes to announcements, and the receiver answers with its heads.
     Subscribe,
     Announce(Vec<u32>),
     Request(Fetch),
@@ -40,11 +40,11 @@ pub(super) enum Timer {
     Timeout(Fetch),
 }
 
-/// A block for which the neighbours are asked in turn.
+/// A fetch of one block, which asks the neighbours in turn.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fetch {
     address: u32,
-    /// The place of the neighbour that is asked first.
+    /// The index of the neighbour that is asked first.
     first: usize,
     attempt: usize,
 }
@@ -52,9 +52,9 @@ pub(super) struct Fetch {
 struct Replica {
     core: State<Ids>,
     fetch: Option<Fetch>,
-    /// The neighbour that last announced something new: the likeliest to have a block.
+    /// The neighbour that last announced a new block, and is therefore asked first.
     source: usize,
-    /// Neighbours whose announcements it may have missed.
+    /// The neighbours whose announcements this replica may have missed.
     unsubscribed: BTreeSet<usize>,
 }
 
@@ -65,7 +65,7 @@ pub(super) struct Counter {
     addresses: Interner<Ids>,
     key: DataKey,
     calls: CallId,
-    /// The oracle.
+    /// The oracle: the number of acknowledged increments.
     increments: u64,
 }
 
@@ -86,7 +86,7 @@ impl Counter {
         self.replicas[at].core.store().disk()
     }
 
-    /// Whether a call returned with success.
+    /// Steps a replica and sends its packets. Returns whether a call succeeded.
     fn step(&mut self, at: usize, input: Input<Ids>, net: &mut Network<Self>) -> bool {
         let mut outputs = Vec::new();
         let address = |block: &_| Some(self.addresses.address(block).0);
@@ -289,7 +289,7 @@ impl Driver for Counter {
     }
 }
 
-/// Its address and its fields: the core has no encoding.
+/// Estimates a block's size from its address and fields, because the core has no encoding.
 fn block_bytes(block: &Block<Ids>) -> usize {
     ADDRESS_BYTES * (1 + block.parents.len()) + HEIGHT_BYTES + block.key.len() + block.value.len()
 }

@@ -10,13 +10,13 @@ use super::outcome::{Outcome, Verdict};
 use super::scenario::{DEADLINE_MS, Scenario, WORKLOAD_MS};
 use super::topology::permutation;
 
-/// Replicas that have clients. They are few, so that writes of one replica follow each other at any size.
+/// The number of replicas with clients. It is small, so that each writer writes repeatedly at any cluster size.
 const WRITERS: usize = 8;
 const DOWNTIME_MS: RangeInclusive<u64> = 1_000..=20_000;
-/// The resolution of the time to convergence.
+/// The interval between convergence checks, and thus the resolution of the convergence time.
 const JUDGE_EVERY_MS: u64 = 10;
 
-/// All replicas of a system, known by their index, and the oracle of what their clients were acknowledged.
+/// All replicas of a system, addressed by index, and an oracle that holds the acknowledged operations.
 pub(super) trait Driver: Sized {
     type Strategies;
     type Packet;
@@ -26,17 +26,17 @@ pub(super) trait Driver: Sized {
     const SURVIVES_DISK_LOSS: bool;
 
     fn new(strategies: Self::Strategies, replicas: usize, rng: &mut ChaCha8Rng) -> Self;
-    /// Begins a life of a replica.
+    /// Starts or restarts a replica.
     fn start(&mut self, at: usize, net: &mut Network<Self>);
-    /// Leaves a replica nothing but its disk, or not even that.
+    /// Discards a replica's volatile state, and also its disk if `loses_disk` is set.
     fn crash(&mut self, at: usize, loses_disk: bool, net: &mut Network<Self>);
-    /// A client writes; whether that was acknowledged.
+    /// Performs a client's write at a replica. Returns whether it was acknowledged.
     fn operate(&mut self, at: usize, net: &mut Network<Self>) -> bool;
     fn receive(&mut self, from: usize, at: usize, packet: Self::Packet, net: &mut Network<Self>);
-    /// A packet did not arrive: the connection that carried it broke.
+    /// Handles a lost packet, which breaks the connection that carried it.
     fn lose(&mut self, _from: usize, _to: usize, _: Self::Packet, _: &mut Network<Self>) {}
     fn fire(&mut self, at: usize, timer: Self::Timer, net: &mut Network<Self>);
-    /// Whether a replica holds what the oracle says, no less and no more.
+    /// Returns whether a replica holds exactly the oracle's value.
     fn agrees(&self, at: usize) -> bool;
     fn packet_bytes(packet: &Self::Packet) -> usize;
     fn storage_bytes(&self, at: usize) -> usize;
@@ -45,9 +45,9 @@ pub(super) trait Driver: Sized {
 struct Engine<D: Driver> {
     driver: D,
     net: Network<D>,
-    /// Operations, by replica.
+    /// The number of operations that each replica acknowledged.
     acknowledged: Vec<u64>,
-    /// The replica that was last found to differ. It mostly still does, which makes judging cheap.
+    /// The replica that last differed from the oracle. It usually still does, so checking it first is cheap.
     straggler: usize,
 }
 
@@ -83,7 +83,8 @@ pub(super) fn run<D: Driver>(
     }
 }
 
-/// The last partition heals and the last operation comes just as the workload ends, so convergence has no head start.
+/// Schedules all operations and faults. The last heal and the last operation coincide with the end of the workload, so
+/// convergence has no head start.
 fn plan<D: Driver>(scenario: &Scenario, net: &mut Network<D>) {
     for at in 0..scenario.replicas {
         net.schedule(0, Event::Start(at));
@@ -132,12 +133,12 @@ impl<D: Driver> Engine<D> {
         None
     }
 
-    /// Every replica once, beginning with `first`.
+    /// Returns every replica's index once, starting at `first` and wrapping around.
     fn round_from(&self, first: usize) -> impl Iterator<Item = usize> + use<D> {
         (first..self.net.hosts.len()).chain(0..first)
     }
 
-    /// A client whose replica is down fails over to the next.
+    /// Performs one write at a random writer. If that replica is down, the client fails over to the next.
     fn operate(&mut self) {
         let first = self
             .net

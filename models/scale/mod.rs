@@ -1,10 +1,10 @@
 //! A discrete-event simulation of thousands of replicas under churn, partitions and loss.
 //!
-//! Clients write and faults strike for [`WORKLOAD_MS`]. Then only loss goes on, and the run ends once every replica
-//! holds what the clients were acknowledged. Time is simulated and all randomness comes from the seed.
+//! Clients write and faults strike for [`WORKLOAD_MS`]. After that only packet loss continues, and the run ends once
+//! every replica holds all acknowledged writes. Time is simulated, and all randomness comes from the seed.
 //!
-//! `engine` schedules and judges, `network` carries packets and timers. The driver of a system stands in for its
-//! adapter: it translates to and from the core, and decides only whom to ask and when to try again.
+//! `engine` schedules events and checks convergence, and `network` carries packets and timers. Each system's driver
+//! replaces its adapter: it translates to and from the core, and decides only which peer to ask and when to retry.
 
 mod causal;
 mod counter;
@@ -18,10 +18,10 @@ mod topology;
 pub use outcome::{Faults, Outcome, Traffic, Verdict};
 pub use scenario::{Core, DEADLINE_MS, OutOfRange, Scenario, WORKLOAD_MS};
 
-/// Runs a scenario. `should_stop` is asked before each event, with the simulated time in milliseconds.
+/// Runs a scenario. Calls `should_stop` before each event with the simulated time in milliseconds.
 ///
 /// # Errors
-/// Those of [`Scenario::validate`].
+/// Returns the error of [`Scenario::validate`] if the scenario is out of range.
 pub fn simulate(
     core: Core,
     scenario: &Scenario,

@@ -1,4 +1,4 @@
-//! Simulated time, and the packets and timers that wait for it.
+//! The simulated clock, and the queue of pending packets and timers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -11,7 +11,7 @@ use super::outcome::{Faults, Traffic};
 use super::scenario::Scenario;
 use super::topology::permutation;
 
-/// Between a replica and the backbone. It is fixed for each replica, so every link is FIFO.
+/// The latency between a replica and the backbone. It is fixed for each replica, so every link is FIFO.
 const LATENCY_MS: RangeInclusive<u64> = 5..=50;
 
 pub(super) enum Event<D: Driver> {
@@ -30,13 +30,13 @@ pub(super) enum Event<D: Driver> {
     Start(usize),
     Split,
     Heal,
-    /// Compare the replicas with the oracle.
+    /// Compares the replicas with the oracle.
     Judge,
 }
 
 pub(super) struct Host {
     pub(super) is_up: bool,
-    /// Crashes so far; timers of an earlier life do not fire.
+    /// The number of crashes so far. Timers of an earlier incarnation do not fire.
     pub(super) life: u32,
     side: bool,
     latency: u64,
@@ -49,7 +49,7 @@ pub(super) struct Network<D: Driver> {
     pub(super) faults: Faults,
     loss: f64,
     now: u64,
-    /// By millisecond, then in the order in which they were scheduled.
+    /// The pending events by due time in milliseconds, then in scheduling order.
     events: BTreeMap<u64, VecDeque<Event<D>>>,
 }
 
@@ -79,7 +79,7 @@ impl<D: Driver> Network<D> {
             .push_back(event);
     }
 
-    /// Moves on to the next event, and gives it with its time.
+    /// Advances the clock to the next event, and returns its time and the event.
     pub(super) fn advance(&mut self) -> Option<(u64, Event<D>)> {
         let mut due = self.events.first_entry()?;
         self.now = *due.key();
@@ -102,18 +102,18 @@ impl<D: Driver> Network<D> {
         self.schedule(delay, Event::Timer { at, life, timer });
     }
 
-    /// Within 30 % of `delay`, so that replicas do not act in lockstep.
+    /// Sets a timer to a random time within 30 % of `delay`, so that replicas do not act in lockstep.
     pub(super) fn set_jittered_timer(&mut self, at: usize, delay: u64, timer: D::Timer) {
         let delay = self.rng.random_range(delay * 7 / 10..=delay * 13 / 10);
         self.set_timer(at, delay, timer);
     }
 
-    /// Whether a connection could be opened now.
+    /// Returns whether `from` could open a connection to `to` now.
     pub(super) fn reaches(&self, from: usize, to: usize) -> bool {
         self.hosts[to].is_up && self.hosts[from].side == self.hosts[to].side
     }
 
-    /// Draws and counts the fate of a packet that is due.
+    /// Returns whether a due packet arrives, and counts it if it is lost or cut off.
     pub(super) fn delivers(&mut self, from: usize, to: usize) -> bool {
         if !self.reaches(from, to) {
             self.faults.packets_cut += u64::from(self.hosts[to].is_up);

@@ -1,47 +1,47 @@
-//! What a run found.
+//! The results of a simulation.
 
 use serde::Serialize;
 
-/// The figures of one run, when it ended. They follow from core and scenario alone, unless it was stopped.
+/// The results of one run. Unless the run was stopped, the core and the scenario determine them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 pub struct Outcome {
     #[serde(flatten)]
     pub verdict: Verdict,
-    /// Operations that a replica acknowledged to its client.
+    /// The number of operations that replicas acknowledged to their clients.
     pub acknowledged: u64,
     pub traffic: Traffic,
-    /// Of all replicas together.
+    /// The total storage of all replicas, in bytes.
     pub storage_bytes: u64,
     pub faults: Faults,
 }
 
-/// How a run ended.
+/// The way in which a run ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(tag = "verdict", rename_all = "snake_case")]
 pub enum Verdict {
-    /// So long after the workload, all replicas at once held exactly what was acknowledged.
+    /// All replicas held exactly the acknowledged writes, `convergence_ms` after the workload ended.
     Converged { convergence_ms: u64 },
-    /// So many did not at the deadline.
+    /// At the deadline, `differing` replicas did not hold exactly the acknowledged writes.
     NotConverged { differing: usize },
-    /// The caller stopped it.
+    /// The caller stopped the run.
     Stopped,
 }
 
-/// What all replicas sent, whether it arrived or not.
+/// The packets and bytes that all replicas sent, including those that did not arrive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Traffic {
     pub packets: u64,
     pub bytes: u64,
 }
 
-/// How often each fault struck.
+/// The number of faults of each kind that struck.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Faults {
     pub crashes: u64,
-    /// Crashes that took the disk with them.
+    /// The number of crashes that also lost the disk.
     pub disks_lost: u64,
-    /// Packets lost at random.
+    /// The number of packets lost at random.
     pub packets_lost: u64,
-    /// Packets that ran into a partition.
+    /// The number of packets that a partition blocked.
     pub packets_cut: u64,
 }

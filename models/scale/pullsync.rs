@@ -1,4 +1,4 @@
-//! One neighbourhood of `pullsync`, in which every node must come to hold every chunk.
+//! Simulates one `pullsync` neighbourhood, in which every node must eventually hold every chunk.
 //!
 //! The core assumes streams without gaps, so a lost packet ends its connection with all streams on it.
 
@@ -18,16 +18,17 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-/// Overlays and chunks begin with so many zero bits. Bin 0 is never synced (9.1), so no neighbourhood is larger.
+/// The number of leading zero bits of all overlays and chunks. Bin 0 is never synced (spec 9.1), so this is the largest
+/// neighbourhood.
 const DEPTH: u8 = 1;
 const PAYLOAD_BYTES: usize = 256;
-/// Every byte of the one stamp, and so of its batch.
+/// The value of every byte of the only postage stamp, and thus of its batch id.
 const STAMP_BYTE: u8 = 1;
 
 const IDLE_MS: u64 = 500;
 const RETRY_MS: u64 = 5_000;
 
-/// All that one step has for one peer.
+/// All inputs that one step produces for one peer.
 pub(super) struct Packet {
     connection: u64,
     inputs: Vec<Input<Real>>,
@@ -43,7 +44,7 @@ struct Replica {
     disk: Disk<Real>,
     /// The id of the open connection, by peer.
     connections: BTreeMap<usize, u64>,
-    /// The id of the idle timer that counts, by stream.
+    /// The id of the current idle timer, by stream.
     armed: BTreeMap<u64, u64>,
 }
 
@@ -52,7 +53,7 @@ pub(super) struct Pullsync {
     neighbours: Vec<Vec<usize>>,
     by_overlay: BTreeMap<Address, usize>,
     last_id: u64,
-    /// The oracle.
+    /// The oracle: all acknowledged uploads.
     uploaded: BTreeMap<Address, Chunk<Real>>,
 }
 
@@ -97,7 +98,7 @@ fn random_chunk(rng: &mut ChaCha8Rng) -> Chunk<Real> {
     }
 }
 
-/// The lower half is the XOR of both ends, so each finds the other without a table of a million streams.
+/// Returns a stream id whose lower half is the XOR of both ends, so each end finds the other without a table.
 fn stream_between(one: usize, other: usize, id: u64) -> u64 {
     (id << u32::BITS) | (one ^ other) as u64
 }
@@ -116,7 +117,7 @@ impl Pullsync {
         *self.replicas[at].disk.overlay()
     }
 
-    /// Whether an upload was acknowledged.
+    /// Steps a node and sends its packets. Returns whether an upload was acknowledged.
     fn step(&mut self, at: usize, inputs: Vec<Input<Real>>, net: &mut Network<Self>) -> bool {
         let mut inputs = VecDeque::from(inputs);
         let mut outputs = Vec::new();
@@ -140,7 +141,7 @@ impl Pullsync {
         is_placed
     }
 
-    /// The stream that an output concerns and what its other end is to see, if anything.
+    /// Performs an output. Returns the stream and the input for its other end, if the output sends anything.
     fn carry_out(
         &mut self,
         at: usize,
@@ -183,7 +184,7 @@ impl Pullsync {
         }
     }
 
-    /// Tells a node who is connected now.
+    /// Informs a node of its currently connected peers.
     fn change(&mut self, at: usize, net: &mut Network<Self>) {
         let peers = self.replicas[at].connections.keys().map(|&peer| {
             let peer = self.overlay(peer);

@@ -1,14 +1,14 @@
-//! What is simulated.
+//! The parameters of a simulation.
 
 use concord_systems::{causal, counter, pullsync};
 use serde::Serialize;
 
-/// For how long clients write, replicas crash and partitions come and go.
+/// The duration of the workload, during which clients write, replicas crash and partitions occur.
 pub const WORKLOAD_MS: u64 = 60_000;
-/// How long replicas have to converge after that.
+/// The maximum time for the replicas to converge after the workload.
 pub const DEADLINE_MS: u64 = 600_000;
 
-/// What every replica runs.
+/// The system that every replica runs, with its strategies.
 #[derive(Clone, Copy, Debug)]
 pub enum Core {
     Counter(counter::Strategies),
@@ -24,7 +24,7 @@ impl Core {
         Self::Pullsync(pullsync::Strategies::CORRECT),
     ];
 
-    /// The name of its system.
+    /// Returns the name of the core's system.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Counter(_) => "counter",
@@ -33,7 +33,7 @@ impl Core {
         }
     }
 
-    /// A workload that is still practical with 10,000 replicas.
+    /// Returns a number of operations that is still practical with 10,000 replicas.
     pub const fn default_operations(self) -> u64 {
         match self {
             Self::Counter(_) => 100,
@@ -42,8 +42,8 @@ impl Core {
         }
     }
 
-    /// All replicas share the memory of one process.
-    const fn most_replicas(self) -> u64 {
+    /// Returns the maximum number of replicas. All of them share the memory of one process.
+    const fn max_replicas(self) -> u64 {
         match self {
             Self::Counter(_) => 100_000,
             Self::Causal(_) => 10_000,
@@ -51,8 +51,9 @@ impl Core {
         }
     }
 
-    /// Every replica may have to hold every operation; one of `causal` has a clock entry for each replica.
-    fn most_operations(self, replicas: u64) -> u64 {
+    /// Returns the maximum number of operations. Every replica may hold every operation, and a `causal` operation has a
+    /// clock entry per replica.
+    fn max_operations(self, replicas: u64) -> u64 {
         let most = match self {
             Self::Counter(_) | Self::Pullsync(_) => 10_000_000 / replicas,
             Self::Causal(_) => 500_000_000 / replicas.pow(2),
@@ -66,17 +67,17 @@ impl Core {
 pub struct Scenario {
     pub replicas: usize,
     pub seed: u64,
-    /// Writes of clients, at even intervals.
+    /// The number of client writes, which are evenly spaced.
     pub operations: u64,
-    /// Per cent of the packets that are lost.
+    /// The percentage of packets that are lost.
     pub loss: f64,
-    /// Per cent of the replicas that crash and restart, rounded up.
+    /// The percentage of replicas that crash and restart. Their number is rounded up.
     pub churn: f64,
-    /// How often the network splits into random halves.
+    /// The number of times that the network splits into random halves.
     pub partitions: u64,
 }
 
-/// A field of a scenario that cannot be simulated.
+/// The error for a scenario field that is outside the supported range.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 #[error("{field} is {found}, expected {least} to {most}")]
 pub struct OutOfRange {
@@ -87,10 +88,10 @@ pub struct OutOfRange {
 }
 
 impl Scenario {
-    /// Whether `core` can be simulated like this.
+    /// Checks that `core` can be simulated with this scenario.
     ///
     /// # Errors
-    /// The first field that is out of range.
+    /// Returns the first field that is out of range.
     pub fn validate(&self, core: Core) -> Result<(), OutOfRange> {
         let within = |field, found, least, most| {
             let fits = (least as f64..=most as f64).contains(&found);
@@ -101,8 +102,8 @@ impl Scenario {
                 most,
             })
         };
-        within("replicas", self.replicas as f64, 2, core.most_replicas())?;
-        let most = core.most_operations(self.replicas as u64);
+        within("replicas", self.replicas as f64, 2, core.max_replicas())?;
+        let most = core.max_operations(self.replicas as u64);
         within("operations", self.operations as f64, 1, most)?;
         within("loss", self.loss, 0, 100)?;
         within("churn", self.churn, 0, 100)?;

@@ -1,16 +1,16 @@
-//! Who talks to whom.
+//! The random graph that connects the replicas.
 
 use rand::seq::SliceRandom as _;
 use rand_chacha::ChaCha8Rng;
 
-/// The numbers below `count` in random order.
+/// Returns the numbers below `count` in random order.
 pub(super) fn permutation(count: usize, rng: &mut ChaCha8Rng) -> Vec<usize> {
     let mut order: Vec<usize> = (0..count).collect();
     order.shuffle(rng);
     order
 }
 
-/// The neighbours of each replica on two random rings: one makes the graph connected, the second makes its
+/// Returns each replica's neighbours on two random rings. The first ring connects the graph, and the second makes its
 /// diameter logarithmic.
 pub(super) fn neighbours(replicas: usize, rng: &mut ChaCha8Rng) -> Vec<Vec<usize>> {
     let mut neighbours = vec![Vec::new(); replicas];

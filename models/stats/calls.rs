@@ -1,4 +1,4 @@
-//! Valid, invalid and overlapping calls on one node, against counts that the oracle recomputes from the history.
+//! Compares valid, invalid and overlapping calls on one node with counts that the oracle recomputes from the history.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -56,13 +56,13 @@ struct Put {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Reference {
-    /// `None` if the node runs without a store.
+    /// The key layout, or `None` if the node runs without a store.
     layout: Option<Layout>,
     done: Vec<Done<u8>>,
     /// The counters that a call has changed.
     touched: SortedSet<Counter>,
     entries: SortedMap<Counter, u64>,
-    /// The first put holds the write lock.
+    /// The queued puts. The first one holds the write lock.
     puts: VecDeque<Put>,
     calls: VecDeque<(CallId, Op<u8>)>,
     queries: Vec<(CallId, bool)>,

@@ -1,9 +1,7 @@
-//! Models of the tweet statistics: nodes on a cluster in either layout, and the repositories of one
-//! node.
+//! Models of the tweet statistics: clusters in both key layouts, and the repositories of one node.
 //!
-//! The remedied statistics hold as long as no node loses its data. That one fault has no remedy in
-//! this design: `stats/documented@total_loss` opens its budget on the unchanged core (T-3), and the
-//! same workload on the counter is harmless.
+//! With all remedies, the properties hold as long as no node loses its data. This design has no remedy for that fault:
+//! `stats/documented@total_loss` allows it on the unchanged core (defect T-3). The counter survives the same workload.
 
 mod calls;
 mod causes;
@@ -28,7 +26,7 @@ use properties::Cluster;
 
 pub use protocol::{Call, Identities, Stats};
 
-/// The tweet statistics.
+/// The registry entry of the tweet statistics system.
 pub const SYSTEM: System = System {
     name: "stats",
     summary: "Per-node counters for tweet statistics on a Merkle-CRDT store, before generations",
@@ -68,9 +66,9 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
     trace::replay(source)
 }
 
-/// The tweet of most workloads.
+/// The id of the tweet that most workloads use.
 const TWEET: u8 = 1;
-/// A tweet whose id reads like a path below the likes of [`TWEET`].
+/// The id of a tweet whose key is a path below the likes of [`TWEET`].
 const NESTED: u8 = 0x21;
 
 fn correct(layout: Layout) -> Stats {
@@ -83,7 +81,7 @@ fn correct(layout: Layout) -> Stats {
     }
 }
 
-/// The correct statistics in these bounds.
+/// Returns a cluster without defects, with the given layout and bounds.
 fn cluster(layout: Layout, bounds: ClusterBounds<Stats>) -> Cluster {
     Cluster::new(
         correct(layout),
@@ -103,7 +101,7 @@ fn unlike(tweet: u8, user: u8) -> Call {
     Call::Sound(Op::Unlike { tweet, user })
 }
 
-/// Two callers of node a and one of node b.
+/// The documented layout, with two clients on node a and one on node b.
 fn documented(budget: Budget) -> Check<Cluster> {
     let second: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 1)],
@@ -114,7 +112,7 @@ fn documented(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster(Layout::Documented, bounds)).documented(properties::documented)
 }
 
-/// Two callers of node a, one of whom may take back what the other does.
+/// The shipped layout, with a client on node a that may take back another client's like.
 fn shipped(budget: Budget) -> Check<Cluster> {
     let first: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 0)],

@@ -1,5 +1,4 @@
-//! What counts must be, recomputed from everything that users did: slow, obvious, and independent of
-//! counters, entries and keys.
+//! The oracle for counts: recomputes them from the users' operations, independently of counters, entries and keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +6,27 @@ use concord_systems::merkle::Disk;
 use concord_systems::stats::{Op, Returns, Small, Stat};
 use serde::Serialize;
 
-/// Something that a user did at one node.
+/// An operation that a user performed at one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Done<I> {
     pub op: Op<I>,
-    /// What it returned, if it is known.
+    /// The operation's result, if it is known.
     pub returned: Option<Returns<I>>,
 }
 
-/// Everything that stands after a history of one node.
-struct Standing<'a, I> {
-    /// Tweet, user.
+/// The likes, retweets, replies and views that remain after a node's history.
+struct Remaining<'a, I> {
+    /// The pairs of tweet and user.
     likes: BTreeSet<(&'a I, &'a I)>,
-    /// User and stored id, to the tweet.
+    /// The retweeted tweet, by user and stored id.
     retweets: BTreeMap<(&'a I, &'a I), &'a I>,
-    /// Root and reply, to the parent.
+    /// The parent of each reply, by root and reply id.
     replies: BTreeMap<(&'a I, &'a I), &'a I>,
     views: Vec<&'a I>,
 }
 
-fn standing<I: Ord>(history: &[Done<I>]) -> Standing<'_, I> {
-    let mut standing = Standing {
+fn remaining<I: Ord>(history: &[Done<I>]) -> Remaining<'_, I> {
+    let mut remaining = Remaining {
         likes: BTreeSet::new(),
         retweets: BTreeMap::new(),
         replies: BTreeMap::new(),
@@ -36,10 +35,10 @@ fn standing<I: Ord>(history: &[Done<I>]) -> Standing<'_, I> {
     for done in history {
         match &done.op {
             Op::Like { tweet, user } => {
-                standing.likes.insert((tweet, user));
+                remaining.likes.insert((tweet, user));
             }
             Op::Unlike { tweet, user } | Op::DeleteTweet { tweet, user } => {
-                standing.likes.remove(&(tweet, user));
+                remaining.likes.remove(&(tweet, user));
             }
             Op::Retweet { tweet, by, .. } => {
                 let stored = match &done.returned {
@@ -47,46 +46,46 @@ fn standing<I: Ord>(history: &[Done<I>]) -> Standing<'_, I> {
                     _ => tweet,
                 };
                 if let Some(by) = by {
-                    standing.retweets.insert((by, stored), tweet);
+                    remaining.retweets.insert((by, stored), tweet);
                 }
             }
             Op::Unretweet { tweet, by } => {
-                standing.retweets.remove(&(by, tweet));
+                remaining.retweets.remove(&(by, tweet));
             }
             Op::Reply { root, parent, id } => {
                 if let Some(parent) = parent {
-                    standing.replies.entry((root, id)).or_insert(parent);
+                    remaining.replies.entry((root, id)).or_insert(parent);
                 }
             }
             Op::DeleteReply { root, id, .. } => {
-                standing.replies.remove(&(root, id));
+                remaining.replies.remove(&(root, id));
             }
-            Op::View { tweet } => standing.views.push(tweet),
+            Op::View { tweet } => remaining.views.push(tweet),
         }
     }
-    standing
+    remaining
 }
 
-/// What the count of one statistic of one tweet must be, as far as one node contributes to it.
+/// Returns one node's expected contribution to a statistic of a tweet.
 pub(super) fn count<I: Ord>(history: &[Done<I>], stat: Stat, tweet: &I) -> u64 {
-    let standing = standing(history);
+    let remaining = remaining(history);
     let count = match stat {
         Stat::Likes => likers(history, tweet).len(),
-        Stat::Retweets => standing.retweets.values().filter(|t| **t == tweet).count(),
-        Stat::Replies => standing.replies.values().filter(|t| **t == tweet).count(),
-        Stat::Views => standing.views.iter().filter(|t| **t == tweet).count(),
+        Stat::Retweets => remaining.retweets.values().filter(|t| **t == tweet).count(),
+        Stat::Replies => remaining.replies.values().filter(|t| **t == tweet).count(),
+        Stat::Views => remaining.views.iter().filter(|t| **t == tweet).count(),
     };
     count as u64
 }
 
-/// Who likes a tweet.
+/// Returns the users who like a tweet.
 pub(super) fn likers<'a, I: Ord>(history: &'a [Done<I>], tweet: &I) -> Vec<&'a I> {
-    let likes = standing(history).likes.into_iter();
+    let likes = remaining(history).likes.into_iter();
     let likes = likes.filter(|(liked, _)| *liked == tweet);
     likes.map(|(_, user)| user).collect()
 }
 
-/// How many users ever liked a tweet.
+/// Returns the number of users who ever liked a tweet.
 pub(super) fn ever_liked<I: Ord>(history: &[Done<I>], tweet: &I) -> u64 {
     let likes = history.iter().filter_map(|done| match &done.op {
         Op::Like { tweet: liked, user } if liked == tweet => Some(user),
@@ -95,7 +94,7 @@ pub(super) fn ever_liked<I: Ord>(history: &[Done<I>], tweet: &I) -> u64 {
     likes.collect::<BTreeSet<_>>().len() as u64
 }
 
-/// The counter that a call moves after a history. A reply is taken back from where it was given.
+/// Returns the counter that `op` changes after `history`. Deleting a reply changes the counter of its stored parent.
 pub(super) fn counter<'a, I: Ord>(history: &'a [Done<I>], op: &'a Op<I>) -> Option<(Stat, &'a I)> {
     match op {
         Op::Like { tweet, .. } | Op::Unlike { tweet, .. } | Op::DeleteTweet { tweet, .. } => {
@@ -104,7 +103,7 @@ pub(super) fn counter<'a, I: Ord>(history: &'a [Done<I>], op: &'a Op<I>) -> Opti
         Op::Retweet { tweet, .. } | Op::Unretweet { tweet, .. } => Some((Stat::Retweets, tweet)),
         Op::Reply { parent, .. } => Some((Stat::Replies, parent.as_ref()?)),
         Op::DeleteReply { root, parent, id } => {
-            let replies = standing(history).replies;
+            let replies = remaining(history).replies;
             let stored = replies.get(&(root, id)).copied();
             Some((Stat::Replies, stored.unwrap_or(parent)))
         }
@@ -112,7 +111,7 @@ pub(super) fn counter<'a, I: Ord>(history: &'a [Done<I>], op: &'a Op<I>) -> Opti
     }
 }
 
-/// Whether anything counted in one counter was ever taken back.
+/// Returns whether any operation took something back from a counter.
 pub(super) fn took_back<I: Ord>(history: &[Done<I>], stat: Stat, tweet: &I) -> bool {
     history.iter().enumerate().any(|(index, done)| {
         let takes_back = match done.op {
@@ -126,7 +125,7 @@ pub(super) fn took_back<I: Ord>(history: &[Done<I>], stat: Stat, tweet: &I) -> b
     })
 }
 
-/// The sum over the entries of one counter and of no other.
+/// Returns the sum of exactly one counter's entries.
 pub(super) fn sum(disk: &Disk<Small>, stat: Stat, id: u8) -> u64 {
     let (tweet, nested) = (id & 0x8f, id >> 4 & 7);
     let own = disk

@@ -1,4 +1,4 @@
-//! What the statistics claim on a cluster.
+//! The properties of a cluster of tweet statistics.
 
 use concord_systems::merkle::Disk as Store;
 use concord_systems::stats::{Disk, Op, Small, SmallKey, Space, Stat, State};
@@ -24,18 +24,18 @@ pub(super) type GlobalState = cluster::State<Stats>;
 /// Counters that workloads use.
 const COUNTERS: [(Stat, u8); 2] = [(Stat::Likes, TWEET), (Stat::Likes, NESTED)];
 
-/// Timers fire, puts are made, what is sent again and again arrives, what can be answered is.
+/// Timers fire, puts run, a message that is sent infinitely often arrives, and answerable fetches are answered.
 const FAIR: Fairness = Fairness {
     weak: &["start", "flush", "publish", "answer", "give_up", "heal"],
     strong: &["deliver", "reannounce", "repair"],
 };
 
-/// What a cluster claims in the documented layout.
+/// Returns the properties of the documented layout.
 pub(super) fn documented(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties(cluster, true)
 }
 
-/// What a cluster claims in the shipped layout: what concerns entries, and not how they are read.
+/// Returns the properties of the shipped layout, which concern entries but not reads.
 pub(super) fn shipped(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties(cluster, false)
 }
@@ -177,7 +177,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
     properties
 }
 
-/// One `sometimes` per crash point.
+/// One `sometimes` property per crash point.
 const CRASHED: &[Crashed<Stats>] = crashed!(
     "after_", "commit", "block", "merge", "mark", "head", "dirty", "attach"
 );

@@ -1,5 +1,4 @@
-//! The statistics as the cluster model drives them: translation, and the history their properties
-//! need.
+//! Adapts the statistics to the cluster model, and records the history variables that their properties need.
 
 use std::sync::Arc;
 
@@ -20,81 +19,81 @@ use super::display::{self, count_text, counter_text};
 use super::oracle::{self, Done};
 use super::{NESTED, TWEET};
 
-/// The statistics on a cluster. Every node has a store.
+/// The tweet statistics as a [`Protocol`] of the cluster model. Every node has a store.
 #[derive(Clone, Copy, Debug)]
 pub struct Stats {
     /// The order of the parts of a key.
     pub layout: Layout,
-    /// The choices of every node.
+    /// The strategies that every node uses.
     pub strategies: Strategies,
-    /// Under whose name each node writes.
+    /// The names under which nodes write their entries.
     pub identities: Identities,
-    /// Whether nodes take announcements in.
+    /// Whether nodes receive announcements.
     pub subscribed: bool,
-    /// Whether liveness is judged under fairness.
+    /// Whether liveness properties assume fairness.
     pub fair: bool,
 }
 
-/// Under whose name each node writes.
+/// The names under which nodes write their entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Identities {
-    /// Each under its own.
+    /// Each node writes under its own name.
     Own,
-    /// All under the name of node a.
+    /// All nodes write under the name of node a.
     Shared,
 }
 
-/// What a client asks of its node.
+/// A client's call to its node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// A call that nothing disturbs.
+    /// A call without faults.
     Sound(Op<u8>),
-    /// A call whose put fails, nothing being stored.
+    /// A call whose put fails and stores nothing.
     Unwritable(Op<u8>),
     /// A call whose store queries fail.
     Unreadable(Op<u8>),
 }
 
-/// Blocks that a replica tells of.
+/// The addresses of the blocks that a replica announces.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Announcement(pub Vec<u64>);
 
-/// What a node does of itself.
+/// A step that a node takes without external input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tick {
     /// The put of a committed call goes to the store.
     Flush(CallId),
-    /// Announce the heads not heard of.
+    /// Announces the heads that no peer has announced.
     Reannounce,
-    /// Repair, because dirty is set.
+    /// Starts a repair, because the dirty flag is set.
     Repair,
 }
 
-/// What properties must remember.
+/// The history variables of the statistics' properties.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// What was done at each node, in the order of the commits.
+    /// The operations performed at each node, in commit order.
     pub done: SortedMap<u8, Vec<Done<u8>>>,
-    /// Calls in progress, those of one node together, oldest first.
+    /// The calls in progress, grouped by node, oldest first.
     open: Vec<Open>,
-    /// Counters of a node whose last put failed or was never made.
+    /// The counters, with their nodes, whose last put failed or never ran.
     pub failed: SortedSet<(u8, Stat, u8)>,
-    /// Which node first wrote each key.
+    /// The node that last wrote each key.
     pub(super) writers: SortedMap<SmallKey, u8>,
-    /// A put that followed a failed one left the own entry as the local counter is.
+    /// A put after a failed one made the own entry equal to the local counter.
     pub healed: bool,
-    /// It did not.
+    /// A put after a failed one left the own entry different from the local counter.
     pub unhealed: bool,
     /// A key was written by two nodes.
     pub two_writers: bool,
-    /// An entry fell though nothing counted in it was taken back.
+    /// An entry fell although nothing was taken back from its counter.
     pub entry_fell: bool,
     /// A like by a new user succeeded and had not raised the sum by one.
     pub unraised: bool,
-    /// A call returned another count than the sum.
+    /// A call returned a count that differs from the sum of the entries.
     pub other_count: bool,
 }
 
@@ -104,13 +103,13 @@ struct Open {
     node: u8,
     token: u32,
     op: Op<u8>,
-    /// What it counts in; known once it has begun.
+    /// The counter that the call changes, known once the call has begun.
     counter: Option<(Stat, u8)>,
-    /// Whether its local change is committed.
+    /// Whether the call's local change is committed.
     begun: bool,
-    /// Whether it is a like by a user who does not like the tweet, on a node that publishes.
+    /// Whether the call is a like by a user who does not like the tweet yet, and the counter's last put succeeded.
     new: bool,
-    /// By how much the node's own calls have raised the sum since it began, modulo 2^64.
+    /// The amount by which the node's own calls have raised the sum since this call began, modulo 2^64.
     raised: u64,
 }
 
@@ -119,11 +118,11 @@ type Effects = Vec<Effect<Stats>>;
 /// The maximum number of users in a workload.
 const MAX_USERS: usize = 3;
 
-/// Marks the calls whose put fails.
+/// The bit of a call id that makes the call's put fail.
 const UNWRITABLE: CallId = 1 << 31;
 
 impl Call {
-    /// What is done.
+    /// Returns the operation that the call performs.
     pub fn op(&self) -> &Op<u8> {
         let (Self::Sound(op) | Self::Unwritable(op) | Self::Unreadable(op)) = self;
         op
@@ -131,7 +130,7 @@ impl Call {
 }
 
 impl Stats {
-    /// Steps the core and answers at once what needs no one else.
+    /// Steps the core, and immediately answers the outputs that involve no other node.
     fn drive(machine: &mut State<Small>, input: Input<Small>, fails: bool, effects: &mut Effects) {
         let mut outputs = Vec::new();
         machine.step(input, &mut outputs);
@@ -158,7 +157,7 @@ impl Stats {
                     token: call & !UNWRITABLE,
                     reply: result,
                 }),
-                // Asked for by `ticks`, `queries` and `publications`.
+                // The cluster polls for these through `ticks`, `queries` and `publications`.
                 Output::Committed { .. }
                 | Output::Store(merkle::Output::Fetch { .. })
                 | Output::Publish { .. } => {}
@@ -222,13 +221,13 @@ impl Protocol for Stats {
             }
             Event::Tick(Tick::Reannounce) => Input::Store(merkle::Input::Reannounce),
             Event::Tick(Tick::Repair) => Input::Store(merkle::Input::Repair),
-            // Nodes are stopped by crashes; this system has no orderly stop.
+            // This system has no graceful shutdown, so nodes stop only by crashing.
             Event::Close => return,
         };
         Self::drive(machine, input, false, effects);
     }
 
-    /// Announcements queue, one exchange at a time; the queue is the network's.
+    /// A node runs one exchange at a time. Other announcements wait in the network.
     fn ready(&self, machine: &State<Small>, _: &Announcement) -> bool {
         let exchanging = machine.store().is_some_and(merkle::Store::is_exchanging);
         self.subscribed && !exchanging
@@ -337,7 +336,7 @@ impl Protocol for Stats {
         readable::parts([("local", changing(&disk.local)), ("store", store)])
     }
 
-    /// The store's part of memory is what its disk holds, or how far an exchange has come.
+    /// Omits the node's name, which never changes.
     fn readable_memory(&self, machine: &State<Small>) -> Value {
         readable::without(changing(machine), &["node"])
     }
@@ -425,14 +424,14 @@ impl Protocol for Stats {
         }
     }
 
-    /// Client and call, both from 1.
+    /// Returns `#CLIENT.CALL`, both counted from 1.
     fn ticket_text(&self, ticket: u32) -> String {
         let (client, call) = call_of(ticket & !UNWRITABLE);
         format!("#{}.{}", client + 1, call + 1)
     }
 }
 
-/// Name of the kind of action by which a user acts.
+/// Returns the action kind of a user's operation.
 pub(super) fn op_name<I>(op: &Op<I>) -> &'static str {
     match op {
         Op::Like { .. } => "like",
@@ -463,13 +462,13 @@ pub(super) fn op_text(op: &Op<u8>) -> String {
     }
 }
 
-/// Enough of an address to tell the blocks of one path apart.
+/// Returns a prefix of a block's address that is long enough to distinguish the blocks of one path.
 fn block_text(block: &u64) -> String {
     format!("{:04x}", block >> 48)
 }
 
 impl History {
-    /// What was done at `node`.
+    /// Returns the operations performed at `node`, in commit order.
     pub fn done_at(&self, node: u8) -> &[Done<u8>] {
         self.done.get(&node).map_or(&[], Vec::as_slice)
     }
@@ -494,7 +493,7 @@ impl History {
         self.open.iter_mut().filter(move |open| open.node == node)
     }
 
-    /// Which calls came, and which of them began. Those of one node begin in their order.
+    /// Records the calls that arrived and the calls that began. A node's calls begin in order of arrival.
     fn note_calls(&mut self, node: u8, seen: &Seen<'_, Stats>) {
         if let Cause::Event(Event::Call { token, call }) = seen.cause {
             let place = self.open.partition_point(|open| open.node <= node);
@@ -517,7 +516,7 @@ impl History {
             let after = seen.after;
             after.is_some_and(|m| m.is_committed(token) || m.is_committed(token | UNWRITABLE))
         };
-        // A commit that a crash came after, and that reached the disk.
+        // A commit may have reached the disk just before a crash.
         let mut committed = seen.after.is_none() && seen.disk.local != seen.disk_before.local;
         let failed = self.failed.clone();
         let mut done = self.done_at(node).to_vec();
@@ -561,8 +560,7 @@ impl History {
         open.map_or(0, |open| open.raised)
     }
 
-    /// By how much a step of the node's own calls raised the sums that those begun before it are
-    /// about. A commit raises none.
+    /// Records how much a put or publication raised the sums of the likes that have begun. A commit raises no sum.
     fn note_raised(&mut self, node: u8, seen: &Seen<'_, Stats>) {
         let is_own = matches!(
             seen.cause,
@@ -582,7 +580,7 @@ impl History {
         }
     }
 
-    /// A block that this node made itself.
+    /// Records the writer of the block that this node wrote in this step, and whether the put healed a failed one.
     fn note_put(&mut self, node: u8, seen: &Seen<'_, Stats>) {
         let Some(block) = own_write(seen) else {
             return;
@@ -614,7 +612,7 @@ impl History {
             };
             match reply {
                 Ok(returned) => {
-                    // A like that returns in the step of a crash is not judged.
+                    // A like that returns in the step of a crash is not checked.
                     let Some(after) = seen.after else {
                         continue;
                     };
@@ -631,7 +629,7 @@ impl History {
         }
     }
 
-    /// Calls that the end of the process cut short: their puts may never have been made.
+    /// Ends the calls of a stopped node, and records the counters whose puts never ran.
     fn note_stop(&mut self, node: u8, seen: &Seen<'_, Stats>) {
         let counters = seen.disk.local.counters.iter();
         for ((stat, id), count) in counters {
@@ -649,19 +647,19 @@ impl History {
     }
 }
 
-/// The counter that a key is about.
+/// Returns the statistic and the tweet id of an entry's key.
 pub(super) fn counter_of(key: &SmallKey) -> (Stat, u8) {
     (key.stat, key.tweet | key.nested << 4)
 }
 
-/// Whether the entry of a node's own key is what its local counter is.
+/// Returns whether a node's own entry equals its local counter.
 pub(super) fn is_current(disk: &Disk<Small>, key: &SmallKey) -> bool {
     let (stat, id) = counter_of(key);
     let entry = disk.store.entries.get(key);
     entry.map_or(0, |entry| entry.value) == disk.local.counter(stat, &id).unwrap_or(0)
 }
 
-/// The block that a node made itself in this step: what it fetched it did not make.
+/// Returns the block that a node wrote in this step, unless the node fetched it.
 fn own_write<'a>(seen: &Seen<'a, Stats>) -> Option<&'a Arc<Block<Small>>> {
     if matches!(seen.cause, Cause::Event(Event::Answered { .. })) {
         return None;

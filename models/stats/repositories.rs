@@ -1,5 +1,5 @@
-//! The repositories of one node: ids as text, every call, with and without a store, with puts and
-//! reads that fail.
+//! Models the repositories of one node: every call with text ids, with and without a store, and with failing puts and
+//! reads.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -28,13 +28,13 @@ type Id = Arc<str>;
 type Core = State<Text<u32>>;
 type Image = Disk<Text<u32>>;
 
-/// The tweet that most calls are about.
+/// The id of the tweet that most calls use.
 const TWEET: &str = "t1";
-/// A reply to it.
+/// The id of a reply in the thread of [`TWEET`].
 const REPLY: &str = "r";
-/// Another tweet, to which one is really a reply.
+/// The id of the actual parent of [`REPLY`].
 const PARENT: &str = "p";
-/// Ids that touch [`TWEET`]: one begins like it, one reads like a path below its likes.
+/// Ids that resemble [`TWEET`]: one has it as a prefix, and one looks like a path below its likes.
 const NEIGHBOURS: [&str; 2] = ["t10", "t1/likes/x"];
 
 /// The counters that are read.
@@ -46,7 +46,7 @@ const COUNTERS: [(Stat, &str); 5] = [
     (Stat::Views, TWEET),
 ];
 
-/// One node with its callers.
+/// The model of one node and its callers.
 #[derive(Debug)]
 pub(super) struct Repositories {
     strategies: Strategies,
@@ -56,43 +56,42 @@ pub(super) struct Repositories {
     menu: Vec<Op<Id>>,
 }
 
-/// The node and what its callers know.
+/// The state of the node and the history of its callers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Node {
     machine: Option<Arc<Core>>,
-    /// What is on disk while the node is stopped.
+    /// The disk, while the node is stopped.
     disk: Option<Arc<Image>>,
     calls: u8,
     faults: u8,
     lives: u8,
-    /// What users did.
+    /// The operations that users performed.
     done: Vec<Done<Id>>,
-    /// Counters whose latest change was not put over an own entry that there is: the put failed, or
-    /// there was no store.
+    /// The counters whose own entry is stale, because a put failed or the node ran without its store.
     outstanding: SortedSet<(Stat, Id)>,
     flags: Flags,
 }
 
-/// What calls and reads were seen to do.
+/// The history variables: the kinds of call and read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
     /// A call that added one had not raised the count by one.
     unraised: bool,
-    /// A count was not what stands, and users acted on the tweet and its replies only.
+    /// A count was wrong, and users acted only on the tweet and its replies.
     miscounted: bool,
-    /// A count was not what stands, and users acted on a neighbour.
+    /// A count was wrong, and a user liked one of the [`NEIGHBOURS`].
     leaked: bool,
-    /// A failed read gave another number than the local counter.
+    /// A failed read returned a number other than the local counter.
     hidden: bool,
-    /// A like succeeded and returned a count without it.
+    /// A like succeeded and returned a count that omits a like.
     left_out: bool,
-    /// A failed read took the fallback.
+    /// A failed read fell back to the local counter.
     fell_back: bool,
     /// A like was repeated after its put had failed.
     retried: bool,
 }
 
-/// What can happen.
+/// A step of the node or of a caller.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -100,10 +99,10 @@ pub(super) enum Action {
     Start(Crdt),
     /// The node stops between calls.
     Stop,
-    /// A user acts.
-    Call(Op<Id>, Trouble),
-    /// Somebody reads one of [`COUNTERS`].
-    Read(u8, Trouble),
+    /// A user performs an operation.
+    Call(Op<Id>, Fault),
+    /// A caller reads the counter with this index in [`COUNTERS`].
+    Read(u8, Fault),
 }
 
 /// Whether a node runs with its store.
@@ -111,17 +110,15 @@ pub(super) enum Action {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Crdt {
     With,
-    /// It does not.
     Without,
 }
 
-/// What fails during a call.
+/// The fault that strikes a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Trouble {
-    /// Nothing.
+pub(super) enum Fault {
     None,
-    /// The put, nothing being stored.
+    /// The put fails and stores nothing.
     Write,
     Read,
 }
@@ -131,11 +128,11 @@ const CALL: CallId = 0;
 type Outcome = Result<Returns<Id>, Failure>;
 
 impl Repositories {
-    /// Steps the core and answers at once what a disk and a network answer.
-    fn drive(machine: &mut Core, input: Input<Text<u32>>, trouble: Trouble) -> Option<Outcome> {
-        // One node makes its blocks one after the other: none repeats.
+    /// Steps the core, and immediately answers its disk and network requests. Returns the result of a call that ended.
+    fn drive(machine: &mut Core, input: Input<Text<u32>>, fault: Fault) -> Option<Outcome> {
+        // A single node writes its blocks in sequence, so their count is a unique address.
         let address = machine.disk().store.blocks.len() as u32;
-        let address = (trouble != Trouble::Write).then_some(address);
+        let address = (fault != Fault::Write).then_some(address);
         let mut returned = None;
         let Ok(()) = drive(
             machine,
@@ -152,7 +149,7 @@ impl Repositories {
         returned
     }
 
-    fn call(node: &mut Node, op: Op<Id>, trouble: Trouble) -> Option<()> {
+    fn call(node: &mut Node, op: Op<Id>, fault: Fault) -> Option<()> {
         let machine = Arc::make_mut(node.machine.as_mut()?);
         let counter = oracle::counter(&node.done, &op);
         let counter = counter.map(|(stat, id)| (stat, Id::clone(id)))?;
@@ -163,9 +160,9 @@ impl Repositories {
         let input = Input::Call {
             call: CALL,
             op: op.clone(),
-            read_fails: trouble == Trouble::Read,
+            read_fails: fault == Fault::Read,
         };
-        let outcome = Self::drive(machine, input, trouble)?;
+        let outcome = Self::drive(machine, input, fault)?;
         let changed = *machine.local() != local;
         let now = machine.count(*stat, id, false).unwrap_or(0);
         let own = machine.own_entry(*stat, id);
@@ -196,10 +193,10 @@ impl Repositories {
         Some(())
     }
 
-    fn read(node: &mut Node, counter: u8, trouble: Trouble) -> Option<()> {
+    fn read(node: &mut Node, counter: u8, fault: Fault) -> Option<()> {
         let (stat, id) = COUNTERS.get(usize::from(counter))?;
         let (stat, id) = (*stat, Id::from(*id));
-        let fails = trouble == Trouble::Read;
+        let fails = fault == Fault::Read;
         let machine = Arc::make_mut(node.machine.as_mut()?);
         let local = machine.local().counter(stat, &id);
         let has_store = machine.store().is_some();
@@ -208,7 +205,7 @@ impl Repositories {
             query: Query::Count(stat, Id::clone(&id)),
             read_fails: fails,
         };
-        let count = match Self::drive(machine, input, trouble)? {
+        let count = match Self::drive(machine, input, fault)? {
             Ok(Returns::Count(count)) => Some(count),
             _ => None,
         };
@@ -228,13 +225,13 @@ impl Repositories {
     }
 }
 
-/// Whether the disk has an own entry of a counter, though the node may run without its store.
+/// Returns whether the disk has an own entry for a counter, even if the node runs without its store.
 fn has_entry(machine: &Core, stat: Stat, id: &Id) -> bool {
     let entries = &machine.disk().store.entries;
     entries.contains(&machine.own_key(stat, id))
 }
 
-/// What users may do.
+/// Returns the operations that users may perform.
 fn menu() -> Vec<Op<Id>> {
     let id = |id: &str| Id::from(id);
     let like = |tweet, user| Op::Like {
@@ -250,7 +247,7 @@ fn menu() -> Vec<Op<Id>> {
         tweet: id(stored),
         by: id("u"),
     };
-    // The parent is not that of the reply.
+    // This call names the wrong parent.
     let delete_reply = Op::DeleteReply {
         root: id(TWEET),
         parent: id(TWEET),
@@ -312,19 +309,19 @@ impl Model for Repositories {
         }
         if node.calls > 0 {
             for op in &self.menu {
-                actions.push(Action::Call(op.clone(), Trouble::None));
+                actions.push(Action::Call(op.clone(), Fault::None));
                 if node.faults > 0 {
-                    actions.push(Action::Call(op.clone(), Trouble::Write));
+                    actions.push(Action::Call(op.clone(), Fault::Write));
                 }
                 // Only likes ask for a count.
                 if node.faults > 0 && matches!(op, Op::Like { .. } | Op::Unlike { .. }) {
-                    actions.push(Action::Call(op.clone(), Trouble::Read));
+                    actions.push(Action::Call(op.clone(), Fault::Read));
                 }
             }
         }
         for counter in 0..COUNTERS.len() as u8 {
-            actions.push(Action::Read(counter, Trouble::None));
-            actions.push(Action::Read(counter, Trouble::Read));
+            actions.push(Action::Read(counter, Fault::None));
+            actions.push(Action::Read(counter, Fault::Read));
         }
     }
 
@@ -343,14 +340,14 @@ impl Model for Repositories {
                 let machine = node.machine.take()?;
                 node.disk = Some(Arc::new(machine.disk().clone()));
             }
-            Action::Call(op, trouble) => {
+            Action::Call(op, fault) => {
                 node.calls = node.calls.checked_sub(1)?;
-                if trouble != Trouble::None {
+                if fault != Fault::None {
                     node.faults = node.faults.checked_sub(1)?;
                 }
-                Self::call(&mut node, op, trouble)?;
+                Self::call(&mut node, op, fault)?;
             }
-            Action::Read(counter, trouble) => Self::read(&mut node, counter, trouble)?,
+            Action::Read(counter, fault) => Self::read(&mut node, counter, fault)?,
         }
         Some(node)
     }
@@ -384,10 +381,10 @@ impl Checkable for Repositories {
             Action::Start(Crdt::With) => "start",
             Action::Start(Crdt::Without) => "start_without_store",
             Action::Stop => "stop",
-            Action::Call(op, Trouble::None) => op_name(op),
-            Action::Call(_, Trouble::Write) => "call_unwritable",
-            Action::Call(_, Trouble::Read) => "call_unreadable",
-            Action::Read(_, Trouble::Read) => "read_fails",
+            Action::Call(op, Fault::None) => op_name(op),
+            Action::Call(_, Fault::Write) => "call_unwritable",
+            Action::Call(_, Fault::Read) => "call_unreadable",
+            Action::Read(_, Fault::Read) => "read_fails",
             Action::Read(..) => "read",
         }
     }
@@ -397,10 +394,10 @@ impl Checkable for Repositories {
             Action::Start(Crdt::With) => "start".to_owned(),
             Action::Start(Crdt::Without) => "start without store".to_owned(),
             Action::Stop => "stop".to_owned(),
-            Action::Call(op, trouble) => format!("{}{}", op_text(op), trouble.text()),
-            Action::Read(counter, trouble) => {
+            Action::Call(op, fault) => format!("{}{}", op_text(op), fault.text()),
+            Action::Read(counter, fault) => {
                 let (stat, id) = COUNTERS[usize::from(*counter)];
-                format!("count {} of {id}{}", stat.segment(), trouble.text())
+                format!("count {} of {id}{}", stat.segment(), fault.text())
             }
         }
     }
@@ -442,7 +439,7 @@ impl Checkable for Repositories {
     }
 }
 
-impl Trouble {
+impl Fault {
     const fn text(self) -> &'static str {
         match self {
             Self::None => "",
@@ -473,7 +470,7 @@ fn op_text(op: &Op<Id>) -> String {
 }
 
 impl Node {
-    /// What is on disk, or will be.
+    /// Returns the running machine's disk image, or the disk of the stopped node.
     fn image(&self) -> &Image {
         match (&self.machine, &self.disk) {
             (Some(machine), _) => machine.disk(),
@@ -512,12 +509,12 @@ fn wrong_likers(_: &Repositories, node: &Node) -> Option<String> {
 /// Describes the result of the read that ends a path.
 fn wrong_read(_: &Repositories, nodes: &[Node], actions: &[Action]) -> String {
     let (_, node) = last_step(nodes);
-    let (Some(machine), Some(Action::Read(counter, trouble))) = (&node.machine, actions.last())
+    let (Some(machine), Some(Action::Read(counter, fault))) = (&node.machine, actions.last())
     else {
         return String::new();
     };
     let (stat, id) = COUNTERS[usize::from(*counter)];
-    let (id, fails) = (Id::from(id), *trouble == Trouble::Read);
+    let (id, fails) = (Id::from(id), *fault == Fault::Read);
     let count = count_text(machine.count(stat, &id, fails));
     let read = format!("the count of {} of {id} is {count}", stat.segment());
     if fails {
@@ -591,7 +588,7 @@ fn neighbours_liked(_: &Repositories, node: &Node) -> bool {
     ids.all(|id| oracle::ever_liked(&node.done, &id) > 0)
 }
 
-/// The correct model.
+/// Returns the model without defects.
 pub(super) fn correct(budget: Budget) -> Repositories {
     let (calls, faults, lives) = match budget {
         Budget::Quick => (3, 1, 2),
@@ -606,7 +603,7 @@ pub(super) fn correct(budget: Budget) -> Repositories {
     }
 }
 
-/// What is claimed.
+/// Returns the properties of `stats/repositories`.
 pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
     vec![
         invariant!(
@@ -680,7 +677,7 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
 
 type Variant = VariantOf<Repositories>;
 
-/// The variants.
+/// Returns the variants of `stats/repositories`.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     use concord_systems::stats::{

@@ -1,5 +1,4 @@
-//! Variants of the statistics on a cluster: one remedy taken out, one step replaced, or one budget
-//! opened.
+//! The variants of the statistics on a cluster. Each removes a remedy, replaces a step, or allows another fault.
 
 use concord_systems::merkle::{LocalWrite, Merge};
 use concord_systems::stats::{
@@ -19,7 +18,7 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Cluster>;
 
-/// A variant of clusters and of repositories alike.
+/// Returns the variant in which a repeated like raises the entry. The cluster and repository models share it.
 pub(super) fn repeated_like_raises<M: 'static>(make: fn(&mut M)) -> VariantOf<M> {
     VariantOf::upstream(
         "repeated_like_raises",
@@ -31,7 +30,7 @@ pub(super) fn repeated_like_raises<M: 'static>(make: fn(&mut M)) -> VariantOf<M>
     )
 }
 
-/// Variants in either layout.
+/// Returns the variants that apply to both layouts.
 fn common() -> Vec<Variant> {
     vec![
         Variant::upstream(

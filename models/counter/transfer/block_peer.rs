@@ -37,12 +37,12 @@ pub(super) enum Exchange {
 pub(super) struct BlockPeer {
     pub(super) core: State<Ids>,
     pub(super) is_connected: bool,
-    /// Whether it merged a block of its own generation, after which a node that resumes stops.
+    /// Whether the peer fetched a block of its own generation, which stops a node that resumes.
     pub(super) has_stopped: bool,
 }
 
 impl BlockPeer {
-    /// Starts on an empty disk.
+    /// Returns a peer with an empty disk and the generation `life`.
     pub(super) fn new(life: u8) -> Self {
         Self {
             core: State::new(NAME.into(), generation(life), Disk::default()),
@@ -94,8 +94,8 @@ impl BlockPeer {
         }
     }
 
-    /// Returns whether the node has merged every block of this peer. The timer for withheld entries is assumed to be
-    /// slower than that.
+    /// Returns whether the node has merged every block of this peer. The model assumes that withheld entries do not
+    /// time out earlier.
     pub(super) fn is_merged_by(&self, host: &Host) -> bool {
         let [ours, theirs] = self.stores(host, End::New);
         let mut blocks = theirs.disk().processed.keys();

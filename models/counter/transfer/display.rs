@@ -1,4 +1,4 @@
-//! States and actions as people read them.
+//! Displays the states and actions of the state-transfer models.
 
 use concord_systems::counter::transfer::{Message, Version};
 use concord_systems::merkle::Store;
@@ -18,7 +18,7 @@ pub(super) fn name(model: &Transfer, node: u8) -> &'static str {
     }
 }
 
-/// Returns the names of this end and of the other.
+/// Returns the names of the node at this end of the block connection and of the node at the other end.
 fn names(end: End) -> [&'static str; 2] {
     match end {
         End::New => [NAMES[0], block_peer::NAME],

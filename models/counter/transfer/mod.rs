@@ -45,7 +45,7 @@ struct Transfer {
     driver_bug: Option<DriverBug>,
 }
 
-/// How often each fault may strike.
+/// The maximum number of faults of each kind.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Faults {
     crashes: u8,
@@ -56,7 +56,7 @@ struct Faults {
     block_peer_losses: u8,
 }
 
-/// A seeded bug in the way that the core is driven.
+/// A seeded bug in the code that drives the core.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum DriverBug {
     PeersByName,

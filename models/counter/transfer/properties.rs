@@ -171,7 +171,7 @@ fn divergence(model: &Transfer, cluster: &Cluster) -> String {
 
 fn is_converged(cluster: &Cluster) -> bool {
     let first = cluster.hosts[0].disk.sum();
-    // A block that nobody has any more keeps a node incomplete until it prunes.
+    // A block that no node has any more keeps a node incomplete until it prunes.
     let is_complete =
         cluster.block_peer.is_some() || cluster.hosts.iter().all(|host| host.replica.is_complete());
     is_complete && cluster.sums().all(|sum| sum == first)

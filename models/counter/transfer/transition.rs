@@ -36,7 +36,7 @@ pub(super) struct Link {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// The call with this index in the workload.
+    /// Makes the increment with this index in the workload.
     Increment {
         call: u8,
     },
@@ -76,7 +76,7 @@ pub(super) enum LinkStep {
     Disconnect,
 }
 
-/// Every step but `Backup` ends with a new process.
+/// A fault or a backup of one node. Every step except `Backup` restarts the process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum NodeStep {

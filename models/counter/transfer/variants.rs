@@ -1,4 +1,4 @@
-//! The tempting wrong rules of state transfer, pruning and resuming.
+//! The variants of the state-transfer models: plausible but wrong rules for transfer, pruning and resuming.
 
 use concord_systems::counter::transfer::Defect;
 
@@ -11,7 +11,7 @@ const COUNTED: &[&str] = &["counted_exactly_once"];
 const CONVERGENCE: &[&str] = &["convergence"];
 const COMPLETE: &[&str] = &["complete_has_all"];
 
-/// Returns a variant with a bug in the core, and with the bounds that `adjust` leaves.
+/// Returns a variant with a bug in the core. `adjust` changes its bounds.
 fn bug(
     name: &'static str,
     violates: &'static [&'static str],
