@@ -64,7 +64,6 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         merkle::merge_function().id("CTR-S1"),
         Claim::always("own_heights_rise", |_, state| !state.ghost().height_fell)
             .stated("The heights of one generation's successive writes strictly increase.")
-            .explains(explain)
             .explains_path(causes::height_fell)
             .id("CTR-S2")
             .witness("concurrent_heads"),
@@ -227,6 +226,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         properties.push(
             leads_to(name, from, to)
                 .stated("Every fetch at this node ends, so it cannot block later announcements.")
+                .explains(explain)
                 .id("CTR-L3")
                 .witness("converged_after_every_fault")
                 .when(fetches(node)),
