@@ -94,7 +94,7 @@ pub(super) fn phantom(threads: &Threads, states: &[Process], actions: &[Action])
 
 pub(super) fn closed_early(_: &Threads, process: &Process) -> String {
     format!(
-        "{}, but the broadcaster was not cancelled",
+        "the queue was closed although the broadcaster was not cancelled; {}",
         queue_text(process)
     )
 }

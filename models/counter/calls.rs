@@ -266,7 +266,10 @@ impl Calls {
             );
             let entry = core.store().disk().entries.get(&full[at]);
             compare!(
-                format!("the stored total of {direction:?}, as bytes"),
+                [
+                    "the stored increments, as bytes",
+                    "the stored decrements, as bytes"
+                ][at],
                 entry.map_or(&[0; 8][..], |entry| &entry.value),
                 durable.to_be_bytes()
             );

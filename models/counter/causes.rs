@@ -1,6 +1,6 @@
 //! Describes the violations that the history records only as flags, from the path that led to them.
 
-use concord_systems::counter::{Small, SmallKey, State};
+use concord_systems::counter::{Small, SmallAddress, SmallKey, State};
 use concord_systems::merkle::Block;
 
 use crate::cluster::{Action, letter};
@@ -29,17 +29,27 @@ fn own_block<'a>(
 ) -> Option<(usize, &'a State<Small>, &'a Block<Small>)> {
     before.machines().find_map(|(node, machine)| {
         let store = machine.store();
-        let is_new =
-            |address| !store.disk().blocks.contains(&address) && store.fetching() != Some(address);
-        let mut blocks = image(cluster, after, node).blocks.iter();
-        let (_, block) = blocks.find(|(address, _)| is_new(**address))?;
+        let (was, now) = (store.disk(), image(cluster, after, node));
+        let still_storing = after
+            .machine(node)
+            .and_then(|machine| machine.store().storing());
+        let stored = store
+            .storing()
+            .filter(|block| Some(*block) != still_storing);
+        // A write can repeat a block that an earlier crash left stored but unprocessed.
+        let is_new = |address: SmallAddress| {
+            let is_merged = now.processed.contains(&address) && !was.processed.contains(&address);
+            (is_merged || !was.blocks.contains(&address)) && store.fetching() != Some(address)
+        };
+        let mut blocks = now.blocks.iter();
+        let block = stored.or_else(|| Some(blocks.find(|(address, _)| is_new(**address))?.1))?;
         Some((node, machine, &**block))
     })
 }
 
 /// The cause if no disk shows the offending write.
 fn unstored_write() -> String {
-    "the last write repeats a stored block or was lost in the crash".to_owned()
+    "the last write was lost in the crash before it reached the disk".to_owned()
 }
 
 pub(super) fn height_fell(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {

@@ -415,6 +415,41 @@ impl Protocol for Counter {
         readable::without(changing(history), &["writers", "owed", "unraised"])
     }
 
+    fn displayed_memory(&self, machine: &State<Small>) -> Value {
+        let node = *machine.node();
+        let caller = |call: &CallId| match *call == flush_token(node) {
+            true => "timer".to_owned(),
+            false => self.ticket_text(*call),
+        };
+        let [flushing, next] = machine
+            .flush_callers()
+            .map(|calls| calls.iter().map(caller).collect::<Value>());
+        let counted = grouped::owns(node.into()).filter_map(|(_, direction, key)| {
+            let counted = machine.counted(direction, &key);
+            (counted > 0).then(|| (bumps_text(direction, key), Value::from(counted)))
+        });
+        let storing = machine
+            .store()
+            .storing()
+            .map(|block| format!("{:?}", SmallAddress::of(block)));
+        let publishing = machine
+            .publications()
+            .map(|(_, block)| format!("{block:?}"));
+        readable::flagged(readable::parts([
+            (
+                "store",
+                readable::without(self.readable_memory(machine)["store"].clone(), &["put"]),
+            ),
+            ("counted", readable::parts(counted)),
+            ("storing", storing.into()),
+            ("publishing", publishing.collect()),
+            ("flush serves", flushing),
+            ("next flush serves", next),
+            ("writers wait", machine.has_waiting_writers().into()),
+            ("closed", machine.is_closed().into()),
+        ]))
+    }
+
     fn displayed_history(&self, history: &History) -> Value {
         readable::parts([
             ("acknowledged", grouped::totals(&history.acknowledged)),
