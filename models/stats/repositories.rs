@@ -412,7 +412,22 @@ impl Checkable for Repositories {
             .outstanding
             .keys()
             .map(|(stat, id)| format!("{} of {id}", stat.segment()));
+        let expected = COUNTERS.into_iter().filter_map(|(stat, id)| {
+            let count = oracle::count(&node.done, stat, &Id::from(id));
+            (count > 0).then(|| (format!("{} of {id}", stat.segment()), Value::from(count)))
+        });
+        let Flags {
+            miscounted,
+            leaked,
+            hidden,
+            ..
+        } = node.flags;
         readable::parts([
+            ("expected", readable::parts(expected)),
+            (
+                "wrong read",
+                Value::from((miscounted || leaked || hidden).then_some(true)),
+            ),
             ("runs", runs.into()),
             (
                 "local",
