@@ -1,4 +1,4 @@
-//! What the broadcaster promises, section 4 of its spec, and the cases that must occur.
+//! The broadcaster's properties (spec section 4), and the witnesses that must be reachable.
 
 use std::num::NonZeroU64;
 
@@ -7,17 +7,19 @@ use concord_systems::broadcast::{
 };
 
 use crate::checker::{Fairness, Stated};
+use crate::predicates::invariant;
 
+use super::causes;
 use super::history::Fact;
 use super::oracle::{self, Account};
 use super::threads::{End, Process, Threads};
 
-/// The threads that consume, in every model.
+/// The indices of the consumer threads in every model.
 const CONSUMERS: [CallId; 2] = [0, 1];
 
 type Claim = crate::checker::Claim<Threads>;
 
-/// What a model claims.
+/// Returns the properties of a model.
 pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     let weak = |weak| Fairness {
         weak: if threads.fair { weak } else { &[] },
@@ -26,10 +28,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     vec![
         Claim::always("no_panic", |_, process| process.core.aborted().is_none())
             .stated("No interleaving appends to a closed queue or closes it twice.")
+            .explains_path(causes::panic)
             .id("BRC-S1")
             .witness("rejected_by_closed"),
         Claim::always("bounded", bounded)
             .stated("No more messages are pending than the capacity allows.")
+            .explains(causes::overfull)
             .id("BRC-S2")
             .witness("overflowed"),
         Claim::always("newest_kept", |_, process| {
@@ -39,31 +43,36 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "A Receive that ends before cancellation and close leaves its message queued or \
              already taken.",
         )
+        .explains_path(causes::newest_lost)
         .id("BRC-S3")
         .witness("overflowed"),
         Claim::always("fifo", |_, process| {
             oracle::in_order(&process.history.events)
         })
         .stated("Messages come out in the order in which their Receives held the mutex, with gaps.")
+        .explains(causes::wrong_output)
         .id("BRC-S4")
         .witness("several_returned"),
         Claim::always("exactly_once_out", |_, process| {
             oracle::once(&process.history.events)
         })
         .stated("Each message is returned by at most one Next, and only what was received.")
+        .explains(causes::wrong_output)
         .id("BRC-S5")
         .witness("several_returned"),
-        Claim::always("accounting", accounting)
-            .stated(
-                "While no Receive is in progress, counts and queue are those of the messages \
-                 received, returned, dropped and rejected.",
-            )
-            .id("BRC-S6")
-            .witness("every_fate"),
+        invariant!(
+            "accounting",
+            wrong_account,
+            "While no Receive is in progress, counts and queue are those of the messages \
+                 received, returned, dropped and rejected."
+        )
+        .id("BRC-S6")
+        .witness("every_fate"),
         Claim::always("drop_only_when_full", |_, process| {
             !process.history.saw(Fact::DroppedWithRoom)
         })
         .stated("A message is dropped only while the queue is full.")
+        .explains_path(causes::dropped_with_room)
         .id("BRC-S7")
         .witness("append_retried")
         .when(can_fill_again(threads.capacity)),
@@ -71,12 +80,14 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !process.history.saw(Fact::AppendedAfterClose) && !process.history.saw(Fact::Reopened)
         })
         .stated("A closed queue stays closed and takes no message.")
+        .explains_path(causes::changed_after_close)
         .id("BRC-S8")
         .witness("rejected_by_closed"),
         Claim::always("no_phantom", |_, process| {
             !process.history.saw(Fact::Phantom)
         })
         .stated("A Next returns a message or an error.")
+        .explains_path(causes::phantom)
         .id("BRC-S9")
         .witness("called_after_close"),
         Claim::always("close_needs_cancel", |_, process| {
@@ -84,6 +95,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !channel.is_closed() || channel.is_cancelled()
         })
         .stated("The queue is closed only after the cancellation.")
+        .explains(causes::closed_early)
         .id("BRC-S10")
         .witness("woken_by_cancel"),
         Claim::always("losses_told", |_, process| {
@@ -93,6 +105,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "A Next that returns a message tells how many were dropped since one was returned \
              before.",
         )
+        .explains_path(causes::wrong_loss_count)
         .witness("told_of_losses"),
         Claim::leads_to(
             "receive_returns",
@@ -101,6 +114,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["receive"]),
         )
         .stated("A Receive that has the mutex ends by its own steps, whatever others do.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |_, call| call.is_some_and(holds_mutex))
+        })
         .id("BRC-L1")
         .witness("drained_before_removal"),
         Claim::leads_to(
@@ -110,6 +126,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["next"]),
         )
         .stated("A Next of the first consumer goes on once a case is ready.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| thread == CONSUMERS[0])
+        })
         .id("BRC-L2")
         .witness("woken_by_message"),
         Claim::leads_to(
@@ -119,9 +138,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["next"]),
         )
         .stated("A Next of the second consumer goes on once a case is ready.")
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| thread == CONSUMERS[1])
+        })
         .id("BRC-L2")
         .witness("woken_by_message"),
-        // Nothing goes round for ever once the only publication does not end: no fairness is needed.
+        // No cycle remains once the only publication is stuck, so no fairness is needed.
         Claim::leads_to(
             "publication_delays_nobody",
             |_, process| publishes_for_ever(process) && is_busy(process),
@@ -132,6 +154,12 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "While a publication goes on for ever, Receives end, Nexts with a ready case go on \
              and those that close return.",
         )
+        .explains(|threads, process| {
+            let stuck = causes::stuck(threads, process, |thread, call| {
+                call.is_some_and(|call| is_busy_call(process, thread, call))
+            });
+            format!("a publication never ends, and there is {stuck}")
+        })
         .id("BRC-L3")
         .witness("stuck_publication_outlived"),
         Claim::leads_to(
@@ -144,6 +172,11 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             "After the cancellation every consumer that calls Next again and again learns of the \
              end, whatever cases are chosen.",
         )
+        .explains(|threads, process| {
+            causes::stuck(threads, process, |thread, _| {
+                CONSUMERS.contains(&thread) && process.threads[thread as usize].end.is_none()
+            })
+        })
         .id("BRC-L4")
         .witness("pending_withheld_after_cancel"),
         Claim::sometimes("overflowed", |_, process| account(process).dropped > 0)
@@ -221,8 +254,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
     ]
 }
 
-/// Whether a queue can have room and still hold a message. Where it cannot, nothing that is dropped
-/// is dropped with room.
+/// Returns whether a queue can hold a message and still have room. Otherwise no message can be dropped while there is
+/// room.
 fn can_fill_again(capacity: NonZeroU64) -> bool {
     capacity > NonZeroU64::MIN
 }
@@ -231,7 +264,7 @@ fn account(process: &Process) -> Account {
     oracle::account(&process.history.events)
 }
 
-/// How each consumer ended, if it did.
+/// Returns how each consumer ended, or `None` for one that still runs.
 fn consumers(process: &Process) -> impl Iterator<Item = Option<End>> {
     CONSUMERS
         .into_iter()
@@ -243,14 +276,14 @@ fn bounded(_: &Threads, process: &Process) -> bool {
     channel.pending().len() as u64 <= channel.capacity()
 }
 
-fn accounting(threads: &Threads, process: &Process) -> bool {
+fn wrong_account(threads: &Threads, process: &Process) -> Option<String> {
     let begun = |call| {
         let is_held = |message| oracle::was_held(&process.history.events, message);
         matches!(process.core.call(call), Some(Call::Receive(_)))
             && threads.message(process, call).is_some_and(is_held)
     };
     if threads.senders().any(begun) {
-        return true;
+        return None;
     }
     let channel = process.core.channel();
     let counts = channel.counts();
@@ -263,7 +296,8 @@ fn accounting(threads: &Threads, process: &Process) -> bool {
         rejected: counts.rejected,
         pending,
     };
-    is == account(process)
+    let expected = account(process);
+    (is != expected).then(|| format!("the broadcaster has {is}; expected {expected}"))
 }
 
 fn nexts(process: &Process) -> impl Iterator<Item = &Next> {
@@ -273,12 +307,15 @@ fn nexts(process: &Process) -> impl Iterator<Item = &Next> {
     })
 }
 
-fn receive_holds(_: &Threads, process: &Process) -> bool {
-    let mut calls = process.core.calls();
-    calls.any(|(_, call)| matches!(call, Call::Receive(receive) if receive.holds_mutex()))
+fn holds_mutex(call: &Call<u8>) -> bool {
+    matches!(call, Call::Receive(receive) if receive.holds_mutex())
 }
 
-/// A thread is in a Next that waits, or is about to choose, although there is something to choose.
+fn receive_holds(_: &Threads, process: &Process) -> bool {
+    process.core.calls().any(|(_, call)| holds_mutex(call))
+}
+
+/// Returns whether a thread is in a Next that waits or is about to choose, and one of its select cases is ready.
 fn is_ready(process: &Process, thread: CallId) -> bool {
     let Some(Call::Next(next, caller)) = process.core.call(thread) else {
         return false;
@@ -293,12 +330,22 @@ fn publishes_for_ever(process: &Process) -> bool {
     ends.any(|end| end == Some(End::Stuck))
 }
 
-/// Someone is in a Receive, has a case to choose, or closes.
 fn is_busy(process: &Process) -> bool {
     let mut calls = process.core.calls();
-    CONSUMERS.iter().any(|thread| is_ready(process, *thread))
-        || calls.any(|(_, call)| matches!(call, Call::Receive(_)))
-        || nexts(process).any(|next| next.at() == NextStep::Lock || next.is_closing())
+    calls.any(|(thread, call)| is_busy_call(process, thread, call))
+}
+
+/// Returns whether a call is a Receive, or a Next that has a ready case or closes the queue.
+fn is_busy_call(process: &Process, thread: CallId, call: &Call<u8>) -> bool {
+    match call {
+        Call::Receive(_) => true,
+        Call::Next(next, _) => {
+            CONSUMERS.contains(&thread) && is_ready(process, thread)
+                || next.at() == NextStep::Lock
+                || next.is_closing()
+        }
+        Call::Broadcast(_) => false,
+    }
 }
 
 fn drained_before_removal(_: &Threads, process: &Process) -> bool {

@@ -1,4 +1,4 @@
-//! Reads of one process while others of its callers write: keys as text, queries one by one.
+//! Models reads that interleave with bumps in one process. Keys are text, and each query is a separate step.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,16 +10,18 @@ use concord_systems::counter::{
 use concord_systems::merkle::Disk;
 use concord_systems::merkle::driver::drive;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::predicates::last_step;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::{merkle, readable};
 
-/// Keys that touch: each lies below the first as a path, and no two are the same counter. The node
-/// is called `a`.
+/// The keys of three distinct counters. The last two are paths below the first, and `a` is also the node's name.
 const KEYS: [&str; 3] = ["/LIKES/t1", "/LIKES/t1/x", "/LIKES/t1/a"];
 
-/// One replica with callers that bump and read.
+/// The model of one replica whose callers bump and read.
 #[derive(Debug)]
 pub(super) struct Reads {
     strategies: Strategies,
@@ -28,47 +30,47 @@ pub(super) struct Reads {
     closes: bool,
 }
 
-/// The replica and its callers.
+/// The state of the replica and its callers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Process {
     machine: Arc<State<Text<u32>>>,
     bumps: u8,
     reads: u8,
-    /// The read under way.
+    /// The read in progress.
     reading: Option<Reading>,
-    /// Bumps of each key, up and down, as callers counted them.
+    /// The number of successful increments and decrements of each key.
     counted: [(u64, u64); KEYS.len()],
     flags: Flags,
 }
 
-/// A read under way: its key, and every value that the counter had since the call.
+/// A read in progress: its key, and every value that the counter had since the call.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Reading {
     key: u8,
     values: Vec<u64>,
     cut: bool,
-    /// Whether a bump came between.
+    /// Whether a bump occurred during the read.
     interleaved: bool,
 }
 
-/// What reads and bumps were seen to do.
+/// The history variables: the kinds of read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
     /// A read returned a value that the counter never had during it.
     torn: bool,
-    /// A read returned something else than the difference, and no other key was ever bumped.
+    /// A read did not return the difference of the sums, and no other key was ever bumped.
     wrong: bool,
-    /// A read whose query was cut returned a value.
+    /// A read returned a wrong value after closing cut its query short.
     truncated: bool,
-    /// A read during which nothing was bumped was wrong, and other keys had been bumped before.
+    /// A read without concurrent bumps was wrong, and other keys had been bumped before.
     leaked: bool,
-    /// A read returned although a bump came between.
+    /// A read succeeded although a bump occurred during it.
     interleaved: bool,
     /// A read was refused because the store was closed.
     refused: bool,
 }
 
-/// What can happen.
+/// A step of a caller or of the store.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -89,12 +91,12 @@ impl Reads {
         DataKey::new(KEYS[usize::from(key)])
     }
 
-    /// Steps the core and answers at once what a disk and a network answer.
+    /// Steps the core, and immediately answers its disk and network requests. Returns the result of a call that ended.
     fn drive(
         machine: &mut State<Text<u32>>,
         input: Input<Text<u32>>,
     ) -> Option<Result<Option<u64>, Failure>> {
-        // One replica makes its blocks one after the other: none repeats.
+        // A single replica writes its blocks in sequence, so their count is a unique address.
         let address = machine.store().disk().blocks.len() as u32;
         let mut returned = None;
         let Ok(()) = drive(
@@ -104,7 +106,7 @@ impl Reads {
             |output| {
                 match output {
                     Output::Returned { result, .. } => returned = Some(result),
-                    // It runs when the model says so.
+                    // The action `Query` answers it later.
                     Output::Query { .. } => {}
                     output => return Ok(output.answer(true)),
                 }
@@ -166,7 +168,7 @@ impl Reads {
     }
 }
 
-/// The value of a counter, from what its callers counted: the oracle.
+/// Returns the expected value of a counter from its numbers of increments and decrements.
 fn difference((up, down): (u64, u64)) -> u64 {
     up.saturating_sub(down)
 }
@@ -295,6 +297,38 @@ impl Checkable for Reads {
         }
     }
 
+    fn displayed(&self, process: &Process) -> Value {
+        // The key of an entry ends with the generation, which is constant here.
+        let entries = merkle::totals(process.machine.store().disk(), |key| {
+            key.rsplit_once('/')
+                .map_or(&**key, |(path, _)| path)
+                .to_owned()
+        });
+        let values = KEYS
+            .into_iter()
+            .zip(process.counted)
+            .filter(|(_, bumps)| *bumps != (0, 0));
+        let values = values.map(|(key, bumps)| (key, difference(bumps).into()));
+        let reads = readable::of(&process.machine)["reads"].take();
+        let reads = reads.as_object().and_then(|reads| reads.values().next());
+        let read = process.reading.as_ref().map(|reading| {
+            readable::parts([
+                ("key", KEYS[usize::from(reading.key)].into()),
+                ("allowed results", reading.values.clone().into()),
+                (
+                    "increments seen",
+                    reads.map(|read| read["incr"].clone()).unwrap_or_default(),
+                ),
+            ])
+        });
+        readable::flagged(readable::parts([
+            ("entries", entries),
+            ("true value", readable::parts(values)),
+            ("read", read.unwrap_or_default()),
+            ("closed", process.machine.is_closed().into()),
+        ]))
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![
             ("bumps", Bound::number(&mut self.bumps)),
@@ -307,7 +341,7 @@ impl Checkable for Reads {
     }
 }
 
-/// What is claimed.
+/// Returns the properties of `counter/reads`.
 pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     vec![
         Claim::always("read_is_difference", |_, process| !process.flags.wrong)
@@ -315,6 +349,7 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
                 "A read that nothing disturbs returns the clamped difference of two sums, each \
                  over exactly the entries under its prefix.",
             )
+            .explains_path(wrong_read)
             .id("CTR-S8")
             .witness("deficit"),
         Claim::always("atomic_read", |_, process| !process.flags.torn)
@@ -322,16 +357,19 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
                 "A read returns a value that the clamped difference had at some instant between \
                  call and return.",
             )
+            .explains_path(wrong_read)
             .id("CTR-S9")
             .witness("read_among_bumps"),
         Claim::always("no_silent_truncation", |_, process| {
             !process.flags.truncated
         })
         .stated("A read returns the full sums or an error.")
+        .explains_path(wrong_read)
         .id("CTR-S10")
         .witness("read_refused"),
         Claim::always("key_isolation", |_, process| !process.flags.leaked)
             .stated("Bumps of one data key never change the read of a different data key.")
+            .explains_path(wrong_read)
             .id("CTR-S11")
             .witness("deficit"),
         Claim::sometimes("read_among_bumps", |_, process| process.flags.interleaved)
@@ -345,7 +383,41 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     ]
 }
 
-/// The correct model.
+/// Repeats the query that ended the read, and describes its result.
+fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
+    let (process, _) = last_step(states);
+    let (Some(reading), Some(&Action::Query(end))) = (&process.reading, actions.last()) else {
+        return String::new();
+    };
+    let result = match Reads::drive(
+        &mut State::clone(&process.machine),
+        Input::Queried { call: CALL, end },
+    ) {
+        Some(Ok(Some(value))) => format!("returned {value}"),
+        Some(Err(failure)) => format!("failed with {failure:?}"),
+        _ => "returned no value".to_owned(),
+    };
+    let key = KEYS[usize::from(reading.key)];
+    let allowed = Vec::from_iter(reading.values.iter().map(u64::to_string)).join(" or ");
+    let bumped = KEYS
+        .into_iter()
+        .zip(process.counted)
+        .filter(|(other, bumps)| *other != key && *bumps != (0, 0));
+    let bumped = Vec::from_iter(bumped.map(|(other, _)| other));
+    let context = if reading.cut || matches!(end, QueryEnd::Cut(_)) {
+        " or an error, because closing cut its query short".to_owned()
+    } else if reading.interleaved {
+        ", the only values that the counter had during the read".to_owned()
+    } else if !bumped.is_empty() {
+        format!("; the bumps of {} must not count", bumped.join(" and "))
+    } else {
+        let (up, down) = process.counted[usize::from(reading.key)];
+        format!(" (increments {up}, decrements {down})")
+    };
+    format!("the read of {key} {result}, expected {allowed}{context}")
+}
+
+/// Returns the model without defects.
 pub(super) fn correct(budget: Budget) -> Reads {
     let (bumps, reads) = match budget {
         Budget::Quick => (3, 1),
@@ -361,7 +433,7 @@ pub(super) fn correct(budget: Budget) -> Reads {
 
 type Variant = VariantOf<Reads>;
 
-/// The variants.
+/// Returns the variants of `counter/reads`.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     const UPSTREAM: Strategies = Strategies::UPSTREAM;

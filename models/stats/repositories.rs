@@ -1,5 +1,5 @@
-//! The repositories of one node: ids as text, every call, with and without a store, with puts and
-//! reads that fail.
+//! Models the repositories of one node: every call with text ids, with and without a store, and with failing puts and
+//! reads.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,13 +10,17 @@ use concord_systems::stats::{
     CallId, Disk, Failure, Input, Layout, Op, Output, Query, Returns, Stat, State, Strategies, Text,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use stateright::Model;
 
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::predicates::{invariant, last_step};
 use crate::registry::{Budget, Status, VariantOf};
+use crate::{merkle, readable};
 
+use super::display::{self, count_text};
 use super::oracle::{self, Done};
-use super::properties::never_negative;
+use super::properties::wrapped_counter;
 use super::protocol::op_name;
 use super::variants::repeated_like_raises;
 
@@ -24,13 +28,13 @@ type Id = Arc<str>;
 type Core = State<Text<u32>>;
 type Image = Disk<Text<u32>>;
 
-/// The tweet that most calls are about.
+/// The id of the tweet that most calls use.
 const TWEET: &str = "t1";
-/// A reply to it.
+/// The id of a reply in the thread of [`TWEET`].
 const REPLY: &str = "r";
-/// Another tweet, to which one is really a reply.
+/// The id of the actual parent of [`REPLY`].
 const PARENT: &str = "p";
-/// Ids that touch [`TWEET`]: one begins like it, one reads like a path below its likes.
+/// Ids that resemble [`TWEET`]: one has it as a prefix, and one looks like a path below its likes.
 const NEIGHBOURS: [&str; 2] = ["t10", "t1/likes/x"];
 
 /// The counters that are read.
@@ -42,7 +46,7 @@ const COUNTERS: [(Stat, &str); 5] = [
     (Stat::Views, TWEET),
 ];
 
-/// One node with its callers.
+/// The model of one node and its callers.
 #[derive(Debug)]
 pub(super) struct Repositories {
     strategies: Strategies,
@@ -52,43 +56,42 @@ pub(super) struct Repositories {
     menu: Vec<Op<Id>>,
 }
 
-/// The node and what its callers know.
+/// The state of the node and the history of its callers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Node {
     machine: Option<Arc<Core>>,
-    /// What is on disk while the node is stopped.
+    /// The disk, while the node is stopped.
     disk: Option<Arc<Image>>,
     calls: u8,
     faults: u8,
     lives: u8,
-    /// What users did.
+    /// The operations that users performed.
     done: Vec<Done<Id>>,
-    /// Counters whose latest change was not put over an own entry that there is: the put failed, or
-    /// there was no store.
+    /// The counters whose own entry is stale, because a put failed or the node ran without its store.
     outstanding: SortedSet<(Stat, Id)>,
     flags: Flags,
 }
 
-/// What calls and reads were seen to do.
+/// The history variables: the kinds of call and read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
     /// A call that added one had not raised the count by one.
     unraised: bool,
-    /// A count was not what stands, and users acted on the tweet and its replies only.
+    /// A count was wrong, and users acted only on the tweet and its replies.
     miscounted: bool,
-    /// A count was not what stands, and users acted on a neighbour.
+    /// A count was wrong, and a user liked one of the [`NEIGHBOURS`].
     leaked: bool,
-    /// A failed read gave another number than the local counter.
+    /// A failed read returned a number other than the local counter.
     hidden: bool,
-    /// A like succeeded and returned a count without it.
+    /// A like succeeded and returned a count that omits a like.
     left_out: bool,
-    /// A failed read took the fallback.
+    /// A failed read fell back to the local counter.
     fell_back: bool,
     /// A like was repeated after its put had failed.
     retried: bool,
 }
 
-/// What can happen.
+/// A step of the node or of a caller.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
@@ -96,10 +99,10 @@ pub(super) enum Action {
     Start(Crdt),
     /// The node stops between calls.
     Stop,
-    /// A user acts.
-    Call(Op<Id>, Trouble),
-    /// Somebody reads one of [`COUNTERS`].
-    Read(u8, Trouble),
+    /// A user performs an operation.
+    Call(Op<Id>, Fault),
+    /// A caller reads the counter with this index in [`COUNTERS`].
+    Read(u8, Fault),
 }
 
 /// Whether a node runs with its store.
@@ -107,17 +110,15 @@ pub(super) enum Action {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Crdt {
     With,
-    /// It does not.
     Without,
 }
 
-/// What fails during a call.
+/// The fault that strikes a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Trouble {
-    /// Nothing.
+pub(super) enum Fault {
     None,
-    /// The put, nothing being stored.
+    /// The put fails and stores nothing.
     Write,
     Read,
 }
@@ -127,11 +128,11 @@ const CALL: CallId = 0;
 type Outcome = Result<Returns<Id>, Failure>;
 
 impl Repositories {
-    /// Steps the core and answers at once what a disk and a network answer.
-    fn drive(machine: &mut Core, input: Input<Text<u32>>, trouble: Trouble) -> Option<Outcome> {
-        // One node makes its blocks one after the other: none repeats.
+    /// Steps the core, and immediately answers its disk and network requests. Returns the result of a call that ended.
+    fn drive(machine: &mut Core, input: Input<Text<u32>>, fault: Fault) -> Option<Outcome> {
+        // A single node writes its blocks in sequence, so their count is a unique address.
         let address = machine.disk().store.blocks.len() as u32;
-        let address = (trouble != Trouble::Write).then_some(address);
+        let address = (fault != Fault::Write).then_some(address);
         let mut returned = None;
         let Ok(()) = drive(
             machine,
@@ -148,7 +149,7 @@ impl Repositories {
         returned
     }
 
-    fn call(node: &mut Node, op: Op<Id>, trouble: Trouble) -> Option<()> {
+    fn call(node: &mut Node, op: Op<Id>, fault: Fault) -> Option<()> {
         let machine = Arc::make_mut(node.machine.as_mut()?);
         let counter = oracle::counter(&node.done, &op);
         let counter = counter.map(|(stat, id)| (stat, Id::clone(id)))?;
@@ -159,9 +160,9 @@ impl Repositories {
         let input = Input::Call {
             call: CALL,
             op: op.clone(),
-            read_fails: trouble == Trouble::Read,
+            read_fails: fault == Fault::Read,
         };
-        let outcome = Self::drive(machine, input, trouble)?;
+        let outcome = Self::drive(machine, input, fault)?;
         let changed = *machine.local() != local;
         let now = machine.count(*stat, id, false).unwrap_or(0);
         let own = machine.own_entry(*stat, id);
@@ -192,10 +193,10 @@ impl Repositories {
         Some(())
     }
 
-    fn read(node: &mut Node, counter: u8, trouble: Trouble) -> Option<()> {
+    fn read(node: &mut Node, counter: u8, fault: Fault) -> Option<()> {
         let (stat, id) = COUNTERS.get(usize::from(counter))?;
         let (stat, id) = (*stat, Id::from(*id));
-        let fails = trouble == Trouble::Read;
+        let fails = fault == Fault::Read;
         let machine = Arc::make_mut(node.machine.as_mut()?);
         let local = machine.local().counter(stat, &id);
         let has_store = machine.store().is_some();
@@ -204,7 +205,7 @@ impl Repositories {
             query: Query::Count(stat, Id::clone(&id)),
             read_fails: fails,
         };
-        let count = match Self::drive(machine, input, trouble)? {
+        let count = match Self::drive(machine, input, fault)? {
             Ok(Returns::Count(count)) => Some(count),
             _ => None,
         };
@@ -224,13 +225,13 @@ impl Repositories {
     }
 }
 
-/// Whether the disk has an own entry of a counter, though the node may run without its store.
+/// Returns whether the disk has an own entry for a counter, even if the node runs without its store.
 fn has_entry(machine: &Core, stat: Stat, id: &Id) -> bool {
     let entries = &machine.disk().store.entries;
     entries.contains(&machine.own_key(stat, id))
 }
 
-/// What users may do.
+/// Returns the operations that users may perform.
 fn menu() -> Vec<Op<Id>> {
     let id = |id: &str| Id::from(id);
     let like = |tweet, user| Op::Like {
@@ -246,7 +247,7 @@ fn menu() -> Vec<Op<Id>> {
         tweet: id(stored),
         by: id("u"),
     };
-    // The parent is not that of the reply.
+    // This call names the wrong parent.
     let delete_reply = Op::DeleteReply {
         root: id(TWEET),
         parent: id(TWEET),
@@ -308,19 +309,19 @@ impl Model for Repositories {
         }
         if node.calls > 0 {
             for op in &self.menu {
-                actions.push(Action::Call(op.clone(), Trouble::None));
+                actions.push(Action::Call(op.clone(), Fault::None));
                 if node.faults > 0 {
-                    actions.push(Action::Call(op.clone(), Trouble::Write));
+                    actions.push(Action::Call(op.clone(), Fault::Write));
                 }
                 // Only likes ask for a count.
                 if node.faults > 0 && matches!(op, Op::Like { .. } | Op::Unlike { .. }) {
-                    actions.push(Action::Call(op.clone(), Trouble::Read));
+                    actions.push(Action::Call(op.clone(), Fault::Read));
                 }
             }
         }
         for counter in 0..COUNTERS.len() as u8 {
-            actions.push(Action::Read(counter, Trouble::None));
-            actions.push(Action::Read(counter, Trouble::Read));
+            actions.push(Action::Read(counter, Fault::None));
+            actions.push(Action::Read(counter, Fault::Read));
         }
     }
 
@@ -339,14 +340,14 @@ impl Model for Repositories {
                 let machine = node.machine.take()?;
                 node.disk = Some(Arc::new(machine.disk().clone()));
             }
-            Action::Call(op, trouble) => {
+            Action::Call(op, fault) => {
                 node.calls = node.calls.checked_sub(1)?;
-                if trouble != Trouble::None {
+                if fault != Fault::None {
                     node.faults = node.faults.checked_sub(1)?;
                 }
-                Self::call(&mut node, op, trouble)?;
+                Self::call(&mut node, op, fault)?;
             }
-            Action::Read(counter, trouble) => Self::read(&mut node, counter, trouble)?,
+            Action::Read(counter, fault) => Self::read(&mut node, counter, fault)?,
         }
         Some(node)
     }
@@ -380,10 +381,10 @@ impl Checkable for Repositories {
             Action::Start(Crdt::With) => "start",
             Action::Start(Crdt::Without) => "start_without_store",
             Action::Stop => "stop",
-            Action::Call(op, Trouble::None) => op_name(op),
-            Action::Call(_, Trouble::Write) => "call_unwritable",
-            Action::Call(_, Trouble::Read) => "call_unreadable",
-            Action::Read(_, Trouble::Read) => "read_fails",
+            Action::Call(op, Fault::None) => op_name(op),
+            Action::Call(_, Fault::Write) => "call_unwritable",
+            Action::Call(_, Fault::Read) => "call_unreadable",
+            Action::Read(_, Fault::Read) => "read_fails",
             Action::Read(..) => "read",
         }
     }
@@ -393,12 +394,51 @@ impl Checkable for Repositories {
             Action::Start(Crdt::With) => "start".to_owned(),
             Action::Start(Crdt::Without) => "start without store".to_owned(),
             Action::Stop => "stop".to_owned(),
-            Action::Call(op, trouble) => format!("{}{}", op_text(op), trouble.text()),
-            Action::Read(counter, trouble) => {
+            Action::Call(op, fault) => format!("{}{}", op_text(op), fault.text()),
+            Action::Read(counter, fault) => {
                 let (stat, id) = COUNTERS[usize::from(*counter)];
-                format!("count {} of {id}{}", stat.segment(), trouble.text())
+                format!("count {} of {id}{}", stat.segment(), fault.text())
             }
         }
+    }
+
+    fn displayed(&self, node: &Node) -> Value {
+        let runs = match &node.machine {
+            Some(machine) if machine.store().is_some() => "with store",
+            Some(_) => "without store",
+            None => "no",
+        };
+        let outstanding = node
+            .outstanding
+            .keys()
+            .map(|(stat, id)| format!("{} of {id}", stat.segment()));
+        let expected = COUNTERS.into_iter().filter_map(|(stat, id)| {
+            let count = oracle::count(&node.done, stat, &Id::from(id));
+            (count > 0).then(|| (format!("{} of {id}", stat.segment()), Value::from(count)))
+        });
+        let Flags {
+            miscounted,
+            leaked,
+            hidden,
+            ..
+        } = node.flags;
+        readable::parts([
+            ("expected", readable::parts(expected)),
+            (
+                "wrong read",
+                Value::from((miscounted || leaked || hidden).then_some(true)),
+            ),
+            ("runs", runs.into()),
+            (
+                "local",
+                display::local(&node.image().local, Id::to_string, Id::to_string),
+            ),
+            (
+                "entries",
+                merkle::totals(&node.image().store, |key| key.to_string()),
+            ),
+            ("outstanding puts", outstanding.collect()),
+        ])
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
@@ -414,7 +454,7 @@ impl Checkable for Repositories {
     }
 }
 
-impl Trouble {
+impl Fault {
     const fn text(self) -> &'static str {
         match self {
             Self::None => "",
@@ -445,7 +485,7 @@ fn op_text(op: &Op<Id>) -> String {
 }
 
 impl Node {
-    /// What is on disk, or will be.
+    /// Returns the running machine's disk image, or the disk of the stopped node.
     fn image(&self) -> &Image {
         match (&self.machine, &self.disk) {
             (Some(machine), _) => machine.disk(),
@@ -455,20 +495,94 @@ impl Node {
     }
 }
 
-fn per_user_once(_: &Repositories, node: &Node) -> bool {
+fn excess_likes(_: &Repositories, node: &Node) -> Option<String> {
     let tweet = Id::from(TWEET);
-    let local = node.image().local.counter(Stat::Likes, &tweet);
-    let own = node.machine.as_ref();
-    let own = own.and_then(|machine| machine.own_entry(Stat::Likes, &tweet));
-    local.unwrap_or(0) <= oracle::count(&node.done, Stat::Likes, &tweet)
-        && own.unwrap_or(0) <= oracle::ever_liked(&node.done, &tweet)
+    let local = node.image().local.counter(Stat::Likes, &tweet).unwrap_or(0);
+    let users = oracle::count(&node.done, Stat::Likes, &tweet);
+    if local > users {
+        return Some(format!(
+            "the local counter has {local} likes of {tweet}, but the number of users who like it is {users}"
+        ));
+    }
+    let own = node.machine.as_ref()?.own_entry(Stat::Likes, &tweet)?;
+    let users = oracle::ever_liked(&node.done, &tweet);
+    (own > users).then(|| format!("the own entry has {own} likes of {tweet}, but the number of users who ever liked it is {users}"))
 }
 
-fn likers_of_tweet(_: &Repositories, node: &Node) -> bool {
+fn negative_counter(_: &Repositories, node: &Node) -> Option<String> {
+    wrapped_counter(node.image(), Id::to_string)
+}
+
+fn wrong_likers(_: &Repositories, node: &Node) -> Option<String> {
     let tweet = Id::from(TWEET);
     let expected = oracle::likers(&node.done, &tweet);
-    let machine = node.machine.as_ref();
-    machine.is_none_or(|machine| machine.likers(&tweet).iter().eq(expected))
+    let listed = node.machine.as_ref()?.likers(&tweet);
+    (!listed.iter().eq(expected.iter().copied()))
+        .then(|| format!("the node lists {listed:?} as likers of {tweet}, expected {expected:?}"))
+}
+
+/// Describes the result of the read that ends a path.
+fn wrong_read(_: &Repositories, nodes: &[Node], actions: &[Action]) -> String {
+    let (_, node) = last_step(nodes);
+    let (Some(machine), Some(Action::Read(counter, fault))) = (&node.machine, actions.last())
+    else {
+        return String::new();
+    };
+    let (stat, id) = COUNTERS[usize::from(*counter)];
+    let (id, fails) = (Id::from(id), *fault == Fault::Read);
+    let count = count_text(machine.count(stat, &id, fails));
+    let read = format!("the count of {} of {id} is {count}", stat.segment());
+    if fails {
+        let local = machine
+            .local()
+            .counter(stat, &id)
+            .map_or(String::new(), |local| {
+                format!(" or the local counter {local}")
+            });
+        return format!("the store query failed, but {read}; expected an error{local}");
+    }
+    let liked = NEIGHBOURS
+        .into_iter()
+        .filter(|id| oracle::ever_liked(&node.done, &Id::from(*id)) > 0);
+    let liked: String = liked
+        .map(|id| format!("; the likes of {id} must not count"))
+        .collect();
+    format!(
+        "{read}, expected {}{liked}",
+        oracle::count(&node.done, stat, &id)
+    )
+}
+
+fn count_not_raised(_: &Repositories, nodes: &[Node], _: &[Action]) -> String {
+    let (before, after) = last_step(nodes);
+    let cause = after.done.last().and_then(|Done { op, .. }| {
+        let (stat, id) = oracle::counter(&before.done, op)?;
+        let count = |node: &Node| Some(node.machine.as_ref()?.count(stat, id, false).unwrap_or(0));
+        let (was, now) = (count(before)?, count(after)?);
+        Some(format!(
+            "{} took the count of {} of {id} from {was} to {now}, expected {}",
+            op_text(op),
+            stat.segment(),
+            was.wrapping_add(1)
+        ))
+    });
+    cause.unwrap_or_default()
+}
+
+fn like_left_out(_: &Repositories, node: &Node) -> String {
+    match node.done.last() {
+        Some(Done {
+            op: op @ Op::Like { tweet, .. },
+            returned: Some(Returns::Count(count)),
+        }) => {
+            let likes = oracle::count(&node.done, Stat::Likes, tweet);
+            format!(
+                "{} succeeded and returned the count {count}, expected at least {likes}",
+                op_text(op)
+            )
+        }
+        _ => String::new(),
+    }
 }
 
 fn counted_across_lives(model: &Repositories, node: &Node) -> bool {
@@ -489,7 +603,7 @@ fn neighbours_liked(_: &Repositories, node: &Node) -> bool {
     ids.all(|id| oracle::ever_liked(&node.done, &id) > 0)
 }
 
-/// The correct model.
+/// Returns the model without defects.
 pub(super) fn correct(budget: Budget) -> Repositories {
     let (calls, faults, lives) = match budget {
         Budget::Quick => (3, 1, 2),
@@ -504,21 +618,23 @@ pub(super) fn correct(budget: Budget) -> Repositories {
     }
 }
 
-/// What is claimed.
+/// Returns the properties of `stats/repositories`.
 pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
     vec![
-        Claim::always("per_user_once", per_user_once)
-            .stated(
-                "The local like count of a tweet is at most the number of users who like it, and \
-                 the own entry at most the number of those who ever did.",
-            )
-            .id("STA-S1")
-            .witness("like_retried"),
+        invariant!(
+            "per_user_once",
+            excess_likes,
+            "The local like count of a tweet is at most the number of users who like it, and \
+                 the own entry at most the number of those who ever did."
+        )
+        .id("STA-S1")
+        .witness("like_retried"),
         Claim::always("read_your_writes", |_, node| !node.flags.unraised)
             .stated(
                 "A successful call that adds one raised its count by exactly one, unless an \
                  earlier change is outstanding over an own entry.",
             )
+            .explains_path(count_not_raised)
             .id("STA-S4")
             .witness("counted_across_lives"),
         Claim::always("sum_of_nodes", |_, node| !node.flags.miscounted)
@@ -526,22 +642,26 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
                 "A count on the only node is the number of distinct likes, retweets, replies or \
                  views that stand, unless a change is outstanding over an own entry.",
             )
+            .explains_path(wrong_read)
             .id("STA-S5")
             .witness("counter_back_at_zero"),
         Claim::always("error_visible", |_, node| !node.flags.hidden)
             .stated("A count whose store query fails is an error or the local counter.")
+            .explains_path(wrong_read)
             .id("STA-S7")
             .witness("count_fell_back"),
-        Claim::always("local_never_negative", |_, node| {
-            never_negative(node.image())
-        })
-        .stated("No local counter wraps below 0.")
+        invariant!(
+            "local_never_negative",
+            negative_counter,
+            "No local counter wraps below 0."
+        )
         .id("STA-S8")
         .witness("counter_back_at_zero"),
         Claim::always("key_isolation", |_, node| !node.flags.leaked)
             .stated(
                 "Likes of another tweet, whatever its id looks like, change no count of this one.",
             )
+            .explains_path(wrong_read)
             .id("STA-S10")
             .witness("neighbours_liked"),
         Claim::always("success_counts_own_like", |_, node| !node.flags.left_out)
@@ -549,10 +669,14 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
                 "A like that succeeds, repeated or not, returns a count with every like in it \
                  that stands on this node.",
             )
+            .explains(like_left_out)
             .witness("like_retried"),
-        Claim::always("likers_of_tweet", likers_of_tweet)
-            .stated("The listed likers of a tweet are the users who like it.")
-            .witness("neighbours_liked"),
+        invariant!(
+            "likers_of_tweet",
+            wrong_likers,
+            "The listed likers of a tweet are the users who like it."
+        )
+        .witness("neighbours_liked"),
         Claim::sometimes("count_fell_back", |_, node| node.flags.fell_back)
             .stated("A count whose store query failed was the local counter, and not 0."),
         Claim::sometimes("like_retried", |_, node| node.flags.retried)
@@ -568,7 +692,7 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
 
 type Variant = VariantOf<Repositories>;
 
-/// The variants.
+/// Returns the variants of `stats/repositories`.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     use concord_systems::stats::{
