@@ -22,6 +22,7 @@ pub mod pullsync;
 pub mod scale;
 pub mod stats;
 mod subset;
+mod violation;
 
 pub use concord_checker::*;
 

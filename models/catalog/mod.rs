@@ -1,6 +1,7 @@
 //! Models of the catalog: nodes on one store, the delta log, rollback, and its parts on their own.
 
 mod commits;
+mod display;
 mod engine;
 mod large_store;
 pub mod nodes;

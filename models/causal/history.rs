@@ -8,11 +8,12 @@ use concord_systems::causal::{Change, Clock, Disk, Log, Message, Node, Settings,
 use concord_systems::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
-use crate::cluster::{Cause, Effect, Event, Host, Seen};
+use crate::cluster::{Cause, Effect, Event, Host, Seen, letter};
+use crate::violation::{braced, flag, violates};
 
-use super::oracle;
 use super::protocol::{Applies, Call, Causal, Packet, Tick};
 use super::records::{self, decoded};
+use super::{display, oracle, text};
 
 /// A message: who sent it, and which of the sender's it is.
 pub(super) type Id = (Node, u64);
@@ -105,10 +106,33 @@ impl History {
         }
         let is_known = |earlier: &Id| before.contains(earlier);
         let first = settings.initial.get(id.0) + 1;
-        self.broken.exactly_once |= before.contains(&id);
-        self.broken.no_gap |= id.1 > first && !is_known(&(id.0, id.1 - 1));
+        let (name, shown) = (letter(node as u8), || display::id(id));
+        flag!(
+            self.broken,
+            exactly_once,
+            before.contains(&id),
+            "{name} delivers {} a second time",
+            shown()
+        );
+        flag!(
+            self.broken,
+            no_gap,
+            id.1 > first && !is_known(&(id.0, id.1 - 1)),
+            "{name} delivers {} without {}; it had delivered {}",
+            shown(),
+            display::id((id.0, id.1 - 1)),
+            display::ids(before.keys())
+        );
         if let Some(past) = self.past.get(&id) {
-            self.broken.causal_order |= !past.keys().all(is_known);
+            flag!(
+                self.broken,
+                causal_order,
+                !past.keys().all(is_known),
+                "{name} delivers {}, which depends on {}, after delivering only {}",
+                shown(),
+                display::ids(past.keys()),
+                display::ids(before.keys())
+            );
         }
         self.delivered[node].insert(id, ());
         self.messages.insert(id, Arc::clone(message));
@@ -120,7 +144,17 @@ impl History {
         let messages = delivered.filter_map(|id| self.messages.get(id));
         let messages: Vec<&Message> = messages.map(|message| &**message).collect();
         let payload = &seen.disk.record.payload;
-        self.broken.exactly_once |= oracle::expected(&messages) != oracle::observed(payload);
+        let (expected, actual) = (oracle::expected(&messages), oracle::observed(payload));
+        flag!(
+            self.broken,
+            exactly_once,
+            expected != actual,
+            "{} has {}, but its delivered messages {} yield {}",
+            letter(seen.node as u8),
+            braced(display::elements(&actual)),
+            display::ids(self.delivered[seen.node].keys()),
+            braced(display::elements(&expected))
+        );
     }
 
     fn note_clock(&mut self, seen: &Seen<'_, Causal>) {
@@ -135,7 +169,17 @@ impl History {
                 .zip(clock.entries())
                 .any(|(l, c)| c < l)
         };
-        self.broken.clock_monotone |= last.as_ref().is_some_and(fell);
+        if let Some(last) = &last {
+            flag!(
+                self.broken,
+                clock_monotone,
+                fell(last),
+                "the clock of {} fell from {} to {}",
+                letter(seen.node as u8),
+                display::clock(last),
+                display::clock(clock)
+            );
+        }
     }
 
     fn note_promises(&mut self, seen: &Seen<'_, Causal>, settings: &Settings) {
@@ -178,11 +222,26 @@ impl History {
                 match decoded(settings, &record) {
                     Some(message) => {
                         let id = (message.sender, message.seq());
-                        let said = self.messages.get(&id);
-                        self.broken.codec_round_trip |= said.is_some_and(|said| **said != message);
+                        if let Some(said) = self.messages.get(&id) {
+                            flag!(
+                                self.broken,
+                                codec_round_trip,
+                                **said != message,
+                                "`{}` was submitted, but is sent as `{}`",
+                                display::message(said),
+                                display::message(&message)
+                            );
+                        }
                         self.note_wire(id, record, settings);
                     }
-                    None => self.broken.codec_round_trip = true,
+                    None => flag!(
+                        self.broken,
+                        codec_round_trip,
+                        true,
+                        "{} sends an {} instead of a message",
+                        letter(seen.node as u8),
+                        display::record(settings, &record)
+                    ),
                 }
             }
         }
@@ -191,9 +250,24 @@ impl History {
     fn note_wire(&mut self, id: Id, record: Bytes, settings: &Settings) {
         let first = settings.initial.get(id.0) + 1;
         let is_skipped = id.1 > first && !self.wires.contains(&(id.0, id.1 - 1));
-        self.broken.stamp_unique |= is_skipped;
+        flag!(
+            self.broken,
+            stamp_unique,
+            is_skipped,
+            "{} is sent, but {} never was",
+            display::id(id),
+            display::id((id.0, id.1 - 1))
+        );
         match self.wires.get(&id) {
-            Some(earlier) => self.broken.stamp_unique |= *earlier != record,
+            Some(earlier) => flag!(
+                self.broken,
+                stamp_unique,
+                *earlier != record,
+                "two different records are sent as {}: first `{}`, then `{}`",
+                display::id(id),
+                display::record(settings, earlier),
+                display::record(settings, &record)
+            ),
             None => {
                 self.wires.insert(id, record);
             }
@@ -203,13 +277,28 @@ impl History {
     /// `log_drains`.
     fn note_run(&mut self, seen: &Seen<'_, Causal>) {
         if let Some(machine) = seen.after {
-            self.broken.log_drains |= is_actionable(machine) && machine.halted().is_none();
+            flag!(
+                self.broken,
+                log_drains,
+                is_actionable(machine) && machine.halted().is_none(),
+                "after applying, {}",
+                backlog(machine)
+            );
         }
     }
 
     fn note_flush(&mut self, seen: &Seen<'_, Causal>, peer: Node) {
         let sends = |effect: &Effect<Causal>| matches!(effect, Effect::Send { to, .. } if *to == peer.index());
-        self.broken.flush_offers_all |= !seen.crashed && !seen.effects.iter().any(sends);
+        flag!(
+            self.broken,
+            flush_offers_all,
+            !seen.crashed && !seen.effects.iter().any(sends),
+            "{} sends nothing to {}, which has confirmed {} of its {} messages",
+            letter(seen.node as u8),
+            text::name(peer),
+            seen.disk.record.cursors.get(peer),
+            seen.disk.record.clock.get(Node(seen.node as u16))
+        );
     }
 }
 
@@ -273,8 +362,17 @@ impl Held {
     fn keeps(&self, promised: &SortedSet<Id>) -> bool {
         promised.keys().all(|id| {
             let sender = id.0.index();
-            let mut peers = (0..self.stored.len()).filter(|node| *node != sender);
-            self.sent[sender].contains(id) || peers.all(|peer| self.stored[peer].contains(id))
+            let lacks = |peer: &usize| *peer != sender && !self.stored[*peer].contains(id);
+            let lacking = || (0..self.stored.len()).filter(lacks);
+            !violates!(
+                "no_loss",
+                !self.sent[sender].contains(id) && lacking().next().is_some(),
+                "{} is missing from the send log of {}, which holds {}, but {} never stored it",
+                display::id(*id),
+                text::name(id.0),
+                display::ids(&self.sent[sender]),
+                braced(lacking().map(|peer| letter(peer as u8)))
+            )
         })
     }
 
@@ -284,7 +382,15 @@ impl Held {
             settings.group.peers(me).all(|peer| {
                 let stored = &self.stored[peer.index()];
                 let mut acked = settings.initial.get(me) + 1..=cursors.get(peer);
-                acked.all(|seq| stored.contains(&(me, seq)))
+                !violates!(
+                    "ack_honest",
+                    !acked.all(|seq| stored.contains(&(me, seq))),
+                    "{0} records that {1} confirmed up to {2}, but {1} has stored only {3}",
+                    text::name(me),
+                    text::name(peer),
+                    display::id((me, cursors.get(peer))),
+                    display::ids(stored)
+                )
             })
         })
     }
@@ -324,4 +430,15 @@ fn durable_writes<'a>(settings: &Settings, seen: &'a Seen<'_, Causal>) -> Vec<&'
         writes.truncate(kept);
     }
     writes
+}
+
+/// Describes a receive log that holds a deliverable or duplicate message.
+pub(super) fn backlog(machine: &State) -> String {
+    let received = machine.received();
+    format!(
+        "{} at clock {} leaves a deliverable or duplicate message in its receive log {}",
+        text::name(machine.settings().me),
+        display::clock(&machine.record().clock),
+        braced(received.map(|entry| display::message(&entry.message)))
+    )
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::calls::framed::create;
 use super::protocol::{Call, Wire};
-use super::{calls, group, text};
+use super::{calls, display, group, text};
 use crate::check::Check;
 use crate::checker::{Claim, Fairness, Stated, claims};
 use crate::cluster::{
@@ -22,6 +22,7 @@ use crate::cluster::{
 };
 use crate::readable;
 use crate::registry::{Budget, VariantOf};
+use crate::violation::{braced, cause, holds};
 
 pub(super) type Cluster = cluster::Cluster<Lives>;
 type GlobalState = cluster::State<Lives>;
@@ -149,7 +150,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  have equal sets. Assumes one lost directory, which is empty or a copy from before a start, and \
                  that all members have met if there are more than two.",
             )
-            .witness("took_over"),
+            .witness("took_over")
+        .explains_path(cause!("convergence")),
         Claim::leads_to(
             "acknowledged_reaches_all",
             Cluster::clients_done,
@@ -160,7 +162,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             "Every message acknowledged by a directory that was not lost reaches all nodes. Has the \
              assumptions of `convergence`, and assumes that no member dies.",
         )
-        .witness("resubmitted"),
+        .witness("resubmitted")
+        .explains_path(cause!("acknowledged_reaches_all")),
         Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| state.ghost().took_over)
             .stated("A node learns that it lost messages, and takes over what its peer holds."),
         Claim::sometimes("resubmitted", |_: &Cluster, state: &GlobalState| state.ghost().resubmitted).stated(
@@ -194,22 +197,52 @@ fn convergence(_: &Cluster, state: &GlobalState) -> bool {
     let welcomed: Vec<&Member> = welcomed.map(|machine| &machine.member).collect();
     welcomed.windows(2).all(|two| {
         let [one, other] = [two[0], two[1]].map(|member| member.state().record());
-        one.clock != other.clock || one.payload == other.payload
+        let node = |at: usize| two[at].state().settings().me.index();
+        holds!(
+            one.clock != other.clock || one.payload == other.payload,
+            "{}",
+            display::divergence([(node(0), one), (node(1), other)])
+        )
     })
 }
 
 fn acknowledged_is_everywhere(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.all_running(state)
+    all_run(cluster, state)
         && state.machines().all(|(_, machine)| {
-            let payload = &machine.member.state().record().payload;
+            let record = machine.member.state().record();
             state.ghost().acknowledged.iter().all(|token| {
                 let (client, index) = call_of(*token);
-                let mailbox = text::mailbox_of(&cluster.bounds.clients[client].calls[index]);
-                mailbox.is_some_and(|(user, name)| {
-                    payload.user(user).is_some_and(|it| it.is_visible(name))
-                })
+                let call = &cluster.bounds.clients[client].calls[index];
+                let is_visible = text::mailbox_of(call).is_some_and(|(user, name)| {
+                    record
+                        .payload
+                        .user(user)
+                        .is_some_and(|it| it.is_visible(name))
+                });
+                holds!(
+                    is_visible,
+                    "`{}` was acknowledged, but {} has {}",
+                    text::call(call),
+                    text::name(machine.node()),
+                    display::sets(record)
+                )
             })
         })
+}
+
+/// Returns whether every live node runs, as part of a liveness goal.
+pub(super) fn all_run<P: Protocol>(
+    cluster: &cluster::Cluster<P>,
+    state: &cluster::State<P>,
+) -> bool {
+    let is_stopped =
+        |node: &usize| state.machine(*node).is_none() && !cluster.is_dead(state, *node);
+    let stopped = (0..state.hosts.len()).filter(is_stopped);
+    holds!(
+        cluster.all_running(state),
+        "the stopped nodes {} have not restarted",
+        braced(stopped.clone().map(|node| cluster::letter(node as u8)))
+    )
 }
 
 /// The number of a life.
@@ -579,6 +612,20 @@ impl Protocol for Lives {
     /// What a node knows beside what it keeps.
     fn logged(&self, kept: &Kept) -> Option<Value> {
         Some(causal::trace::held(&self.settings[0], &kept.image))
+    }
+
+    fn displayed_disk(&self, kept: &Kept) -> Value {
+        let mut disk = display::disk(&self.settings[0], &kept.image);
+        disk["incarnations"] = changing(&kept.incarnations);
+        disk
+    }
+
+    fn displayed_history(&self, history: &History) -> Value {
+        readable::parts([("acknowledged calls", history.acknowledged.len().into())])
+    }
+
+    fn view(&self, kept: &Kept, _: Option<&Running>) -> Option<String> {
+        Some(display::sets(&kept.image.record))
     }
 
     fn readable_memory(&self, running: &Running) -> Value {

@@ -7,6 +7,7 @@ mod variants;
 mod calls;
 mod crdt;
 mod delivery;
+mod display;
 pub mod oracle;
 mod properties;
 mod protocol;

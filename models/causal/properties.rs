@@ -4,10 +4,12 @@ use concord_systems::causal::strategy::Stamping;
 use concord_systems::causal::{Disk, Halt, Profile, Record};
 
 use crate::checker::{Fairness, Stated};
-use crate::cluster;
-use crate::predicates::{Crashed, all_equal, crashed, crashes_reached, machines};
+use crate::cluster::{self, letter};
+use crate::predicates::{Crashed, crashed, crashes_reached, machines};
+use crate::violation::{braced, cause, holds};
 
-use super::history::{Id, is_actionable};
+use super::display;
+use super::history::{Id, backlog, is_actionable};
 use super::protocol::{Call, Causal};
 
 /// Causal on a cluster.
@@ -47,7 +49,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              restored.",
         )
         .named_in_spec()
-        .witness("waited_for_another"),
+        .witness("waited_for_another")
+        .explains_path(cause!("causal_order")),
         Claim::always("exactly_once", |_, state| {
             !state.ghost().broken.exactly_once
         })
@@ -56,14 +59,16 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              messages it delivered, each taken once. Assumes that no disk is lost or restored.",
         )
         .named_in_spec()
-        .witness("duplicate_at_hand"),
+        .witness("duplicate_at_hand")
+        .explains_path(cause!("exactly_once")),
         Claim::always("no_gap", |_, state| !state.ghost().broken.no_gap)
             .stated(
                 "At each node the numbers of the messages delivered from one sender are \
                  consecutive.",
             )
             .named_in_spec()
-            .witness("waited_for_another"),
+            .witness("waited_for_another")
+            .explains_path(cause!("no_gap")),
         Claim::always("clock_is_delivered", clock_is_delivered)
             .stated(
                 "At each node every clock entry is the number of messages delivered from that \
@@ -71,6 +76,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             )
             .named_in_spec()
             .witness("converged_after_every_fault")
+            .explains_path(cause!("clock_is_delivered"))
             .when(is_stamped_first),
         Claim::always("clock_monotone", |_, state| {
             !state.ghost().broken.clock_monotone
@@ -80,7 +86,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              lost or restored.",
         )
         .named_in_spec()
-        .witness("converged_after_every_fault"),
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("clock_monotone")),
         Claim::always("stamp_unique", |_, state| {
             !state.ghost().broken.stamp_unique
         })
@@ -89,7 +96,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              Assumes that no disk is lost or restored.",
         )
         .named_in_spec()
-        .witness("converged_after_every_fault"),
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("stamp_unique")),
         Claim::always("no_loss", |_, state| !state.ghost().broken.no_loss)
             .stated(
                 "A message whose submit answered, or whose record is complete in the send log, \
@@ -97,21 +105,24 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  Assumes that no disk is lost or restored.",
             )
             .named_in_spec()
-            .witness("converged_after_every_fault"),
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("no_loss")),
         Claim::always("ack_honest", |_, state| !state.ghost().broken.ack_honest)
             .stated(
                 "No ack cursor exceeds what its peer has durably stored. Assumes that no disk is \
                  lost or restored.",
             )
             .named_in_spec()
-            .witness("converged_after_every_fault"),
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("ack_honest")),
         Claim::always("log_drains", log_drains)
             .stated(
                 "After a run of apply the receive log holds only entries that wait, and at rest \
                  both logs are empty.",
             )
             .named_in_spec()
-            .witness("duplicate_at_hand"),
+            .witness("duplicate_at_hand")
+            .explains_path(cause!("log_drains")),
         Claim::always("no_poison", no_poison)
             .stated(match has_strangers {
                 true => {
@@ -122,7 +133,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                 }
             })
             .named_in_spec()
-            .witness("opaque_delivered"),
+            .witness("opaque_delivered")
+            .explains_path(cause!("no_poison")),
         Claim::always("convergence", convergence)
             .stated(
                 "Nodes with equal clocks have equal sets, and at rest all clocks and sets are \
@@ -130,13 +142,15 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             )
             .named_in_spec()
             .witness("concurrent_messages")
+            .explains_path(cause!("convergence"))
             .when(is_stamped_first),
         Claim::always("codec_round_trip", |_, state| {
             !state.ghost().broken.codec_round_trip
         })
         .stated("Every message that travels says what was submitted.")
         .named_in_spec()
-        .witness("rest_after_work"),
+        .witness("rest_after_work")
+        .explains_path(cause!("codec_round_trip")),
         Claim::leads_to(
             "eventual_delivery",
             undelivered,
@@ -149,11 +163,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
              own intact disk.",
         )
         .named_in_spec()
-        .witness("converged_after_every_fault"),
+        .witness("converged_after_every_fault")
+        .explains_path(cause!("eventual_delivery")),
         Claim::leads_to("progress", work_left, no_work_left, fairness)
             .stated("What can be delivered or purged is, and no node looks at one entry for ever.")
             .named_in_spec()
-            .witness("converged_after_every_fault"),
+            .witness("converged_after_every_fault")
+            .explains_path(cause!("progress")),
         Claim::always("flush_offers_all", |_, state| {
             !state.ghost().broken.flush_offers_all
         })
@@ -161,7 +177,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             "A flush sends a transfer to a peer that has unconfirmed messages, whatever other \
              peers confirm (6.3).",
         )
-        .witness("rest_after_work"),
+        .witness("rest_after_work")
+        .explains_path(cause!("flush_offers_all")),
         Claim::sometimes("waited_for_another", waited_for_another).stated(
             "An entry of a receive log waits for a message of somebody else than its sender.",
         ),
@@ -251,31 +268,68 @@ fn clock_is_delivered(cluster: &Cluster, state: &GlobalState) -> bool {
         cluster.protocol.settings[node].group.nodes().all(|member| {
             let ids = delivered.into_iter().flat_map(|set| set.keys());
             let count = ids.filter(|id| id.0 == member).count() as u64;
-            record.clock.get(member) == initial.get(member) + count
+            holds!(
+                record.clock.get(member) == initial.get(member) + count,
+                "{} has clock {}, but started at {} and delivered {}",
+                letter(node as u8),
+                display::clock(&record.clock),
+                display::clock(initial),
+                display::ids(delivered.into_iter().flat_map(|set| set.keys()))
+            )
         })
     };
     records(state).all(counts)
 }
 
 fn log_drains(cluster: &Cluster, state: &GlobalState) -> bool {
-    let empty = |disk: &Disk| disk.receive_log.is_empty() && disk.send_log.is_empty();
+    let settings = &cluster.protocol.settings[0];
+    let empty = |(node, disk): (u8, &Disk)| {
+        holds!(
+            disk.receive_log.is_empty() && disk.send_log.is_empty(),
+            "all nodes are idle, but {} still has send log {} and receive log {}",
+            letter(node),
+            braced(display::log(settings, &disk.send_log)),
+            braced(display::log(settings, &disk.receive_log))
+        )
+    };
     !state.ghost().broken.log_drains
-        && (!at_rest(cluster, state) || disks(cluster, state).all(empty))
+        && (!at_rest(cluster, state) || (0..).zip(disks(cluster, state)).all(empty))
 }
 
 fn no_poison(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|machine| machine.halted() != Some(Halt::Died))
+    state.machines().all(|(node, machine)| {
+        holds!(
+            machine.halted() != Some(Halt::Died),
+            "{} halted with a fatal error, with sets {} and receive log {}",
+            letter(node as u8),
+            display::sets(machine.record()),
+            braced(display::log(
+                machine.settings(),
+                &machine.disk().receive_log
+            ))
+        )
+    })
 }
 
 fn convergence(cluster: &Cluster, state: &GlobalState) -> bool {
-    let all: Vec<&Record> = records(state).map(|(_, record)| record).collect();
+    let all: Vec<(usize, &Record)> = records(state).collect();
     let agree = all.iter().enumerate().all(|(at, one)| {
-        let mut others = all[at + 1..].iter();
-        others.all(|other| one.clock != other.clock || one.payload == other.payload)
+        all[at + 1..].iter().all(|other| {
+            holds!(
+                one.1.clock != other.1.clock || one.1.payload == other.1.payload,
+                "{}",
+                display::divergence([*one, *other])
+            )
+        })
     });
-    agree
-        && (!at_rest(cluster, state)
-            || all_equal(all.iter().map(|record| (&record.clock, &record.payload))))
+    let has_same_clock = |two: &[(usize, &Record)]| {
+        holds!(
+            two[0].1.clock == two[1].1.clock,
+            "all nodes are idle and {}",
+            display::divergence([two[0], two[1]])
+        )
+    };
+    agree && (!at_rest(cluster, state) || all.windows(2).all(has_same_clock))
 }
 
 /// All run, nothing is in flight, no client has anything to ask, no node has anything to do.
@@ -294,10 +348,15 @@ fn undelivered(cluster: &Cluster, state: &GlobalState) -> bool {
 fn delivered_everywhere(_: &Cluster, state: &GlobalState) -> bool {
     let ghost = state.ghost();
     let everywhere = |id: &Id| {
-        ghost
-            .delivered
-            .iter()
-            .all(|delivered| delivered.contains(id))
+        (0..).zip(&ghost.delivered).all(|(node, delivered)| {
+            holds!(
+                delivered.contains(id),
+                "{} was submitted, but {} has delivered only {}",
+                display::id(*id),
+                letter(node),
+                display::ids(delivered.keys())
+            )
+        })
     };
     ghost.promised.keys().all(everywhere)
 }
@@ -307,7 +366,18 @@ fn work_left(cluster: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn no_work_left(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|machine| machine.halted() != Some(Halt::Spins) && !is_actionable(machine))
+    state.machines().all(|(node, machine)| {
+        holds!(
+            machine.halted() != Some(Halt::Spins),
+            "{} at clock {} loops forever over its receive log {}",
+            letter(node as u8),
+            display::clock(&machine.record().clock),
+            braced(display::log(
+                machine.settings(),
+                &machine.disk().receive_log
+            ))
+        ) && holds!(!is_actionable(machine), "{}", backlog(machine))
+    })
 }
 
 fn waited_for_another(_: &Cluster, state: &GlobalState) -> bool {

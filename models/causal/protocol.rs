@@ -15,7 +15,7 @@ use crate::cluster::{Cause, Effect, Event, Host, Protocol, Seen, changing};
 use crate::readable;
 
 use super::history::{self, History};
-use super::{calls, records, text};
+use super::{calls, display, records, text};
 
 /// Causal on a cluster.
 #[derive(Clone, Debug)]
@@ -455,6 +455,29 @@ impl Protocol for Causal {
     fn readable_history(&self, history: &History) -> Value {
         let derived = ["messages", "past", "wires", "promised", "clocks"];
         readable::without(changing(history), &derived)
+    }
+
+    fn displayed_disk(&self, disk: &Disk) -> Value {
+        display::disk(&self.settings[0], disk)
+    }
+
+    fn displayed_memory(&self, machine: &State) -> Value {
+        let halted = machine
+            .halted()
+            .map(|halt| format!("{halt:?}").to_lowercase());
+        readable::parts([("halted", halted.into())])
+    }
+
+    fn displayed_history(&self, history: &History) -> Value {
+        let delivered = (0..).zip(&history.delivered).map(|(node, ids)| {
+            let ids = ids.keys().copied().map(display::id);
+            (text::name(Node(node)), ids.collect())
+        });
+        readable::parts([("delivered", readable::parts(delivered))])
+    }
+
+    fn view(&self, disk: &Disk, _: Option<&State>) -> Option<String> {
+        Some(display::sets(&disk.record))
     }
 
     fn message_text(&self, packet: &Packet) -> String {

@@ -1,6 +1,7 @@
 //! Models of pullsync: chains of nodes, one exchange as bytes, interval sets on their own.
 
 pub mod chain;
+mod display;
 mod intervals;
 mod large_intervals;
 mod stream;

@@ -9,7 +9,9 @@ use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use crate::catalog::display;
 use crate::check::{Check, Named, model_with};
+use crate::violation::{braced, violates};
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
@@ -186,22 +188,48 @@ impl Commits {
 
     fn ask(&self, process: &mut Process, node: u8) {
         let Node { engine, had } = &process.nodes[usize::from(node)];
+        let name = NODES[usize::from(node)];
         for version in 0..=self.moves as u64 {
             let entry = engine.history_at(version);
-            process.note.history_wrong |= entry.is_some() != (had & 1 << version != 0);
+            process.note.history_wrong |= violates!(
+                "history_matches",
+                entry.is_some() != (had & 1 << version != 0),
+                "{name} had the versions {}, but {} version {version}",
+                braced((0..8).filter(|it| had >> it & 1 == 1)),
+                if entry.is_some() {
+                    "remembers"
+                } else {
+                    "has forgotten"
+                }
+            );
             let Some(entry) = entry else { continue };
             for (place, key) in KEYS.iter().enumerate() {
                 let group = process.moves.group(version, place);
                 let remembered = group_in(&entry.routes, key);
-                process.note.history_wrong |=
-                    remembered != Some(group) || engine.owner_at(version, key) != Some(remembered);
+                let answer = engine.owner_at(version, key);
+                process.note.history_wrong |= violates!(
+                    "history_matches",
+                    remembered != Some(group) || answer != Some(remembered),
+                    "key {} belonged to group {group} at version {version}, but {name} \
+                     remembers {} and answers {}",
+                    display::key(key),
+                    display::group(remembered),
+                    display::group(answer.flatten())
+                );
                 process.note.recalled |= group != process.moves.group(engine.version(), place);
             }
         }
         for key in KEYS {
             let routed = engine.lookup(key).map(|route| route.group);
             let judged = engine.owner_at(engine.version(), key);
-            process.note.routed_elsewhere |= judged.is_some_and(|judged| judged != routed);
+            process.note.routed_elsewhere |= violates!(
+                "judged_as_routed",
+                judged.is_some_and(|judged| judged != routed),
+                "{name} routes key {} to {}, but its commit guard assigns it to {}",
+                display::key(key),
+                display::group(routed),
+                display::group(judged.flatten())
+            );
             process.note.routed_to_new |= routed == Some(2);
         }
     }
@@ -243,11 +271,35 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
     let at_observed = judged.is_some_and(is_foreign);
     let at_current = judged.is_some() && is_foreign(engine.version());
     let is_known = judged.is_some_and(|version| had & 1 << version != 0);
+    let outcome = || {
+        let owners = |version| {
+            braced(places.clone().map(|place| {
+                format!(
+                    "{}: group {}",
+                    display::key(KEYS[place]),
+                    moves.group(version, place)
+                )
+            }))
+        };
+        let (seen, current) = (observed.unwrap_or(0), engine.version());
+        let (verb, reason) = match &verdict {
+            Ok(()) => ("commits", String::new()),
+            Err(error) => ("refuses", format!(" ({})", error.code())),
+        };
+        format!(
+            "{} {verb} a transaction of group {group}{reason}; the owners are {} at the \
+             observed version {seen} and {} at its own version {current}",
+            NODES[usize::from(node)],
+            owners(seen),
+            owners(current)
+        )
+    };
+    let refused_wrongly = |is_wrong| violates!("refusals_justified", is_wrong, "{}", outcome());
     let note = &mut process.note;
     match verdict {
         Ok(()) => {
-            note.foreign_at_observed = at_observed;
-            note.foreign_at_current = at_current;
+            note.foreign_at_observed = violates!("composed_1", at_observed, "{}", outcome());
+            note.foreign_at_current = violates!("composed_1a", at_current, "{}", outcome());
             note.committed_later = judged.is_some_and(|observed| observed < engine.version());
             note.unpinned_committed = observed.is_none();
             note.ungrouped_committed = group == 0;
@@ -255,13 +307,13 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
         Err(Error::Composed1Violation { .. }) => {
             note.refused_at_observed = at_observed;
             note.refused_at_current = at_current && !at_observed;
-            note.refused_wrongly = !at_observed && !at_current;
+            note.refused_wrongly = refused_wrongly(!at_observed && !at_current);
         }
         Err(Error::Composed1VersionGcd { .. }) => {
             note.refused_forgotten = true;
-            note.refused_wrongly = is_known;
+            note.refused_wrongly = refused_wrongly(is_known);
         }
-        Err(_) => note.refused_wrongly = true,
+        Err(_) => note.refused_wrongly = refused_wrongly(true),
     }
     Some(())
 }
@@ -276,7 +328,16 @@ fn deliver(process: &mut Process, node: u8, version: u64) -> Option<()> {
     let Node { engine, had } = &mut process.nodes[usize::from(node)];
     let follows = engine.version() == previous;
     let applied = engine.apply_delta(&delta);
-    process.note.delta_refused = follows && applied.is_err();
+    if let Err(error) = &applied {
+        process.note.delta_refused = violates!(
+            "deltas_accepted",
+            follows,
+            "{} at {} refuses {}: {error}",
+            NODES[usize::from(node)],
+            display::view(engine),
+            display::delta(&delta)
+        );
+    }
     process.note.caught_up = follows && applied.is_ok() && version < process.moves.version();
     *had |= if applied.is_ok() { 1 << version } else { 0 };
     Some(())

@@ -3,10 +3,13 @@
 use concord_systems::catalog::strategy::{DeltaBase, Guard, Ring};
 use concord_systems::catalog::{Level, Settings};
 
+use crate::catalog::display;
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{braced, cause};
 
-use super::{Action, Commits, KEYS, KINDS, NODES};
+use super::{Action, Commits, KEYS, KINDS, NODES, Process, table};
 
 type Claim = crate::checker::Claim<Commits>;
 
@@ -18,13 +21,15 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
                 "Each key that a pinned transaction of a group commits belonged to the group at \
                  the observed version.",
             )
-            .witness("refused_at_observed"),
+            .witness("refused_at_observed")
+            .explains_path(cause!("composed_1")),
         Claim::always("composed_1a", |_, process| !process.note.foreign_at_current)
             .stated(
                 "Each key that a pinned transaction of a group commits belongs to the group at \
                  the version of the node that judges.",
             )
-            .witness("refused_at_current"),
+            .witness("refused_at_current")
+            .explains_path(cause!("composed_1a")),
         Claim::always("refusals_justified", |_, process| {
             !process.note.refused_wrongly
         })
@@ -33,20 +38,23 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
              never had the observed version. Assumes that all versions fit into the history \
              ring.",
         )
-        .witness("refused_forgotten"),
+        .witness("refused_forgotten")
+        .explains_path(cause!("refusals_justified")),
         Claim::always("history_matches", |_, process| !process.note.history_wrong)
             .stated(
                 "A node remembers the versions that it had since it started, each with the \
                  durable table of that version. Assumes that all versions fit into the history \
                  ring.",
             )
-            .witness("recalled"),
+            .witness("recalled")
+            .explains_path(cause!("history_matches")),
         Claim::always("deltas_accepted", |_, process| !process.note.delta_refused)
             .stated(
                 "A node takes every delta that follows its version. Assumes that no route is \
                  registered by hand.",
             )
-            .witness("caught_up"),
+            .witness("caught_up")
+            .explains_path(cause!("deltas_accepted")),
         Claim::always("judged_as_routed", |_, process| {
             !process.note.routed_elsewhere
         })
@@ -54,7 +62,8 @@ pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
             "The guard judges by the owners to whom the node routes. Assumes that no route is \
              registered by hand.",
         )
-        .witness("routed_to_new"),
+        .witness("routed_to_new")
+        .explains_path(cause!("judged_as_routed")),
         Claim::sometimes("refused_at_observed", |_, process| {
             process.note.refused_at_observed
         })
@@ -145,6 +154,36 @@ impl Checkable for Commits {
             Action::Register(at) => format!("register [{},∞) on {}", key(&1), node(at)),
             Action::Ask(at) => format!("ask {} what it remembers", node(at)),
         }
+    }
+
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        let nodes = process
+            .nodes
+            .iter()
+            .map(|node| display::engine(&node.engine));
+        let transactions = process.transactions.iter().map(|it| {
+            let keys = (0..KEYS.len()).filter(|key| it.keys >> key & 1 == 1);
+            let keys = braced(keys.map(|key| display::key(KEYS[key])));
+            let pin = it.observed.map_or("not pinned".to_owned(), |it| {
+                format!("observed version {it}")
+            });
+            format!("group {}, {pin}, writes {keys}", it.group)
+        });
+        let version = process.moves.version();
+        let durable = format!(
+            "version {version} {}",
+            display::table(&table(&process.moves, version))
+        );
+        let others = [
+            ("catalog", durable.into()),
+            ("transactions", transactions.collect()),
+        ];
+        readable::parts(NODES.into_iter().zip(nodes).chain(others))
+    }
+
+    fn views(&self, process: &Process) -> Vec<(String, String)> {
+        let views = process.nodes.iter().map(|node| display::view(&node.engine));
+        NODES.map(str::to_owned).into_iter().zip(views).collect()
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {

@@ -11,7 +11,9 @@ use concord_systems::catalog::{Engine, EngineRoute, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use crate::catalog::display;
 use crate::check::{Check, Named, model_with};
+use crate::violation::violates;
 
 use properties::{correct, properties, variants};
 
@@ -233,10 +235,23 @@ fn finish(process: &mut Process, at: usize) -> Option<()> {
     let is_hot = found.load >= THRESHOLD;
     let is_same_table = waiting.version == before.version();
     process.note = Note {
-        split_twice: has_split && process.hot == 0,
-        coverage_changed: PROBES
-            .iter()
-            .any(|probe| owned(was, probe) != owned(is, probe)),
+        split_twice: violates!(
+            "no_double_split",
+            has_split && process.hot == 0,
+            "an access splits {}, whose load {} is below the threshold {THRESHOLD}",
+            display::range(&found.start, found.end.as_deref()),
+            found.load
+        ),
+        coverage_changed: PROBES.iter().any(|probe| {
+            violates!(
+                "split_preserves_coverage",
+                owned(was, probe) != owned(is, probe),
+                "a split moves key {} from {} to {}",
+                display::key(probe),
+                display::owner(owned(was, probe)),
+                display::owner(owned(is, probe))
+            )
+        }),
         fenced_split: has_split && found.state != 0,
         split_refused: is_hot && !has_split,
         hot_key_stayed: has_split

@@ -5,8 +5,11 @@ use concord_systems::catalog::strategy::{
 };
 use concord_systems::catalog::{Level, Settings};
 
+use crate::catalog::display;
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{cause, holds};
 
 use super::{Action, Engines, KEYS, PROBES, Process, RANGES, THRESHOLD, oracle, tables};
 
@@ -17,21 +20,30 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     vec![
         Claim::always("load_accounting", |_, process| {
             let loads = process.engine.routes().iter().map(|route| route.load);
-            loads.sum::<u64>() == process.counted
+            let sum = loads.sum::<u64>();
+            holds!(
+                sum == process.counted,
+                "the loads sum to {sum}, expected {}: {}",
+                process.counted,
+                display::engine_table(process.engine.routes())
+            )
         })
         .stated(
             "The loads are together the accesses that found a route since the last snapshot, less \
              the loads of routes that were split or could not be.",
         )
-        .witness("accesses_lost"),
+        .witness("accesses_lost")
+        .explains_path(cause!("load_accounting")),
         Claim::always("no_double_split", |_, process| !process.note.split_twice)
             .stated("A route that becomes hot causes at most one split.")
-            .witness("found_split"),
+            .witness("found_split")
+            .explains_path(cause!("no_double_split")),
         Claim::always("split_preserves_coverage", |_, process| {
             !process.note.coverage_changed
         })
         .stated("A hotspot split leaves the owner group and state of every key unchanged.")
-        .witness("fenced_split"),
+        .witness("fenced_split")
+        .explains_path(cause!("split_preserves_coverage")),
         Claim::always("single_owner", |_, process| {
             PROBES.iter().all(|key| has_single_owner(process, key))
         })
@@ -39,26 +51,39 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
             "Every key has at most one owner, and lookups and intersecting routes agree on it. \
              Assumes that no route is registered by hand.",
         )
-        .witness("hot_key_stayed"),
+        .witness("hot_key_stayed")
+        .explains_path(cause!("single_owner")),
         Claim::always("table_disjoint_ordered", |_, process| {
-            oracle::is_disjoint_and_ordered(process.engine.routes())
+            holds!(
+                oracle::is_disjoint_and_ordered(process.engine.routes()),
+                "the engine has overlapping or unordered routes: {}",
+                display::view(&process.engine)
+            )
         })
         .stated(
             "The table of an engine that sees snapshots and hotspot splits only is sorted and \
              free of overlap.",
         )
-        .witness("overlap_refused"),
+        .witness("overlap_refused")
+        .explains_path(cause!("table_disjoint_ordered")),
         Claim::always("engine_version_monotone", |_, process| {
-            process.engine.version() == process.highest
+            holds!(
+                process.engine.version() == process.highest,
+                "the engine falls from version {} to {}",
+                process.highest,
+                process.engine.version()
+            )
         })
         .stated("The version of an engine never falls.")
-        .witness("late_install_refused"),
+        .witness("late_install_refused")
+        .explains_path(cause!("engine_version_monotone")),
         Claim::always("engine_mirrors_snapshot", mirrors)
             .stated(
                 "Every key has the owner group and state that the table of the engine's version \
                  gives it. Assumes that no route is registered by hand.",
             )
-            .witness("halves_vanished"),
+            .witness("halves_vanished")
+            .explains_path(cause!("engine_mirrors_snapshot")),
         Claim::sometimes("accesses_lost", |_, process| process.note.accesses_lost).stated(
             "Accesses were counted after the one that made a route hot, and went with its split.",
         ),
@@ -96,9 +121,19 @@ fn has_single_owner(process: &Process, key: &[u8]) -> bool {
     let covering = oracle::covering(engine.routes(), key);
     let next = [key, &[0]].concat();
     let looked_up = engine.lookup(key).into_iter();
-    covering.len() <= 1
+    let is_single = covering.len() <= 1
         && looked_up.eq(covering.iter().copied())
-        && engine.intersecting(key, Some(&next)).eq(covering)
+        && engine
+            .intersecting(key, Some(&next))
+            .eq(covering.iter().copied());
+    holds!(
+        is_single,
+        "key {} lies in {}; a lookup returns {}, and a range query {}",
+        display::key(key),
+        display::engine_table(covering.iter().copied()),
+        display::engine_table(engine.lookup(key)),
+        display::engine_table(engine.intersecting(key, Some(&next)))
+    )
 }
 
 /// Every key has the owner that the table of the engine's version gives it.
@@ -108,7 +143,16 @@ fn mirrors(model: &Engines, process: &Process) -> bool {
     };
     PROBES.iter().all(|key| {
         let owner = process.engine.lookup(key);
-        owner.map(|route| (route.group, route.state)) == oracle::owner_in(table, key)
+        let actual = owner.map(|route| (route.group, route.state));
+        let expected = oracle::owner_in(table, key);
+        holds!(
+            actual == expected,
+            "the engine routes key {} to {}, but snapshot {} gives it to {}",
+            display::key(key),
+            display::owner(actual),
+            process.engine.version(),
+            display::owner(expected)
+        )
     })
 }
 
@@ -155,6 +199,25 @@ impl Checkable for Engines {
                 format!("register [{},{})", name(start), name(end))
             }
         }
+    }
+
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        let waiting = process.waiting.iter().map(|access| {
+            let key = display::key(KEYS[usize::from(access.key)]);
+            format!("{key}, counted in version {}", access.version)
+        });
+        let prepared = process.prepared.iter().map(|it| {
+            format!(
+                "version {} {}",
+                it.version(),
+                display::engine_table(it.routes())
+            )
+        });
+        readable::parts([
+            ("engine", display::engine(&process.engine)),
+            ("waiting accesses", waiting.collect()),
+            ("checked snapshots", prepared.collect()),
+        ])
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {

@@ -6,9 +6,12 @@ use concord_systems::catalog::{Engine, Level, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use crate::catalog::display;
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{braced, cause, holds};
 
 /// What may be registered, again and again.
 const RANGES: [(&[u8], Option<&[u8]>); 4] = [
@@ -183,6 +186,13 @@ impl Checkable for Registry {
         }
     }
 
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        readable::parts([
+            ("engine", display::engine(&process.engine)),
+            ("timestamps", process.given.clone().into()),
+        ])
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![
             ("registrations", Bound::number(&mut self.registrations)),
@@ -215,33 +225,60 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
     vec![
         Claim::always("lookup_is_newest_registered", |_, process| {
             let mut keys = PROBES.iter();
-            keys.all(|key| process.looked_up(key) == process.newest(key))
+            keys.all(|key| {
+                holds!(
+                    process.looked_up(key) == process.newest(key),
+                    "a lookup of key {} returns {}, but the newest registration is for {}",
+                    display::key(key),
+                    display::group(process.looked_up(key)),
+                    display::group(process.newest(key))
+                )
+            })
         })
         .stated(
             "A lookup gives the route that was registered last of those that start last at or \
              before the key, if it reaches past it, else nobody.",
         )
-        .witness("registered_again"),
+        .witness("registered_again")
+        .explains_path(cause!("lookup_is_newest_registered")),
         Claim::always("listed_as_registered", |_, process| {
             PROBES.iter().all(|key| {
                 let next = [key, &[0][..]].concat();
                 let listed = process.engine.intersecting(key, Some(&next));
                 let listed = listed.map(|route| (&route.start[..], route.group));
-                listed.eq(process.covering(key))
+                holds!(
+                    listed.eq(process.covering(key)),
+                    "a range query for key {} lists the groups {}, expected {} in this order",
+                    display::key(key),
+                    braced(
+                        process
+                            .engine
+                            .intersecting(key, Some(&next))
+                            .map(|it| it.group)
+                    ),
+                    braced(process.covering(key).iter().map(|(_, group)| group))
+                )
             })
         })
         .stated(
             "Intersecting routes are all that have a key of the range, by start, and by time \
              among equal starts.",
         )
-        .witness("cover_not_found"),
+        .witness("cover_not_found")
+        .explains_path(cause!("listed_as_registered")),
         Claim::always("timestamps_unique", |_, process| {
             let given = &process.given;
             let mut places = given.iter().enumerate();
-            places.all(|(at, timestamp)| !given[..at].contains(timestamp))
+            places.all(|(at, timestamp)| {
+                holds!(
+                    !given[..at].contains(timestamp),
+                    "timestamp {timestamp} is issued twice: {given:?}"
+                )
+            })
         })
         .stated("A node gives no timestamp twice between restarts.")
-        .witness("two_timestamps"),
+        .witness("two_timestamps")
+        .explains_path(cause!("timestamps_unique")),
         Claim::sometimes("registered_again", |_, process| {
             let mut keys = PROBES.iter();
             keys.any(|key| {

@@ -9,7 +9,10 @@ use concord_systems::catalog::{
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
+use crate::catalog::display;
+use crate::cluster::letter;
 use crate::processes::{Part, Parts};
+use crate::violation::{braced, describe};
 
 use super::oracle::{self, Op, Raw, Ret, Sequential};
 use super::state::State;
@@ -49,6 +52,41 @@ pub(super) enum Wrong {
     /// A version of the log without delta.
     DeltaGap,
 }
+
+impl Wrong {
+    /// Returns the name of the violated property.
+    pub(super) const fn property(self) -> &'static str {
+        match self {
+            Self::VersionStep => "version_steps_by_one",
+            Self::LostSave => "no_lost_save",
+            Self::CommitTs => "commit_ts_increases",
+            Self::TornSnapshot => "snapshot_is_atomic",
+            Self::ReusedId => "ids_never_reused",
+            Self::Counter => "counter_above_ids",
+            Self::EngineVersion => "engine_version_monotone",
+            Self::Unreadable => "crash_leaves_readable_catalog",
+            Self::Coverage => "split_preserves_coverage",
+            Self::Bootstrap => "bootstrap_agrees",
+            Self::DurableSplit => "durable_split_succeeds",
+            Self::Delta => "deltas_compose",
+            Self::DeltaGap => "delta_log_contiguous",
+            Self::Overlap => "table_disjoint_ordered",
+        }
+    }
+}
+
+/// Records a violation in a history if the condition is true. The format arguments describe it.
+macro_rules! wrong {
+    ($history:expr, $wrong:ident, $($rest:tt)+) => {{
+        let wrong = $crate::catalog::nodes::history::Wrong::$wrong;
+        let is_wrong = $crate::violation::violates!(wrong.property(), $($rest)+);
+        $history.note_wrong(wrong, is_wrong);
+    }};
+}
+pub(super) use wrong;
+
+/// The property whose cause lists the clients' calls and results.
+pub(super) const LINEARIZABLE: &str = "saves_linearizable";
 
 /// Interesting cases.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -173,8 +211,23 @@ impl History {
         }
         let (before, after) = (Arc::clone(&self.last), raw(store));
         let ts = ts.unwrap_or(0);
-        self.note_wrong(Wrong::VersionStep, after.version != before.version + 1);
-        self.note_wrong(Wrong::CommitTs, ts <= *self.last_ts);
+        wrong!(
+            self,
+            VersionStep,
+            after.version != before.version + 1,
+            "a commit takes the catalog from version {} to {}, expected {}",
+            before.version,
+            after.version,
+            before.version + 1
+        );
+        wrong!(
+            self,
+            CommitTs,
+            ts <= *self.last_ts,
+            "version {} commits at timestamp {ts}, but timestamp {} was already committed",
+            after.version,
+            *self.last_ts
+        );
         *self.last_ts = ts.max(*self.last_ts);
         let none = Vec::new();
         let (old, new) = (
@@ -182,19 +235,39 @@ impl History {
             after.routes.as_ref(),
         );
         let new = new.unwrap_or(&none);
-        self.note_wrong(
-            Wrong::LostSave,
-            match intent {
-                Some(intent) => intent.expected != before.version || intent.base != old,
-                None => before.version != 0 || !old.is_empty(),
-            },
+        let (expected, base) = intent.map_or((0, &[][..]), |it| (it.expected, it.base));
+        wrong!(
+            self,
+            LostSave,
+            expected != before.version || base != old,
+            "a table built from version {expected} {} overwrites version {} {}",
+            display::table(base),
+            before.version,
+            display::table(old)
         );
         if intent.is_some_and(|intent| intent.splits) {
-            let differs = |key: &&[u8]| owner_of(old, key) != owner_of(new, key);
-            self.note_wrong(Wrong::Coverage, PROBES.iter().any(differs));
+            for key in PROBES {
+                let [was, is] = [old, new].map(|table| owner_of(table, key));
+                wrong!(
+                    self,
+                    Coverage,
+                    was != is,
+                    "a split moves key {} from {} to {}",
+                    display::key(key),
+                    display::owner(was),
+                    display::owner(is)
+                );
+            }
         }
         self.note_ids(&before, &after, old, new);
-        self.note_wrong(Wrong::Overlap, !oracle::is_disjoint(new));
+        wrong!(
+            self,
+            Overlap,
+            !oracle::is_disjoint(new),
+            "version {} is committed with overlapping routes: {}",
+            after.version,
+            display::table(new)
+        );
         if next.settings().level == Level::Two {
             self.note_deltas(next, old, &after, new);
         }
@@ -211,12 +284,27 @@ impl History {
             .iter()
             .filter(|route| old.iter().all(|known| known.id != route.id));
         let came = came.fold(0, |ids, route| ids | bit(route));
-        self.note_wrong(Wrong::ReusedId, came & *self.ids != 0);
+        wrong!(
+            self,
+            ReusedId,
+            came & *self.ids != 0,
+            "version {} brings back the retired ids {} in {}",
+            after.version,
+            braced((0..64).filter(|id| (came & *self.ids) >> id & 1 == 1)),
+            display::table(new)
+        );
         *self.ids |= came;
         let largest = 64 - u64::from(self.ids.leading_zeros());
         let counter = after.next_id.unwrap_or(0);
         let fell = counter < before.next_id.unwrap_or(0);
-        self.note_wrong(Wrong::Counter, fell || counter < largest);
+        wrong!(
+            self,
+            Counter,
+            fell || counter < largest,
+            "the next id is {counter} after version {}, expected at least {}",
+            after.version,
+            largest.max(before.next_id.unwrap_or(0))
+        );
     }
 
     fn note_deltas(&mut self, next: &State, old: &[Route], after: &Raw, new: &[Route]) {
@@ -225,9 +313,23 @@ impl History {
         let floor = floor
             .and_then(|raw| codec::decode_delta_floor(&raw).ok())
             .unwrap_or(0);
-        let mut versions = floor.max(1)..=after.version;
+        let versions = || floor.max(1)..=after.version;
         let is_missing = |version| get(store, &keys::delta(version)).is_none();
-        self.note_wrong(Wrong::DeltaGap, floor == 0 || versions.any(is_missing));
+        wrong!(
+            self,
+            DeltaGap,
+            floor == 0,
+            "the catalog is at version {}, but its delta log has no floor",
+            after.version
+        );
+        wrong!(
+            self,
+            DeltaGap,
+            versions().any(is_missing),
+            "the delta log must cover versions {:?}, but lacks {}",
+            versions(),
+            braced(versions().filter(|version| is_missing(*version)))
+        );
         let Some(record) = get(store, &keys::delta(after.version)) else {
             return;
         };
@@ -237,20 +339,40 @@ impl History {
                 .changes
                 .iter()
                 .for_each(|change| replay(&mut table, change)),
-            Err(_) => self.note_wrong(Wrong::Delta, true),
+            Err(error) => wrong!(
+                self,
+                Delta,
+                true,
+                "the delta of version {} cannot be decoded: {error}",
+                after.version
+            ),
         }
         let mut new = new.to_vec();
         table.sort();
         new.sort();
-        self.note_wrong(Wrong::Delta, table != new);
+        wrong!(
+            self,
+            Delta,
+            table != new,
+            "the delta of version {} yields {}, but that version is {}",
+            after.version,
+            display::table(&table),
+            display::table(&new)
+        );
     }
 
     /// Checks a snapshot that somebody read.
     pub(super) fn read(&mut self, version: u64, routes: &[Route]) {
         let none = Vec::new();
         let table = self.table(version).map_or(&none, |table| table);
-        let is_torn = *table != routes;
-        self.note_wrong(Wrong::TornSnapshot, is_torn);
+        wrong!(
+            self,
+            TornSnapshot,
+            *table != routes,
+            "a snapshot returns version {version} with {}, but that version is {}",
+            display::table(routes),
+            display::table(table)
+        );
     }
 
     /// The table committed as `version`, none for 0 and for what was never committed.
@@ -263,7 +385,14 @@ impl History {
     pub(super) fn engine(&mut self, node: u8, version: Option<u64>) {
         let engines = Arc::make_mut(&mut self.engines);
         let was = std::mem::replace(&mut engines[usize::from(node)], version.unwrap_or(0));
-        self.note_wrong(Wrong::EngineVersion, version.is_some_and(|is| is < was));
+        wrong!(
+            self,
+            EngineVersion,
+            version.is_some_and(|is| is < was),
+            "the engine of {} falls from version {was} to {}",
+            letter(node),
+            version.unwrap_or(0)
+        );
     }
 
     /// Takes in what somebody else wrote, whose timestamp counts as committed.
@@ -282,6 +411,11 @@ impl History {
 
     pub(super) fn invoked(&mut self, client: u8, op: Op) {
         if let Some(tester) = &mut *self.tester {
+            if let Op::Save { expected, .. } = &op {
+                describe(Some(LINEARIZABLE), &|| {
+                    format!("client {client} begins a save on version {expected}")
+                });
+            }
             // A client makes one call at a time, so this cannot fail.
             let _ = Arc::make_mut(tester).on_invoke(client, op);
         }
@@ -289,6 +423,14 @@ impl History {
 
     pub(super) fn returned(&mut self, client: u8, ret: Ret) {
         if let Some(tester) = &mut *self.tester {
+            describe(Some(LINEARIZABLE), &|| match &ret {
+                Ret::Saved(version) => format!("client {client} saves version {version}"),
+                Ret::Refused => format!("client {client} is refused"),
+                Ret::Snapshot(version, routes) => format!(
+                    "client {client} reads version {version} {}",
+                    display::table(routes)
+                ),
+            });
             let _ = Arc::make_mut(tester).on_return(client, ret);
         }
     }
@@ -324,7 +466,7 @@ pub(super) fn raw(store: &Memory) -> Raw {
     Raw::read(version.as_deref(), next_id.as_deref(), pairs)
 }
 
-fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
+pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
     store.get_at(key, u64::MAX).ok()
 }
 

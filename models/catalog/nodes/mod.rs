@@ -1,6 +1,7 @@
 //! Nodes on one store. Everything that is atomic in reality is an action of its own: the steps of saves,
 //! splits, bootstraps, syncs and snapshots, starts, crashes, and what others write.
 
+mod display;
 mod families;
 mod history;
 mod oracle;
@@ -20,10 +21,12 @@ use concord_systems::catalog::{
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::catalog::display::{table as table_text, view};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::cluster::letter;
 use crate::processes::{Part, Parts, Processes};
 
-use history::{History, Intent, Met, Wrong};
+use history::{History, Intent, Met, wrong};
 use oracle::{Op, Ret};
 use state::State;
 use workload::{Client, Edit, Write};
@@ -377,11 +380,23 @@ impl Nodes {
 
     fn failed(&self, history: &mut History, before: &Task, error: &Error, seen: Option<&Snapshot>) {
         match error {
-            Error::SnapshotVersionStale { .. } => history.note_wrong(Wrong::DurableSplit, true),
+            Error::SnapshotVersionStale { .. } => wrong!(
+                history,
+                DurableSplit,
+                true,
+                "the split is durable (the catalog is at version {}), but the call fails: {error}",
+                history.last.version
+            ),
             _ if matches!(before, Task::Adopting(..)) => history.note_met(Met::SplitFailed, true),
             Error::VersionMismatch { .. } | Error::CatalogConflict { .. } => {
                 let alone = seen.is_some_and(|seen| seen.version == history.last.version);
-                history.note_wrong(Wrong::LostSave, alone);
+                wrong!(
+                    history,
+                    LostSave,
+                    alone,
+                    "an edit of version {0} is refused although the catalog is still at version {0}: {error}",
+                    history.last.version
+                );
                 history.note_met(Met::Refused, true);
             }
             Error::RouteOverlap { .. } => history.note_met(Met::OverlapRefused, true),
@@ -429,7 +444,13 @@ fn unreadable(history: &mut History, error: &Error) {
         Error::ReadTsCompacted { .. } => history.note_met(Met::Compacted, true),
         _ => history.note_met(Met::BadRecord, true),
     }
-    history.note_wrong(Wrong::Unreadable, true);
+    wrong!(
+        history,
+        Unreadable,
+        true,
+        "the catalog at version {} cannot be read: {error}",
+        history.last.version
+    );
 }
 
 fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Returned, Error>) {
@@ -444,14 +465,35 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
                 version == 0 && !routes.is_empty(),
             );
             let is_old = Some(version) < began;
-            history.note_wrong(Wrong::Unreadable, is_old);
+            wrong!(
+                history,
+                Unreadable,
+                is_old,
+                "{} bootstraps to version {version}, but version {} was committed before it began",
+                letter(node),
+                began.unwrap_or(0)
+            );
             let none = Vec::new();
             let table = history.table(version).unwrap_or(&none);
-            let differs = *table != routes;
-            history.note_wrong(Wrong::Unreadable, differs);
+            wrong!(
+                history,
+                Unreadable,
+                *table != routes,
+                "{} bootstraps to version {version} with {}, but that version is {}",
+                letter(node),
+                table_text(&routes),
+                table_text(table)
+            );
         }
         Ok(_) => {}
-        Err(Error::VersionMismatch { .. }) => history.note_wrong(Wrong::Bootstrap, true),
+        Err(error @ Error::VersionMismatch { .. }) => wrong!(
+            history,
+            Bootstrap,
+            true,
+            "the bootstrap of {} fails instead of adopting version {}: {error}",
+            letter(node),
+            history.last.version
+        ),
         Err(Error::SnapshotVersionStale { .. }) => {
             history.note_met(Met::SavedThenStale, history.last.version > 0);
         }
@@ -632,6 +674,21 @@ impl Checkable for Nodes {
 
     fn describe(&self, action: &Action) -> String {
         self.text(action)
+    }
+
+    fn displayed(&self, state: &Cluster) -> serde_json::Value {
+        display::cluster(self, state)
+    }
+
+    fn views(&self, state: &Cluster) -> Vec<(String, String)> {
+        let views = (0..self.defaults.len() as u8).map(|node| {
+            let running = state.core.node(node).map(|it| view(&it.engine));
+            (
+                letter(node).to_string(),
+                running.unwrap_or_else(|| "stopped".to_owned()),
+            )
+        });
+        views.collect()
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {

@@ -1,17 +1,20 @@
 //! What is claimed of nodes on one store.
 
-use concord_systems::catalog::{Error, Level, Settings, StateLayout as _, Task, durable};
+use concord_systems::catalog::{Engine, Error, Level, Settings, StateLayout as _, Task, durable};
 
+use crate::catalog::display;
 use crate::checker::{Fairness, Stated};
+use crate::cluster::letter;
+use crate::violation::{cause, holds, of_steps};
 
-use super::history::{Met, PROBES, Wrong, mirrors};
+use super::history::{LINEARIZABLE, Met, PROBES, Wrong, mirrors};
 use super::{Cluster, Nodes, oracle};
 
 type Claim = crate::checker::Claim<Nodes>;
 
 macro_rules! never {
-    ($name:ident, $wrong:ident) => {
-        Claim::always(stringify!($name), |_, state| {
+    ($wrong:ident) => {
+        Claim::always(Wrong::$wrong.property(), |_, state| {
             !state.history.is_wrong(Wrong::$wrong)
         })
     };
@@ -37,67 +40,76 @@ pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
 
 fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
     vec![
-        never!(version_steps_by_one, VersionStep)
+        never!(VersionStep)
             .stated(
                 "Every save, split and bootstrap that commits raises the durable version by \
                  exactly one. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
-            .witness("lost_against_another"),
-        never!(no_lost_save, LostSave)
+            .witness("lost_against_another")
+        .explains_path(cause!("version_steps_by_one")),
+        never!(LostSave)
             .stated(
                 "Every table that is committed was built from the one directly before it, and \
                  nobody is refused who was not slower than another. Assumes that the store is \
                  not rolled back.",
             )
             .named_in_spec()
-            .witness("lost_against_another"),
-        never!(commit_ts_increases, CommitTs)
+            .witness("lost_against_another")
+        .explains_path(cause!("no_lost_save")),
+        never!(CommitTs)
             .stated(
                 "Every save and split commits at a timestamp above all that was committed \
                  before. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
-            .witness("write_within_a_save"),
-        never!(snapshot_is_atomic, TornSnapshot)
+            .witness("write_within_a_save")
+        .explains_path(cause!("commit_ts_increases")),
+        never!(TornSnapshot)
             .stated(
                 "Version and routes of a snapshot stem from the same commit. Assumes that the \
                  store is not rolled back.",
             )
             .named_in_spec()
-            .witness("reading_while_another_commits"),
-        never!(ids_never_reused, ReusedId)
+            .witness("reading_while_another_commits")
+        .explains_path(cause!("snapshot_is_atomic")),
+        never!(ReusedId)
             .stated(
                 "An id that left the catalog never comes back. Assumes that the store is not \
                  rolled back.",
             )
             .named_in_spec()
-            .witness("retired_id_refused"),
-        never!(counter_above_ids, Counter)
+            .witness("retired_id_refused")
+        .explains_path(cause!("ids_never_reused")),
+        never!(Counter)
             .stated(
                 "The next id never falls, and is above every id ever stored. Assumes no rollback \
                  and no foreign write to reserved keys.",
             )
             .named_in_spec()
-            .witness("routes_left"),
+            .witness("routes_left")
+        .explains_path(cause!("counter_above_ids")),
         Claim::always("table_disjoint_ordered", is_disjoint)
             .stated(
                 "Every table, durable or in an engine, is in order and free of overlap. Assumes \
                  strict admission, and that no route is registered by hand.",
             )
             .named_in_spec()
-            .witness("two_routes"),
+            .witness("two_routes")
+        .explains_path(cause!("table_disjoint_ordered")),
         Claim::always("single_owner", has_single_owners)
             .stated(
                 "No key has two owners, neither in the durable table nor in an engine. Assumes \
                  strict admission, and that no route is registered by hand.",
             )
             .named_in_spec()
-            .witness("two_routes"),
-        never!(engine_version_monotone, EngineVersion)
+            .witness("two_routes")
+        .explains_path(cause!("single_owner")),
+        never!(EngineVersion)
             .stated("The version of a living engine never falls.")
             .named_in_spec()
-            .witness("stale_lookup"),
+            .witness("stale_lookup")
+        .explains_path(cause!("engine_version_monotone")),
         Claim::always("engine_mirrors_snapshot", engines_mirror)
             .stated(
                 "Every key has in an engine the owner and state that it has in the durable table \
@@ -105,7 +117,8 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
                  and no route registered by hand.",
             )
             .named_in_spec()
-            .witness("stale_lookup"),
+            .witness("stale_lookup")
+        .explains_path(cause!("engine_mirrors_snapshot")),
         converges(model)
             .stated(
                 "Once saves stop, every engine reaches the durable version, provided that nodes \
@@ -113,44 +126,51 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
                  foreign write to reserved keys and no route registered by hand.",
             )
             .named_in_spec()
-            .witness("stale_lookup"),
-        never!(crash_leaves_readable_catalog, Unreadable)
+            .witness("stale_lookup")
+        .explains_path(cause!("watcher_converges")),
+        never!(Unreadable)
             .stated(
                 "After a crash between any two steps, snapshot and bootstrap succeed and yield \
                  the last committed table. Assumes no rollback, no foreign write to reserved \
                  keys and no route registered by hand.",
             )
             .named_in_spec()
-            .witness("crash_within_a_save"),
-        never!(split_preserves_coverage, Coverage)
+            .witness("crash_within_a_save")
+        .explains_path(cause!("crash_leaves_readable_catalog")),
+        never!(Coverage)
             .stated("A split leaves owner group and state of every key unchanged.")
             .named_in_spec()
-            .witness("fenced_route_split"),
-        never!(bootstrap_agrees, Bootstrap)
+            .witness("fenced_route_split")
+        .explains_path(cause!("split_preserves_coverage")),
+        never!(Bootstrap)
             .stated(
                 "A bootstrap never fails because another node was faster, and both end with the \
                  same table. Assumes that the store is not rolled back.",
             )
             .named_in_spec()
-            .witness("slower_bootstrap_adopts"),
-        never!(durable_split_succeeds, DurableSplit)
+            .witness("slower_bootstrap_adopts")
+        .explains_path(cause!("bootstrap_agrees")),
+        never!(DurableSplit)
             .stated(
                 "A split that is durable is not reported as failed because the engine has \
                  something newer.",
             )
             .named_in_spec()
-            .witness("engine_ahead_of_its_split"),
-        never!(deltas_compose, Delta)
+            .witness("engine_ahead_of_its_split")
+        .explains_path(cause!("durable_split_succeeds")),
+        never!(Delta)
             .stated("A table and the delta of the next version make the table of the next version.")
             .named_in_spec()
-            .witness("two_routes"),
-        never!(delta_log_contiguous, DeltaGap)
+            .witness("two_routes")
+        .explains_path(cause!("deltas_compose")),
+        never!(DeltaGap)
             .stated(
                 "Every version from the floor to the current one has its delta. Assumes that \
                  every writer keeps the delta log.",
             )
             .named_in_spec()
-            .witness("two_routes"),
+            .witness("two_routes")
+        .explains_path(cause!("delta_log_contiguous")),
         Claim::always("history_matches", history_matches)
             .stated(
                 "What an engine remembers of a version is the durable table of that version. \
@@ -158,8 +178,9 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
                  by hand.",
             )
             .named_in_spec()
-            .witness("older_version_remembered"),
-        Claim::always("saves_linearizable", |_, state| {
+            .witness("older_version_remembered")
+        .explains_path(cause!("history_matches")),
+        Claim::always(LINEARIZABLE, |_, state| {
             state.history.is_linearizable()
         })
         .stated(
@@ -167,11 +188,16 @@ fn all(model: &Nodes) -> Vec<Stated<Nodes>> {
              what it would alone. Assumes no crash and no rollback.",
         )
         .named_in_spec()
-        .witness("lost_against_another"),
+        .witness("lost_against_another")
+        .explains_path(|model, states, actions| {
+let calls = of_steps(LINEARIZABLE, model, states, actions);
+format!("no sequential order explains: {}", calls.join("; "))
+}),
         Claim::always("clean_up_is_bounded", is_bounded)
             .stated("No save writes more than a fixed number of deletes for the delta log.")
             .named_in_spec()
-            .witness("log_behind_its_window"),
+            .witness("log_behind_its_window")
+        .explains_path(cause!("clean_up_is_bounded")),
         met!(lost_against_another, Refused)
             .stated("A save or split was refused since another one was faster."),
         met!(write_within_a_save, WriteWithin)
@@ -347,23 +373,47 @@ fn has_settled(model: &Nodes, state: &Cluster) -> bool {
 }
 
 fn has_converged(model: &Nodes, state: &Cluster) -> bool {
-    let mut nodes = (0..model.defaults.len() as u8).map(|node| state.core.node(node));
-    nodes.all(|node| node.is_some_and(|node| node.engine.version() == state.history.last.version))
+    (0..model.defaults.len() as u8).all(|node| {
+        let version = state.core.node(node).map(|node| node.engine.version());
+        holds!(
+            version.is_some_and(|version| version == state.history.last.version),
+            "the catalog is at version {}, but {} {}",
+            state.history.last.version,
+            letter(node),
+            version.map_or("is stopped".to_owned(), |it| format!(
+                "stays at version {it}"
+            ))
+        )
+    })
 }
 
-fn engines(state: &Cluster) -> impl Iterator<Item = &concord_systems::catalog::Engine> {
-    let nodes = (0..state.booting.len() as u8).filter_map(|node| state.core.node(node));
-    nodes.map(|node| &*node.engine)
+fn engines(state: &Cluster) -> impl Iterator<Item = &Engine> {
+    named_engines(state).map(|(_, engine)| engine)
+}
+
+fn named_engines(state: &Cluster) -> impl Iterator<Item = (char, &Engine)> {
+    (0..state.booting.len() as u8)
+        .filter_map(|node| Some((letter(node), &*state.core.node(node)?.engine)))
+}
+
+/// Formats the table that was committed as `version`.
+fn committed(state: &Cluster, version: u64) -> String {
+    let table = state.history.table(version);
+    table.map_or("none".to_owned(), |table| display::table(table))
 }
 
 fn is_disjoint(_: &Nodes, state: &Cluster) -> bool {
-    let in_engine = |engine: &concord_systems::catalog::Engine| {
+    let in_engine = |(name, engine): (char, &Engine)| {
         engine.routes().windows(2).all(|pair| {
             let ends = pair[0].end.as_ref();
-            ends.is_some_and(|end| *end <= pair[1].start)
+            holds!(
+                ends.is_some_and(|end| *end <= pair[1].start),
+                "the engine of {name} has the overlapping routes {}",
+                display::engine_table(pair)
+            )
         })
     };
-    !state.history.is_wrong(Wrong::Overlap) && engines(state).all(in_engine)
+    !state.history.is_wrong(Wrong::Overlap) && named_engines(state).all(in_engine)
 }
 
 fn has_single_owners(_: &Nodes, state: &Cluster) -> bool {
@@ -371,18 +421,34 @@ fn has_single_owners(_: &Nodes, state: &Cluster) -> bool {
     let durable = state.history.last.routes.as_ref().unwrap_or(&none);
     PROBES.iter().all(|key| {
         let after = [key, &b"\0"[..]].concat();
-        oracle::owners(durable, key).count() <= 1
-            && engines(state).all(|engine| engine.intersecting(key, Some(&after)).count() <= 1)
+        holds!(
+            oracle::owners(durable, key).count() <= 1,
+            "key {} has several owners in the durable table {}",
+            display::key(key),
+            display::table(durable)
+        ) && named_engines(state).all(|(name, engine)| {
+            holds!(
+                engine.intersecting(key, Some(&after)).count() <= 1,
+                "key {} has several owners in the engine of {name}: {}",
+                display::key(key),
+                display::view(engine)
+            )
+        })
     })
 }
 
 fn engines_mirror(_: &Nodes, state: &Cluster) -> bool {
-    engines(state).all(|engine| match engine.version() {
+    named_engines(state).all(|(name, engine)| match engine.version() {
         0 => true,
-        version => state
-            .history
-            .table(version)
-            .is_some_and(|table| mirrors(engine, table)),
+        version => holds!(
+            state
+                .history
+                .table(version)
+                .is_some_and(|table| mirrors(engine, table)),
+            "{name} has {}, but the durable table of that version is {}",
+            display::view(engine),
+            committed(state, version)
+        ),
     })
 }
 
@@ -402,13 +468,13 @@ fn reads_while_newer(_: &Nodes, state: &Cluster) -> bool {
 }
 
 fn history_matches(_: &Nodes, state: &Cluster) -> bool {
-    engines(state).all(|engine| {
+    named_engines(state).all(|(name, engine)| {
         (1..=engine.version()).all(|version| {
             let Some(table) = engine.history_at(version) else {
                 return true;
             };
             let durable = state.history.table(version);
-            durable.is_some_and(|durable| {
+            let matches = durable.is_some_and(|durable| {
                 let same = |(ours, theirs): (
                     &concord_systems::catalog::EngineRoute,
                     &concord_systems::catalog::Route,
@@ -420,7 +486,13 @@ fn history_matches(_: &Nodes, state: &Cluster) -> bool {
                         && ours.state == theirs.state
                 };
                 durable.len() == table.routes.len() && table.routes.iter().zip(durable).all(same)
-            })
+            });
+            holds!(
+                matches,
+                "{name} remembers version {version} as {}, but the durable table was {}",
+                display::engine_table(table.routes.iter()),
+                committed(state, version)
+            )
         })
     })
 }
@@ -437,5 +509,10 @@ fn most_mutations(_: &Nodes, state: &Cluster) -> usize {
 
 /// The limit of 13.3, and the other writes of a save of two routes.
 fn is_bounded(model: &Nodes, state: &Cluster) -> bool {
-    most_mutations(model, state) <= 1024 + 8
+    const MAX_MUTATIONS: usize = 1024 + 8;
+    let count = most_mutations(model, state);
+    holds!(
+        count <= MAX_MUTATIONS,
+        "a save has {count} mutations, expected at most {MAX_MUTATIONS}"
+    )
 }

@@ -1,5 +1,6 @@
 //! Records between a writer and a reader: what is written, what becomes of its bytes, what is read.
 
+mod display;
 mod oracle;
 mod properties;
 mod writing;
@@ -388,6 +389,10 @@ impl Checkable for Records {
             Action::Alter(at, byte) => format!("make byte {at} of the record {byte}"),
             Action::Read => "read the record".to_owned(),
         }
+    }
+
+    fn displayed(&self, writing: &Writing) -> serde_json::Value {
+        display::writing(writing)
     }
 
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {

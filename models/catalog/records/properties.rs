@@ -6,9 +6,10 @@ use concord_systems::catalog::strategy::{
 use concord_systems::catalog::{Delta, Error};
 
 use super::writing::Fields;
-use super::{Number, Outcome, Record, Records, Value, Writing, oracle};
+use super::{Number, Outcome, Record, Records, Value, Writing, display, oracle};
 use crate::checker::Stated;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{cause, holds};
 
 type Claim = crate::checker::Claim<Records>;
 
@@ -24,13 +25,15 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "A route or number that was written is read as it was, by the layout of its codec \
              version, and what is read is what the bytes stand for.",
         )
-        .witness("endless_read_back"),
+        .witness("endless_read_back")
+        .explains_path(cause!("codec_round_trip")),
         Claim::always("cut_is_a_record_error", |model, writing| {
             let record = record(writing).filter(|record| record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
         .stated("A record that ends too early is refused as an invalid record of its kind.")
-        .witness("cut_refused"),
+        .witness("cut_refused")
+        .explains_path(cause!("cut_is_a_record_error")),
         Claim::always("damage_is_an_error", |model, writing| {
             let record = record(writing).filter(|record| is_damaged(record) && !record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
@@ -39,17 +42,30 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "A record that was altered or extended is refused with the code of its flaw, unless \
              its bytes still stand for a valid value.",
         )
-        .witness("extended_refused"),
+        .witness("extended_refused")
+        .explains_path(cause!("damage_is_an_error")),
         Claim::always("invalid_is_refused", |_, writing| match &writing.outcome {
             Outcome::Nothing => true,
-            Outcome::Refused(value, error) => flaw(value) == Some(error.code()),
-            Outcome::Written(record) => flaw(&record.value).is_none(),
+            Outcome::Refused(value, error) => holds!(
+                flaw(value) == Some(error.code()),
+                "writing {} fails with {}, expected {}",
+                display::value(value),
+                error.code(),
+                flaw(value).unwrap_or("success")
+            ),
+            Outcome::Written(record) => holds!(
+                flaw(&record.value).is_none(),
+                "{} is written, expected the error {}",
+                display::value(&record.value),
+                flaw(&record.value).unwrap_or_default()
+            ),
         })
         .stated(
             "A route or delta that is not valid is not written, and the error is the first rule \
              that it breaks.",
         )
-        .witness("range_refused"),
+        .witness("range_refused")
+        .explains_path(cause!("invalid_is_refused")),
         Claim::sometimes("endless_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));
             record.is_some_and(|record| match &record.read {
@@ -84,6 +100,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
              is what the bytes stand for.",
         )
         .witness("delta_read_back")
+        .explains_path(cause!("delta_round_trip"))
         .when(level == Level::Two),
         Claim::sometimes("delta_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));
@@ -207,15 +224,40 @@ impl Records {
             }
             Some(Err(_)) => is_damaged(record),
         };
-        is_whole && is_read
+        holds!(
+            is_whole,
+            "{} does not have the specified layout of {} bytes",
+            display::record(record),
+            self.bytes(&record.value).len()
+        ) && holds!(
+            is_read,
+            "{}, expected {}",
+            display::record(record),
+            self.expected(record)
+        )
     }
 
     /// Whether a damaged record is refused with the right code, or read since it is still sound.
     fn is_refused_rightly(&self, record: &Record) -> bool {
-        match &record.read {
+        let is_right = match &record.read {
             None => true,
             Some(Ok(value)) => self.stands_for(&record.raw, value),
             Some(Err(error)) => self.code(record) == Some(error.code()),
+        };
+        holds!(
+            is_right,
+            "{}, expected {}",
+            display::record(record),
+            self.expected(record)
+        )
+    }
+
+    /// Describes the correct result of reading a record.
+    fn expected(&self, record: &Record) -> String {
+        match self.code(record) {
+            Some(code) => format!("the error {code}"),
+            None if is_damaged(record) => "the valid value that its bytes encode".to_owned(),
+            None => "the written value".to_owned(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! A store in memory on its own: two clients write, scan and compact as they like.
 
+mod display;
 pub mod oracle;
 
 use bytes::Bytes;
@@ -15,7 +16,9 @@ use stateright::Model;
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Mark, MarkKind, Stated};
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{cause, holds, violates};
 
+use display::Answer;
 use oracle::History;
 
 const CLIENTS: usize = 2;
@@ -121,19 +124,26 @@ impl Kind {
 }
 
 impl Process {
-    /// A call that the contract never refuses.
+    /// Checks the result of a call that the contract never refuses.
+    fn accepts(&mut self, call: &str, result: Result<(), Error>) {
+        if let Err(error) = result {
+            self.seen.wrong |=
+                violates!("reads_match_the_history", true, "a {call} fails: {error}");
+        }
+    }
+
     fn put(&mut self, key: u8, ts: u64, expire_at: u64) {
         let (key, [value, _]) = (&KEYS[usize::from(key)], VALUES);
         self.history.put(key, &value, ts, expire_at);
         let put = self.store.put_at(key.clone(), value, ts, expire_at);
-        self.seen.wrong |= put.is_err();
+        self.accepts("put", put);
     }
 
     fn delete(&mut self, ts: u64) {
         let [key, _] = KEYS;
         self.history.delete(&key, ts);
         let deleted = self.store.delete_at(key, ts);
-        self.seen.wrong |= deleted.is_err();
+        self.accepts("delete", deleted);
     }
 
     fn apply(&mut self, client: u8, kind: Kind, start_ts: u64) {
@@ -149,33 +159,51 @@ impl Process {
             }),
             Err(_) => self.store == before,
         };
-        self.seen.torn |= !is_whole;
+        let applied = code(applied);
+        self.seen.torn |= violates!(
+            "batches_are_atomic",
+            !is_whole,
+            "a batch returns {}, but takes the store from {} to {}",
+            applied.text(),
+            display::summary(&before),
+            display::summary(&self.store)
+        );
         self.seen.unknown_refused |= expected == Err("unknown_op");
         self.seen.conflict_refused |= expected == Err("write_conflict");
-        self.seen.misjudged |= code(applied) != expected;
+        self.seen.misjudged |= violates!(
+            "conflicts_are_found",
+            applied != expected,
+            "a batch begun at timestamp {start_ts} on {} returns {}, expected {}",
+            display::summary(&before),
+            applied.text(),
+            expected.text()
+        );
     }
 
     fn compact(&mut self, ts: u64) {
         self.history.compact(ts);
-        self.seen.wrong |= self.store.compact(ts).is_err();
+        let compacted = self.store.compact(ts);
+        self.accepts("compaction", compacted);
     }
 
     fn retain(&mut self, ts: u64) {
         self.history.set_min_retained_ts(ts);
-        self.seen.wrong |= self.store.set_min_retained_ts(ts).is_err();
+        let retained = self.store.set_min_retained_ts(ts);
+        self.accepts("retention", retained);
     }
 
     fn save(&mut self) {
         match self.store.checkpoint() {
             Ok(store) => self.checkpoint = Some((store, self.history.clone())),
-            Err(_) => self.seen.wrong = true,
+            Err(error) => self.accepts("checkpoint", Err(error)),
         }
     }
 
     fn roll_back(&mut self) {
         if let Some((store, history)) = &self.checkpoint {
             self.history.clone_from(history);
-            self.seen.wrong |= self.store.rollback(store).is_err();
+            let rolled_back = self.store.rollback(store);
+            self.accepts("rollback", rolled_back);
         }
     }
 
@@ -185,47 +213,87 @@ impl Process {
             .scan(BOUNDED.start, BOUNDED.end, usize::MAX, ts);
         let mut scanned = code(self.store.scan_at(BOUNDED, usize::MAX, ts));
         if let Ok(pairs) = &mut scanned {
-            let all = pairs.len();
+            self.seen.beyond |= violates!(
+                "scans_are_half_open",
+                pairs.iter().any(|pair| pair.key != KEYS[0]),
+                "a scan of [a,b) returns {}, expected {}",
+                pairs.text(),
+                expected.text()
+            );
             pairs.retain(|pair| pair.key == KEYS[0]);
-            self.seen.beyond |= pairs.len() < all;
         }
-        self.judge(scanned, expected);
+        self.judge(("a scan of", "[a,b)", ts), scanned, expected);
         let expected = self.history.reverse_scan(BOUNDED.start, BOUNDED.end, 1, ts);
         let scanned = code(self.store.reverse_scan_at(BOUNDED, 1, ts));
-        self.judge(scanned, expected);
+        self.judge(("a reverse scan of", "[a,b)", ts), scanned, expected);
     }
 
     fn read(&mut self, ts: u64) {
-        for key in KEYS {
+        for (key, name) in KEYS.into_iter().zip(KEY_NAMES) {
             let found = code(self.store.get_at(&key, ts));
-            self.judge(found, self.history.get(&key, ts));
+            self.judge(("a get of", name, ts), found, self.history.get(&key, ts));
             let found = code(self.store.exists_at(&key, ts));
-            self.judge(found, self.history.exists(&key, ts));
+            self.judge(
+                ("an existence check of", name, ts),
+                found,
+                self.history.exists(&key, ts),
+            );
             let latest = code(self.store.latest_commit_ts(&key));
-            self.judge(latest, Ok(self.history.latest_commit_ts(&key)));
+            self.judge(
+                ("a latest-commit query for", name, ts),
+                latest,
+                Ok(self.history.latest_commit_ts(&key)),
+            );
         }
         for limit in [1, 2] {
             let found = code(self.store.scan_at(UNBOUNDED, limit, ts));
-            self.judge(found, self.history.scan(b"", None, limit, ts));
+            self.judge(
+                ("a scan of", "all keys", ts),
+                found,
+                self.history.scan(b"", None, limit, ts),
+            );
             let found = code(self.store.reverse_scan_at(UNBOUNDED, limit, ts));
-            self.judge(found, self.history.reverse_scan(b"", None, limit, ts));
+            self.judge(
+                ("a reverse scan of", "all keys", ts),
+                found,
+                self.history.reverse_scan(b"", None, limit, ts),
+            );
         }
     }
 
-    fn judge<T: PartialEq>(
+    fn judge<T: PartialEq + Answer>(
         &mut self,
+        (read, keys, ts): (&str, &str, u64),
         found: Result<T, &'static str>,
         expected: Result<T, &'static str>,
     ) {
-        match expected {
-            Err("read_ts_compacted") => self.seen.unguarded |= found != expected,
-            _ => self.seen.wrong |= found != expected,
-        }
+        let (property, flag) = match expected {
+            Err("read_ts_compacted") => ("read_guard", &mut self.seen.unguarded),
+            _ => ("reads_match_the_history", &mut self.seen.wrong),
+        };
+        *flag |= violates!(
+            property,
+            found != expected,
+            "{read} {keys} at {} returns {}, expected {}",
+            ts.text(),
+            found.text(),
+            expected.text()
+        );
     }
 
     fn numbers_match(&self) -> bool {
         let [last, retained] = [self.store.last_commit_ts(), self.store.min_retained_ts()];
-        last == Ok(self.history.last_commit_ts()) && retained == Ok(self.history.min_retained_ts())
+        holds!(
+            last == Ok(self.history.last_commit_ts()),
+            "the last commit is at {}, expected {}",
+            code(last.clone()).text(),
+            self.history.last_commit_ts().text()
+        ) && holds!(
+            retained == Ok(self.history.min_retained_ts()),
+            "versions are retained from {}, expected {}",
+            code(retained.clone()).text(),
+            self.history.min_retained_ts().text()
+        )
     }
 }
 
@@ -373,6 +441,10 @@ impl Checkable for Stores {
         }
     }
 
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        display::process(process)
+    }
+
     fn mark(&self, action: &Action) -> Option<Mark> {
         let client = |client: &u8| CLIENT_NAMES[usize::from(*client)].to_string();
         Some(match action {
@@ -414,28 +486,33 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
                 "A batch that succeeds is written whole at one timestamp, and one that fails \
                  changes nothing, the last commit timestamp included.",
             )
-            .witness("unknown_refused"),
+            .witness("unknown_refused")
+            .explains_path(cause!("batches_are_atomic")),
         Claim::always("conflicts_are_found", |_, process| !process.seen.misjudged)
             .stated(
                 "A batch commits, and where, or is refused for a conflict or an unknown kind, as \
                  the writes since it was begun demand.",
             )
-            .witness("conflict_refused"),
+            .witness("conflict_refused")
+            .explains_path(cause!("conflicts_are_found")),
         Claim::always("scans_are_half_open", |_, process| !process.seen.beyond)
             .stated("A scan returns no key outside its range, its end included.")
-            .witness("end_is_visible"),
+            .witness("end_is_visible")
+            .explains_path(cause!("scans_are_half_open")),
         Claim::always("read_guard", |_, process| !process.seen.unguarded)
             .stated(
                 "A read below the retained timestamps is refused, at 0 and at the largest \
                  timestamp never.",
             )
-            .witness("old_reads_are_refused"),
+            .witness("old_reads_are_refused")
+            .explains_path(cause!("read_guard")),
         Claim::always("reads_match_the_history", |_, process| !process.seen.wrong)
             .stated(
                 "Gets, scans both ways and latest commits answer what was written, whatever was \
                  compacted, rolled back or has expired.",
             )
-            .witness("expired_over_older"),
+            .witness("expired_over_older")
+            .explains_path(cause!("reads_match_the_history")),
         Claim::always("numbers_match_the_history", |_, process| {
             process.numbers_match()
         })
@@ -443,7 +520,8 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
             "The last commit timestamp and the retained one are the largest of their calls since \
              the state rolled back to.",
         )
-        .witness("written_below_the_last_commit"),
+        .witness("written_below_the_last_commit")
+        .explains_path(cause!("numbers_match_the_history")),
         Claim::sometimes("unknown_refused", |_, process| process.seen.unknown_refused)
             .stated("A batch was refused for its second mutation, of unknown kind."),
         Claim::sometimes("conflict_refused", |_, process| {

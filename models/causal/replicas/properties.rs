@@ -6,9 +6,12 @@ use concord_systems::causal::FramedRequest;
 use concord_systems::causal::replica::Store;
 
 use super::Cluster;
-use super::protocol::{Core, Disk, Replicas, Running, Submitted, request};
+use super::protocol::{Core, Disk, Replicas, Running, Submitted, id_text, request};
+use crate::causal::incarnations::all_run;
+use crate::causal::{display, text};
 use crate::checker::{Checkable as _, Claim, Fairness, Stated};
-use crate::cluster::{self, Protocol as _, call_of};
+use crate::cluster::{self, Protocol as _, call_of, letter};
+use crate::violation::{braced, cause, holds};
 
 type State = cluster::State<Replicas>;
 
@@ -23,17 +26,19 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let reaches_all = Claim::leads_to("delivered_reaches_all", Cluster::clients_done, agree, fairness).stated(
         "Eventually all live nodes have the same messages, including every acknowledged one whose disk was not \
          lost. Assumes that two-way links connect the live nodes, directly or through others.",
-    );
+    ).explains_path(cause!("delivered_reaches_all"));
     if cluster.bounds.faults.data_losses > 0 {
         let mut all = vec![
             Claim::always("convergence", convergence)
                 .stated("Running nodes with equal heads have equal sets, whichever disks were lost or restored.")
-                .witness("fork_merged"),
+                .witness("fork_merged")
+                .explains_path(cause!("convergence")),
             Claim::always("causal_exactly_once", causal_exactly_once)
                 .stated(
                     "A node's messages are causally closed, and its clock and sets result from each of them once.",
                 )
-                .witness("fork_merged"),
+                .witness("fork_merged")
+                .explains_path(cause!("causal_exactly_once")),
             reaches_all.witness("fork_merged"),
             Claim::sometimes("fork_merged", |cluster: &Cluster, state: &State| {
                 stores(cluster, state).all(|store| !store.is_linear())
@@ -44,14 +49,15 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             all.push(Claim::always("refusal_is_durable", refusal_is_durable).stated(
                 "A node that stopped with a fatal error does not rejoin the group when it is restarted on the same \
                  disk. Holds trivially for the replica, which has no such error.",
-            ).witness("fork_merged"));
+            ).witness("fork_merged").explains_path(cause!("refusal_is_durable")));
         }
         all
     } else if cluster.protocol.handshake.starts > 1 {
         vec![
             Claim::always("no_false_alarm", no_false_alarm)
                 .stated("No node takes its directory for lost or restored when it is intact.")
-                .witness("wrote_after_restart"),
+                .witness("wrote_after_restart")
+                .explains_path(cause!("no_false_alarm")),
             reaches_all.witness("wrote_after_restart"),
             Claim::sometimes("wrote_after_restart", |_: &Cluster, state: &State| {
                 let mut messages = state.ghost().messages.iter();
@@ -100,17 +106,54 @@ fn convergence(cluster: &Cluster, state: &State) -> bool {
         Core::Replica(_) => true,
         Core::Handshake(member) => state.hosts[*node].lives == 1 || member.has_met_all(),
     };
-    let settled = state.machines().filter(is_settled).map(|(_, it)| it);
-    let disks: Vec<&Disk> = settled.map(|it| cluster.protocol.disk(it)).collect();
+    let settled = state.machines().filter(is_settled);
+    let disks = Vec::from_iter(settled.map(|(node, it)| (node, cluster.protocol.disk(it))));
     let mut pairs = disks
         .iter()
-        .flat_map(|one| disks.iter().map(move |other| (one, other)));
-    pairs.all(|(one, other)| !has_same_heads(one, other) || has_same_sets(one, other))
+        .flat_map(|one| disks.iter().map(move |other| (*one, *other)));
+    pairs.all(|(one, other)| {
+        holds!(
+            !has_same_heads(one.1, other.1) || has_same_sets(one.1, other.1),
+            "{}, but {}",
+            summary(one),
+            summary(other)
+        )
+    })
+}
+
+/// Describes a node's elements, and the heads or the clock at which it has them.
+fn summary((node, disk): (usize, &Disk)) -> String {
+    let position = match disk {
+        Disk::Replica(store) => format!(
+            "heads {}",
+            braced(store.heads().iter().copied().map(id_text))
+        ),
+        Disk::Handshake(_) => format!("clock {}", display::clock(disk.clock())),
+    };
+    format!(
+        "{} has {} at {position}",
+        letter(node as u8),
+        disk.elements()
+    )
+}
+
+/// Returns the disk of each live node.
+fn disks<'a>(cluster: &'a Cluster, state: &'a State) -> impl Iterator<Item = (usize, &'a Disk)> {
+    let live = (0..cluster.bounds.replicas).filter(|node| !cluster.is_dead(state, *node));
+    live.zip(cluster.images(state))
+}
+
+fn call_text(cluster: &Cluster, token: u32) -> String {
+    let (client, index) = call_of(token);
+    text::call(&cluster.bounds.clients[client].calls[index])
 }
 
 /// Compares each store with an OR-set that is computed from the calls and their recorded causal order.
 fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
-    stores(cluster, state).all(|store| {
+    disks(cluster, state).all(|(node, disk)| {
+        let Disk::Replica(store) = disk else {
+            return true;
+        };
         let messages = state.ghost().messages.iter();
         let delivered: Vec<&Submitted> = messages.filter(|it| store.contains(it.id)).collect();
         let is_delivered = |call: &u32| delivered.iter().any(|it| it.call == *call);
@@ -132,9 +175,41 @@ fn causal_exactly_once(cluster: &Cluster, state: &State) -> bool {
                 actual.extend(dots.keys().map(|id| (user, &pair.value, *id)));
             }
         }
-        delivered.iter().all(|it| it.past.iter().all(is_delivered))
-            && store.clock().entries().iter().sum::<u64>() == delivered.len() as u64
-            && actual == expected.collect()
+        let expected: BTreeSet<_> = expected.collect();
+        let name = letter(node as u8);
+        let calls = || {
+            braced(
+                delivered
+                    .iter()
+                    .map(|it| format!("{}: {}", id_text(it.id), call_text(cluster, it.call))),
+            )
+        };
+        let past = || delivered.iter().flat_map(|it| &it.past);
+        holds!(
+            past().all(is_delivered),
+            "{name} has delivered {}, but not their dependencies {}",
+            calls(),
+            braced(
+                past()
+                    .filter(|it| !is_delivered(it))
+                    .map(|it| call_text(cluster, *it))
+            )
+        ) && holds!(
+            store.clock().entries().iter().sum::<u64>() == delivered.len() as u64,
+            "{name} counts {} as delivered, but its clock is {}",
+            calls(),
+            display::clock(store.clock())
+        ) && holds!(
+            actual == expected,
+            "{name} has {}, but its delivered messages {} yield {}",
+            disk.elements(),
+            calls(),
+            braced(expected.iter().map(|(user, name, id)| format!(
+                "{} from {}",
+                display::mailbox(user, name),
+                id_text(*id)
+            )))
+        )
     })
 }
 
@@ -142,7 +217,7 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
     if !is_connected(cluster, state) {
         return true;
     }
-    let disks: Vec<&Disk> = cluster.images(state).collect();
+    let disks = Vec::from_iter(disks(cluster, state));
     let history = state.ghost();
     let has_call = |disk: &Disk, token: &u32| match (disk, request_of(cluster, *token)) {
         (Disk::Replica(store), _) => {
@@ -154,11 +229,21 @@ fn agree(cluster: &Cluster, state: &State) -> bool {
         }
         _ => true,
     };
-    cluster.all_running(state)
-        && disks.iter().all(|disk| {
-            has_same_heads(disk, disks[0])
-                && has_same_sets(disk, disks[0])
-                && history.acknowledged.iter().all(|it| has_call(disk, it))
+    all_run(cluster, state)
+        && disks.iter().all(|&(node, disk)| {
+            holds!(
+                has_same_heads(disk, disks[0].1) && has_same_sets(disk, disks[0].1),
+                "{}, but {}",
+                summary(disks[0]),
+                summary((node, disk))
+            ) && history.acknowledged.iter().all(|it| {
+                holds!(
+                    has_call(disk, it),
+                    "`{}` was acknowledged, but {}",
+                    call_text(cluster, *it),
+                    summary((node, disk))
+                )
+            })
         })
 }
 
@@ -176,24 +261,42 @@ fn is_connected(cluster: &Cluster, state: &State) -> bool {
     apart.is_empty()
 }
 
-fn no_false_alarm(_: &Cluster, state: &State) -> bool {
-    state.machines().all(|(_, running)| match &running.core {
+fn no_false_alarm(cluster: &Cluster, state: &State) -> bool {
+    state.machines().all(|(node, running)| match &running.core {
         Core::Replica(replica) => {
             let (settings, store) = (replica.settings(), replica.store());
             let mut heads = settings.group.nodes().flat_map(|peer| store.heads_of(peer));
-            heads.all(|head| head.member != settings.me || store.contains(*head))
+            heads.all(|head| {
+                holds!(
+                    head.member != settings.me || store.contains(*head),
+                    "{} has an intact disk, but a peer reports its message {}, which it lacks",
+                    letter(node as u8),
+                    id_text(*head)
+                )
+            })
         }
-        Core::Handshake(_) => !state.ghost().has_taken_over,
+        Core::Handshake(_) => holds!(
+            !state.ghost().has_taken_over,
+            "no disk was lost, but after a restart that stands for {} in a row, a node \
+                 replaced its state by its peer's: {}",
+            cluster.protocol.handshake.starts,
+            Vec::from_iter(disks(cluster, state).map(summary)).join(", ")
+        ),
     })
 }
 
-fn refusal_is_durable(_: &Cluster, state: &State) -> bool {
+fn refusal_is_durable(cluster: &Cluster, state: &State) -> bool {
     state.machines().all(|(node, running)| {
         let has_joined = match &running.core {
             Core::Replica(_) => true,
             Core::Handshake(member) => member.has_met_all(),
         };
-        !has_joined || state.ghost().refused >> node & 1 == 0
+        holds!(
+            !has_joined || state.ghost().refused >> node & 1 == 0,
+            "{} stopped with a fatal error, but rejoined the group on the same disk: {}",
+            letter(node as u8),
+            summary((node, cluster.protocol.disk(running)))
+        )
     })
 }
 

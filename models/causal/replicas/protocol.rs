@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::causal::incarnations::{self, Lives};
-use crate::causal::{Call, Wire, calls, text};
+use crate::causal::{Call, Wire, calls, display, text};
 use crate::cluster::{Cause, Effect, Event, Protocol, Seen};
+use crate::violation::braced;
 
 type Effects = Vec<Effect<Replicas>>;
 
@@ -107,6 +108,23 @@ impl Disk {
         }
     }
 
+    /// Formats the OR-set's elements with their tags and the messages that added them.
+    pub(super) fn elements(&self) -> String {
+        match self {
+            Self::Replica(store) => {
+                let pairs = store.sets().iter().flat_map(|(user, set)| {
+                    set.iter().map(move |(pair, dots)| {
+                        let dots = Vec::from_iter(dots.keys().copied().map(id_text)).join("+");
+                        let mailbox = display::mailbox(user, &pair.value);
+                        format!("{mailbox}#{} from {dots}", pair.tag)
+                    })
+                });
+                braced(pairs)
+            }
+            Self::Handshake(kept) => display::sets(&kept.image.record),
+        }
+    }
+
     /// Returns the user and name of each visible mailbox.
     pub(super) fn mailboxes(&self) -> Vec<(&str, &str)> {
         let mut mailboxes = Vec::new();
@@ -135,7 +153,7 @@ pub(super) const fn request(call: &Call) -> Option<&FramedRequest> {
     }
 }
 
-fn id_text(id: MessageId) -> String {
+pub(super) fn id_text(id: MessageId) -> String {
     format!("{}{}@{}", text::name(id.member), id.seq, id.incarnation)
 }
 
@@ -495,6 +513,27 @@ impl Protocol for Replicas {
             .into_iter()
             .filter(|(_, value)| value != "[]")
             .collect()
+    }
+
+    fn displayed_disk(&self, disk: &Disk) -> Value {
+        let mut value = crate::readable::without(self.readable_disk(disk), &["mailboxes"]);
+        value["mailboxes"] = disk.elements().into();
+        value
+    }
+
+    fn displayed_history(&self, history: &History) -> Value {
+        let submitted = history.messages.iter().map(|it| id_text(it.id));
+        let failed = (0..8).filter(|node| history.refused >> node & 1 == 1);
+        let failed = failed.map(|node| text::name(Node(node)).to_string());
+        crate::readable::parts([
+            ("submitted", submitted.collect()),
+            ("acknowledged calls", history.acknowledged.len().into()),
+            ("stopped by a fatal error", failed.collect()),
+        ])
+    }
+
+    fn view(&self, disk: &Disk, _: Option<&Running>) -> Option<String> {
+        Some(disk.elements())
     }
 
     fn readable_memory(&self, running: &Running) -> Value {

@@ -7,10 +7,12 @@ use concord_systems::pullsync::{
 };
 use serde::Serialize;
 
-use crate::cluster::{Cause, Effect, Event, Seen};
+use crate::cluster::{Cause, Effect, Event, Seen, letter};
+use crate::pullsync::display::{number as number_text, range};
+use crate::violation::{braced, flag};
 
-use super::Ids;
 use super::protocol::{BIN, Body, Call, Chain, End, Member, Part, Stream};
+use super::{Ids, display, text};
 
 /// The history looks for at least this many numbers in a set, whose ranges a variant may leave unsorted.
 const MIN_NUMBERS: u64 = 8;
@@ -156,13 +158,32 @@ impl History {
             .iter()
             .enumerate()
             .all(|(at, (_, address))| entries[..at].iter().all(|(_, other)| other != address));
-        self.broken.stored_once |= !once;
-        for (number, _) in entries.iter().filter(|entry| !old.contains(entry)) {
-            self.broken.binid_monotone |= *number != *assigned + 1;
+        let name = letter(seen.node as u8);
+        flag!(
+            self.broken,
+            stored_once,
+            !once,
+            "{name} has a chunk twice in its pull index {}",
+            display::index(seen.disk)
+        );
+        for (number, address) in entries.iter().filter(|entry| !old.contains(entry)) {
+            flag!(
+                self.broken,
+                binid_monotone,
+                *number != *assigned + 1,
+                "{name} gives chunk {} the number {number}, expected {}",
+                text::name(*address),
+                *assigned + 1
+            );
             *assigned = (*assigned).max(*number);
         }
         let now = cursor_of(seen.disk);
-        self.broken.cursors_monotone |= now < *cursor || now > *assigned;
+        flag!(
+            self.broken,
+            cursors_monotone,
+            now < *cursor || now > *assigned,
+            "the cursor of {name} goes from {cursor} to {now}; it has assigned up to {assigned}"
+        );
         *cursor = now;
     }
 
@@ -178,8 +199,15 @@ impl History {
                 && part.stream.1 & super::protocol::FOREIGN == 0
             {
                 let mut sealed = set.keys();
-                self.broken.requests_missing_only |=
-                    sealed.any(|number| (from..=to).contains(&number));
+                flag!(
+                    self.broken,
+                    requests_missing_only,
+                    sealed.any(|number| (from..=to).contains(&number)),
+                    "{} requests {}, but has already sealed {}",
+                    letter(seen.node as u8),
+                    range((*from, *to)),
+                    display::sealed(after.core.disk())
+                );
             }
         }
     }
@@ -209,6 +237,10 @@ impl<'a, 'b> Step<'a, 'b> {
         self.history
             .pages
             .retain(|stream, _| is_running(self.seen, stream));
+    }
+
+    fn name(&self) -> char {
+        letter(self.seen.node as u8)
     }
 
     fn writes(&self) -> impl Iterator<Item = &'a Write<Ids>> + use<'a, 'b> {
@@ -280,7 +312,15 @@ impl<'a, 'b> Step<'a, 'b> {
                 Write::SetIntervals { set: next, .. } => {
                     let next = numbers(next);
                     let lost = set.keys().any(|number| !next.contains(number));
-                    self.history.broken.intervals_grow |= lost;
+                    flag!(
+                        self.history.broken,
+                        intervals_grow,
+                        lost,
+                        "{} replaces its sealed numbers {} by {}",
+                        self.name(),
+                        braced(set.keys()),
+                        braced(next.keys())
+                    );
                     for number in next.keys().filter(|number| !set.contains(number)) {
                         self.note_seal(*number);
                     }
@@ -304,7 +344,14 @@ impl<'a, 'b> Step<'a, 'b> {
         let running = exchanges.find(|(stream, _)| **stream == part.stream);
         if let Some((_, running)) = running {
             let (from, to) = running.exchange.range();
-            self.history.broken.topmost_backed |= !(from..=to).contains(&number);
+            flag!(
+                self.history.broken,
+                topmost_backed,
+                !(from..=to).contains(&number),
+                "{} seals {number}, but requested only {}",
+                self.name(),
+                range((from, to))
+            );
         }
         let page = self.history.pages.get(&part.stream);
         let entry = page.and_then(|page| page.iter().find(|entry| entry.0 == number));
@@ -345,9 +392,28 @@ impl<'a, 'b> Step<'a, 'b> {
                 && self.deliveries().any(|(address, data, stamp)| {
                     address.is_none() || stamp && data == SmallData::Invalid
                 });
-            let broken = &mut self.history.broken;
-            broken.failed_exchange_seals_nothing |= (short || failed || fatal) && sealed;
-            broken.failed_exchange_seals_nothing |= fatal && stored;
+            flag!(
+                self.history.broken,
+                failed_exchange_seals_nothing,
+                (short || failed || fatal) && sealed,
+                "exchange {} failed after {deliveries} of {} wanted chunks, but the sealed \
+                 numbers of {} go from {} to {}",
+                text::stream(*stream),
+                outstanding.len(),
+                self.name(),
+                display::sealed(self.before.core.disk()),
+                display::sealed(self.after.core.disk())
+            );
+            flag!(
+                self.history.broken,
+                failed_exchange_seals_nothing,
+                fatal && stored,
+                "exchange {} delivered an invalid chunk, but the index of {} goes from {} to {}",
+                text::stream(*stream),
+                self.name(),
+                display::index(self.before.core.disk()),
+                display::index(self.after.core.disk())
+            );
             self.history.happened.partial |= short && stored && !sealed;
             self.history.happened.full |= failed && !short && !fatal && deliveries > 0;
             let offered = |message: &Message<Ids>| matches!(message, Message::Offer { .. });
@@ -357,7 +423,15 @@ impl<'a, 'b> Step<'a, 'b> {
             }
             for chunk in self.synced_chunks() {
                 let wanted = outstanding.contains(&chunk.address);
-                self.history.broken.deliveries_subset_wanted |= !wanted;
+                flag!(
+                    self.history.broken,
+                    deliveries_subset_wanted,
+                    !wanted,
+                    "{} stores chunk {}, but wanted only {}",
+                    self.name(),
+                    text::name(chunk.address),
+                    text::names(outstanding)
+                );
             }
         }
     }
@@ -366,7 +440,15 @@ impl<'a, 'b> Step<'a, 'b> {
     fn note_puts(&mut self) {
         for chunk in self.synced_chunks() {
             let valid = chunk.stamp && chunk.data == SmallData::Valid;
-            self.history.broken.only_valid_stored |= !valid;
+            flag!(
+                self.history.broken,
+                only_valid_stored,
+                !valid,
+                "{} stores chunk {}, whose {} is invalid",
+                self.name(),
+                text::name(chunk.address),
+                if chunk.stamp { "content" } else { "stamp" }
+            );
         }
     }
 
@@ -385,7 +467,14 @@ impl<'a, 'b> Step<'a, 'b> {
                         part.stream == stream && matches!(message, Message::Offer { .. })
                     }) || runs(self.after.core.node().server(), &stream)
                 });
-                self.history.broken.requests_checked |= served;
+                flag!(
+                    self.history.broken,
+                    requests_checked,
+                    served,
+                    "{} serves the invalid request for {} of bin {bin} instead of refusing it",
+                    self.name(),
+                    range((*from, *to))
+                );
             }
         }
         for (part, message) in sent(self.seen) {
@@ -408,8 +497,27 @@ impl<'a, 'b> Step<'a, 'b> {
             let place = |hash: &u8| entries.iter().position(|(_, address)| address == hash);
             let places: Vec<_> = hashes.iter().map(place).collect();
             let ascending = places.windows(2).all(|pair| pair[0] < pair[1]);
-            self.history.broken.topmost_backed |= !backed;
-            self.history.broken.page_limit |= hashes.len() > limit || !ascending;
+            let index = || display::index(self.after.core.disk());
+            flag!(
+                self.history.broken,
+                topmost_backed,
+                !backed,
+                "{} answers a request for {} with {} up to {}, but its pull index is {}",
+                self.name(),
+                range((from, to)),
+                text::names(hashes),
+                number_text(*topmost),
+                index()
+            );
+            flag!(
+                self.history.broken,
+                page_limit,
+                hashes.len() > limit || !ascending,
+                "{} offers {}, expected at most {limit} in the order of its pull index {}",
+                self.name(),
+                text::names(hashes),
+                index()
+            );
             self.history.pages.insert(part.stream, page);
         }
     }
@@ -445,12 +553,39 @@ impl<'a, 'b> Step<'a, 'b> {
             let mut asked = Vec::new();
             for index in wanted {
                 let Some(hash) = hashes.get(index) else {
-                    self.history.broken.wanted_subset_offered = true;
+                    flag!(
+                        self.history.broken,
+                        wanted_subset_offered,
+                        true,
+                        "{} wants position {index} of the shorter offer {}",
+                        self.name(),
+                        text::names(hashes)
+                    );
                     continue;
                 };
                 let has = is_indexed(self.before.core.disk(), *hash);
-                self.history.broken.wanted_subset_offered |= *hash == 0;
-                self.history.broken.fetched_once |= has || asked.contains(hash);
+                flag!(
+                    self.history.broken,
+                    wanted_subset_offered,
+                    *hash == 0,
+                    "{} wants the zero hash at position {index} of the offer {}",
+                    self.name(),
+                    text::names(hashes)
+                );
+                flag!(
+                    self.history.broken,
+                    fetched_once,
+                    has || asked.contains(hash),
+                    "{} wants chunk {} of the offer {}, although it {}",
+                    self.name(),
+                    text::name(*hash),
+                    text::names(hashes),
+                    if has {
+                        "already has it"
+                    } else {
+                        "already wants it"
+                    }
+                );
                 asked.push(*hash);
             }
         }
@@ -483,7 +618,16 @@ impl<'a, 'b> Step<'a, 'b> {
                 .collect();
             let rest = wanted.iter().filter(|address| held(address));
             let lacking = rest.clone().any(|address| !sent.contains(address));
-            self.history.broken.delivers_the_rest |= lacking;
+            flag!(
+                self.history.broken,
+                delivers_the_rest,
+                lacking,
+                "{} is asked for {} and still has {}, but delivers {}",
+                self.name(),
+                text::names(&wanted),
+                text::names(&Vec::from_iter(rest.clone().copied())),
+                text::names(&sent)
+            );
             let gone = rest.count() < wanted.len();
             self.history.happened.vanished |= gone && !sent.is_empty();
         }
@@ -499,12 +643,29 @@ impl<'a, 'b> Step<'a, 'b> {
                 let ended = runs(before.server(), stream) && !runs(after.server(), stream);
                 let own = usize::from(handler.peer) == *from;
                 self.history.happened.canceled |= ended;
-                self.history.broken.cancel_scoped |= ended && !own;
+                flag!(
+                    self.history.broken,
+                    cancel_scoped,
+                    ended && !own,
+                    "a cancel from {} ends the handler {} at {}, which serves {}",
+                    letter(*from as u8),
+                    text::stream(*stream),
+                    self.name(),
+                    letter(handler.peer)
+                );
                 let meant = part.messages.iter().any(
                     |message| matches!(message, Message::Cancel { ruid } if *ruid == handler.ruid),
                 );
                 let leaked = own && meant && runs(after.server(), stream);
-                self.history.broken.no_leaked_handler |= leaked;
+                flag!(
+                    self.history.broken,
+                    no_leaked_handler,
+                    leaked,
+                    "{} canceled {}, but its handler at {} still runs",
+                    letter(handler.peer),
+                    text::stream(*stream),
+                    self.name()
+                );
             }
         }
         let gone = match self.event {
@@ -518,7 +679,19 @@ impl<'a, 'b> Step<'a, 'b> {
         for (stream, handler) in after.server().handlers() {
             let ends = closed || gone == Some(handler.peer) && !stale;
             let leaked = ends && runs(after.server(), stream);
-            self.history.broken.no_leaked_handler |= leaked;
+            flag!(
+                self.history.broken,
+                no_leaked_handler,
+                leaked,
+                "the handler {} at {} still runs after {}",
+                text::stream(*stream),
+                self.name(),
+                if closed {
+                    "the shutdown"
+                } else {
+                    "its peer's connection ended"
+                }
+            );
         }
         for message in self.messages() {
             if let (Message::Ruid { ruid }, Event::Deliver { from, .. }) = (message, self.event) {
@@ -535,7 +708,19 @@ impl<'a, 'b> Step<'a, 'b> {
                 let has = after
                     .exchanges()
                     .any(|(_, own)| own.exchange.ruid() == *ruid);
-                self.history.broken.cancels_own_failures |= !had || has;
+                flag!(
+                    self.history.broken,
+                    cancels_own_failures,
+                    !had || has,
+                    "{} cancels the exchange {}, which {}",
+                    self.name(),
+                    text::ruid(*ruid),
+                    if has {
+                        "has not failed"
+                    } else {
+                        "was not running"
+                    }
+                );
             }
         }
     }
@@ -551,7 +736,14 @@ impl<'a, 'b> Step<'a, 'b> {
         if let Some(Call::Return) = self.call() {
             let asked = sent(self.seen).any(|(_, message)| *message == Message::Syn);
             let open = !self.after.core.node().server().is_closed();
-            self.history.broken.cursors_asked_anew |= open && !asked;
+            flag!(
+                self.history.broken,
+                cursors_asked_anew,
+                open && !asked,
+                "the peer of {} returns and must be asked for its cursors, but is sent {}",
+                self.name(),
+                braced(sent(self.seen).map(|(_, message)| text::message_text(message)))
+            );
         }
     }
 }

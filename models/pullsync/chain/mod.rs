@@ -1,5 +1,6 @@
 //! A chain of nodes, of which each pulls from the one before it.
 
+mod display;
 mod forgery;
 mod history;
 mod properties;

@@ -4,13 +4,15 @@ use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
 
 use crate::checker::{Fairness, Stated};
-use crate::cluster;
+use crate::cluster::{self, letter};
 use crate::predicates::machines;
+use crate::pullsync::display::ranges;
+use crate::violation::{braced, cause, holds};
 
 use super::Forgery;
-use super::Ids;
 use super::history::{is_indexed, runs, set_of, worker};
 use super::protocol::{BIN, Call, Chain, FOREIGN, Member, Tick};
+use super::{Ids, display, text};
 
 /// Pullsync on a chain of nodes.
 pub(super) type Cluster = cluster::Cluster<Chain>;
@@ -53,110 +55,131 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  rejected or the puller deleted it.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("sealed_implies_present")),
         unbroken!(topmost_backed)
             .stated(
                 "Every reported topmost lies in the range that was asked for, and every surviving \
                  entry up to it is in the offer.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("topmost_backed")),
         Claim::always("topmost_never_max", topmost_never_max)
             .stated("The largest number is never sealed.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("topmost_never_max")),
         unbroken!(failed_exchange_seals_nothing)
             .stated(
                 "An exchange that fails leaves the interval set as it was, and a fatal one the \
                  store, too.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("failed_exchange_seals_nothing")),
         Claim::always("intervals_normal", intervals_normal)
             .stated(
                 "Every interval set is in canonical form, and parsing its text form gives it back.",
             )
             .named_in_spec()
-            .witness("sealed_out_of_order"),
+            .witness("sealed_out_of_order")
+            .explains_path(cause!("intervals_normal")),
         unbroken!(intervals_grow)
             .stated("No seal takes a number out of a set.")
             .named_in_spec()
-            .witness("sealed_out_of_order"),
+            .witness("sealed_out_of_order")
+            .explains_path(cause!("intervals_grow")),
         Claim::always("no_lost_seal", no_lost_seal)
             .stated(
                 "A number that hist or live sealed stays sealed, in whatever order they seal, \
                  until the set is reset or the store is lost.",
             )
             .named_in_spec()
-            .witness("sealed_out_of_order"),
+            .witness("sealed_out_of_order")
+            .explains_path(cause!("no_lost_seal")),
         unbroken!(stored_once)
             .stated("No address stands in the pull index twice.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("stored_once")),
         unbroken!(fetched_once)
             .stated("No exchange asks for a chunk twice, or for one that is in the pull index.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("fetched_once")),
         unbroken!(wanted_subset_offered)
             .stated("Bits of a want are set for offered hashes only, none of them zero.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("wanted_subset_offered")),
         unbroken!(deliveries_subset_wanted)
             .stated("What an exchange stores was wanted.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("deliveries_subset_wanted")),
         unbroken!(only_valid_stored)
             .stated(
                 "Everything stored by an exchange has valid content and a stamp that is \
                  verifiable.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("only_valid_stored")),
         unbroken!(page_limit)
             .stated(
                 "An offer has no more hashes than the page limit, in ascending order of their \
                  numbers, without repetition.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("page_limit")),
         unbroken!(cursors_monotone)
             .stated(
                 "No cursor decreases during the life of a store, and each number up to it was \
                  assigned.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("cursors_monotone")),
         unbroken!(binid_monotone)
             .stated("Numbers of a bin are assigned one after the other, also across deletions.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("binid_monotone")),
         unbroken!(cancel_scoped)
             .stated("A cancel ends handlers of its sender only.")
             .named_in_spec()
-            .witness("handler_waits"),
+            .witness("handler_waits")
+            .explains_path(cause!("cancel_scoped")),
         Claim::always("registry_exact", registry_exact)
             .stated("A key is registered exactly while a running handler owns it.")
             .named_in_spec()
-            .witness("handler_waits"),
+            .witness("handler_waits")
+            .explains_path(cause!("registry_exact")),
         Claim::leads_to("cancel_ends_server", orphaned, not_orphaned, fairness)
             .stated(
                 "A handler whose puller gave up its exchange ends, whichever of registration and \
                  cancel comes first. Assumes that no cancel is lost.",
             )
             .named_in_spec()
-            .witness("handler_waits"),
+            .witness("handler_waits")
+            .explains_path(cause!("cancel_ends_server")),
         unbroken!(no_leaked_handler)
             .stated("After a cancel, a disconnect or a close no handler that it concerns runs.")
             .named_in_spec()
-            .witness("handler_waits"),
+            .witness("handler_waits")
+            .explains_path(cause!("no_leaked_handler")),
         Claim::leads_to("hist_terminates", hist_runs, hist_rests, fairness)
             .stated("Every hist worker that runs ends.")
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("hist_terminates")),
         Claim::leads_to("eventual_replication", unreplicated, replicated, fairness)
             .stated(eventual_replication_statement(cluster.protocol.epochs))
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("eventual_replication")),
         Claim::leads_to("chain_replication", unchained, chained, fairness)
             .stated(
                 "Every admissible chunk that the first node holds reaches the last one. Assumes \
@@ -164,35 +187,50 @@ fn promises(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  node deletes a chunk.",
             )
             .named_in_spec()
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("chain_replication")),
         unbroken!(requests_missing_only)
             .stated("No request asks for a number that is sealed (9.3).")
-            .witness("sealed_out_of_order"),
+            .witness("sealed_out_of_order")
+            .explains_path(cause!("requests_missing_only")),
         unbroken!(requests_checked)
             .stated(
                 "A request for a bin that does not exist or for an inverted range is refused \
                  (3.1).",
             )
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("requests_checked")),
         unbroken!(cancels_own_failures)
             .stated(
                 "A cancel is sent after an exchange that failed and whose ruid was written, and \
                  never otherwise (7).",
             )
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("cancels_own_failures")),
         unbroken!(delivers_the_rest)
             .stated(
                 "Wanted chunks that are still held are delivered, though others vanished (8.1).",
             )
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("delivers_the_rest")),
         unbroken!(cursors_asked_anew)
             .stated("A peer that returns is asked for its cursors again (9.1).")
-            .witness("replicated_everywhere"),
+            .witness("replicated_everywhere")
+            .explains_path(cause!("cursors_asked_anew")),
         Claim::always("never_halts", |_, state| {
-            machines(state).all(|member| !member.core.node().halted())
+            state.machines().all(|(node, member)| {
+                holds!(
+                    !member.core.node().halted(),
+                    "{} halted, with pull index {} and sealed numbers {}",
+                    letter(node as u8),
+                    display::index(member.core.disk()),
+                    display::sealed(member.core.disk())
+                )
+            })
         })
         .stated("No call or message of the workload halts a node.")
-        .witness("replicated_everywhere"),
+        .witness("replicated_everywhere")
+        .explains_path(cause!("never_halts")),
     ]
 }
 
@@ -336,7 +374,15 @@ fn sealed_implies_present(_: &Cluster, state: &GlobalState) -> bool {
     disks(state).all(|(node, disk)| {
         let set = set_of(disk, node);
         let mut owed = state.ghost().owed[node].iter();
-        owed.all(|(number, address)| !set.contains(number) || is_indexed(disk, *address))
+        owed.all(|(number, address)| {
+            holds!(
+                !set.contains(number) || is_indexed(disk, *address),
+                "{} has sealed number {number}, which is chunk {}, but has only {}",
+                letter(node as u8),
+                text::name(*address),
+                display::view(disk)
+            )
+        })
     })
 }
 
@@ -345,27 +391,43 @@ fn sets(state: &GlobalState) -> impl Iterator<Item = &IntervalSet> {
 }
 
 fn topmost_never_max(_: &Cluster, state: &GlobalState) -> bool {
-    sets(state).all(|set| !set.contains(u64::MAX))
+    disks(state).all(|(node, disk)| {
+        holds!(
+            disk.sets().all(|(_, set)| !set.contains(u64::MAX)),
+            "{} has sealed {}, so it will never request another chunk",
+            letter(node as u8),
+            display::sealed(disk)
+        )
+    })
 }
 
 fn intervals_normal(_: &Cluster, state: &GlobalState) -> bool {
     sets(state).all(|set| {
         let read = IntervalSet::decode(set.encode().as_bytes());
-        set.is_canonical() && read.is_ok_and(|read| read == *set)
+        holds!(
+            set.is_canonical() && read.is_ok_and(|read| read == *set),
+            "the sealed ranges {} are not sorted, disjoint and merged",
+            ranges(set.ranges())
+        )
     })
 }
 
 fn no_lost_seal(_: &Cluster, state: &GlobalState) -> bool {
     disks(state).all(|(node, disk)| {
         let set = set_of(disk, node);
-        state.ghost().sealed[node]
-            .keys()
-            .all(|number| set.contains(number))
+        let sealed = &state.ghost().sealed[node];
+        holds!(
+            sealed.keys().all(|number| set.contains(number)),
+            "{} sealed {}, but its interval set is now {}",
+            letter(node as u8),
+            braced(sealed.keys()),
+            display::sealed(disk)
+        )
     })
 }
 
 fn registry_exact(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|member| {
+    state.machines().all(|(node, member)| {
         let server = member.core.node().server();
         let owned = server.registered().all(|(key, stream)| {
             runs(server, stream)
@@ -374,13 +436,20 @@ fn registry_exact(_: &Cluster, state: &GlobalState) -> bool {
                     .is_some_and(|handler| (handler.peer, handler.ruid) == *key)
         });
         let mut handlers = server.handlers();
-        owned
+        let is_exact = owned
             && handlers.all(|(stream, handler)| {
                 let key = (handler.peer, handler.ruid);
                 let mut entries = server.registered();
                 !runs(server, stream)
                     || entries.any(|(entry, owner)| *entry == key && owner == stream)
-            })
+            });
+        holds!(
+            is_exact,
+            "{} has the registry {}, but the handlers {}",
+            letter(node as u8),
+            display::registry(server),
+            braced(server.handlers().map(display::handler))
+        )
     })
 }
 
@@ -389,7 +458,7 @@ fn orphaned(cluster: &Cluster, state: &GlobalState) -> bool {
     if state.left().losses < cluster.bounds.faults.losses {
         return false;
     }
-    machines(state).any(|member| {
+    state.machines().any(|(node, member)| {
         let server = member.core.node().server();
         server.handlers().any(|(stream, handler)| {
             let puller = state.machine(usize::from(handler.peer));
@@ -397,7 +466,14 @@ fn orphaned(cluster: &Cluster, state: &GlobalState) -> bool {
                 let mut exchanges = puller.core.node().exchanges();
                 exchanges.all(|(own, _)| own != stream)
             });
-            runs(server, stream) && stream.1 & FOREIGN == 0 && given_up
+            let is_orphan = runs(server, stream) && stream.1 & FOREIGN == 0 && given_up;
+            !holds!(
+                !is_orphan,
+                "{} gave up its exchange, but the handler at {} still runs: {}",
+                letter(handler.peer),
+                letter(node as u8),
+                display::handler((stream, handler))
+            )
         })
     })
 }
@@ -411,15 +487,28 @@ fn hist_runs(cluster: &Cluster, state: &GlobalState) -> bool {
 }
 
 fn hist_rests(_: &Cluster, state: &GlobalState) -> bool {
-    machines(state).all(|member| worker(member, Worker::Hist) != Some(WorkerState::Running))
+    state.machines().all(|(node, member)| {
+        holds!(
+            worker(member, Worker::Hist) != Some(WorkerState::Running),
+            "the hist worker of {} does not finish ({}); it has sealed {}",
+            letter(node as u8),
+            display::activity(member, Worker::Hist).unwrap_or_default(),
+            display::sealed(member.core.disk())
+        )
+    })
 }
 
 /// The pairs of a puller and its server that both run, are listed and not closed; none if some node is
 /// stopped, which is not for ever.
 fn pairs(state: &GlobalState) -> Option<Vec<(usize, &Member, &Member)>> {
+    let running = |node: usize| {
+        let member = state.machine(node);
+        holds!(member.is_some(), "{} has not restarted", letter(node as u8));
+        member
+    };
     let mut pairs = Vec::new();
     for node in 1..state.hosts.len() {
-        let (puller, server) = (state.machine(node)?, state.machine(node - 1)?);
+        let (puller, server) = (running(node)?, running(node - 1)?);
         let open = [puller, server]
             .iter()
             .all(|member| !member.core.node().server().is_closed());
@@ -444,16 +533,33 @@ fn replicated(_: &Cluster, state: &GlobalState) -> bool {
         let entries = server.core.disk().entries(BIN);
         let newest = entries.last().map_or(0, |(number, _)| number);
         let covered = (1..=newest).all(|number| set.contains(&number));
-        covered && holds_all(state, node, puller, server)
+        holds_all(state, node, puller, server)
+            && holds!(
+                covered,
+                "{} has numbers up to {newest}, but {} has sealed only {}",
+                letter(node as u8 - 1),
+                letter(node as u8),
+                display::sealed(puller.core.disk())
+            )
     })
 }
 
 /// Whether a node has every admissible chunk of another that it did not delete itself.
 fn holds_all(state: &GlobalState, node: usize, puller: &Member, server: &Member) -> bool {
     server.core.disk().entries(BIN).all(|(_, address)| {
-        !state.ghost().is_admissible(address)
+        let is_settled = !state.ghost().is_admissible(address)
             || state.ghost().deleted[node].contains(&address)
-            || is_indexed(puller.core.disk(), address)
+            || is_indexed(puller.core.disk(), address);
+        holds!(
+            is_settled,
+            "{} has {}, but {} lacks {}: it has {} and has sealed {}",
+            letter(*server.core.disk().overlay()),
+            display::index(server.core.disk()),
+            letter(node as u8),
+            text::name(address),
+            display::view(puller.core.disk()),
+            display::sealed(puller.core.disk())
+        )
     })
 }
 

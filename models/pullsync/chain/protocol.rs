@@ -16,7 +16,7 @@ use crate::cluster::{Effect, Event, Protocol, Seen, changing};
 use crate::readable;
 
 use super::history::{History, is_stamped};
-use super::{forgery, repetition, text};
+use super::{display, forgery, repetition, text};
 
 use super::forgery::Forgery;
 
@@ -696,6 +696,23 @@ impl Protocol for Chain {
     fn readable_history(&self, history: &History) -> Value {
         let derived = ["pages", "owed", "sealed", "deleted", "assigned"];
         readable::without(changing(history), &derived)
+    }
+
+    fn displayed_disk(&self, disk: &Disk<Ids>) -> Value {
+        display::disk(disk)
+    }
+
+    fn displayed_memory(&self, member: &Member) -> Value {
+        display::memory(member, self.settings.len())
+    }
+
+    /// The cause of a violation states the relevant history.
+    fn displayed_history(&self, _: &History) -> Value {
+        Value::Null
+    }
+
+    fn view(&self, disk: &Disk<Ids>, _: Option<&Member>) -> Option<String> {
+        Some(display::view(disk))
     }
 
     fn message_text(&self, packet: &Packet) -> String {

@@ -20,7 +20,7 @@ pub(super) fn stream((opener, number): Stream) -> String {
 }
 
 /// Exchanges have the number of their stream for a ruid.
-fn ruid(number: u32) -> String {
+pub(super) fn ruid(number: u32) -> String {
     let worker = match number & LIVE {
         0 => "hist",
         _ => "live",
@@ -49,7 +49,7 @@ pub(super) fn packet(packet: &Packet) -> String {
     text
 }
 
-fn message_text(message: &Message<Ids>) -> String {
+pub(super) fn message_text(message: &Message<Ids>) -> String {
     match message {
         Message::Syn => "syn".to_owned(),
         Message::Ack { cursors } => format!("cursors {cursors:?}"),
@@ -84,7 +84,7 @@ pub(super) fn name(address: u8) -> String {
     }
 }
 
-fn names(addresses: &[u8]) -> String {
+pub(super) fn names(addresses: &[u8]) -> String {
     let names: Vec<String> = addresses.iter().map(|address| name(*address)).collect();
     format!("[{}]", names.join(" "))
 }

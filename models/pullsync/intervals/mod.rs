@@ -12,7 +12,9 @@ use stateright::Model;
 
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bounds, Checkable, Mark, MarkKind, Stated};
+use crate::pullsync::display::{number, range, ranges};
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{cause, holds, violates};
 
 use oracle::{Held, Spans};
 
@@ -104,7 +106,13 @@ impl Sets {
         let (set, held, seen) = process.of(set);
         let is_refused = faulty::add(set, lowest, highest, self.intervals).is_err();
         let is_inverted = first > last;
-        seen.wrong |= is_refused != is_inverted;
+        seen.wrong |= violates!(
+            "intervals_exact",
+            is_refused != is_inverted,
+            "the range {} is {}, but exactly the inverted ranges must be refused",
+            range((lowest, highest)),
+            if is_refused { "refused" } else { "accepted" }
+        );
         if is_inverted {
             seen.refused |= is_refused;
             return;
@@ -128,7 +136,13 @@ impl Sets {
             Text::Malformed => MALFORMED.to_vec(),
         };
         let is_parsed = faulty::decode_into(set, &text, self.intervals).is_ok();
-        seen.wrong |= is_parsed != (text != MALFORMED);
+        seen.wrong |= violates!(
+            "intervals_exact",
+            is_parsed != (text != MALFORMED),
+            "the text {:?} is {}, but exactly the malformed texts must be refused",
+            String::from_utf8_lossy(&text),
+            if is_parsed { "accepted" } else { "refused" }
+        );
     }
 
     fn next(&self, process: &mut Process, set: u8, ceiling: Option<u8>) {
@@ -138,12 +152,34 @@ impl Sets {
         let gap = faulty::next(set, top, self.intervals);
         if let (Some(from), false) = (gap.start, gap.empty) {
             let to = gap.end.unwrap_or(MAX);
-            seen.reported |= held.has_some(self.spans, from, to);
+            seen.reported |= violates!(
+                "intervals_grow",
+                held.has_some(self.spans, from, to),
+                "next reports {} as missing, but the set has {}",
+                range((from, to)),
+                ranges(set.ranges())
+            );
         }
-        seen.wrong |= gap != right_answer(held.missing(self.spans, limit), top);
+        let expected = right_answer(held.missing(self.spans, limit), top);
+        seen.wrong |= violates!(
+            "intervals_exact",
+            gap != expected,
+            "next of {} returns {}, expected {}",
+            ranges(set.ranges()),
+            gap_text(&gap),
+            gap_text(&expected)
+        );
         let from = usize::from(ceiling.unwrap_or(0));
         let missing = held.missing(self.spans, from.max(limit));
-        seen.wrong |= set.gap_from(self.spans[from].0) != missing;
+        let start = self.spans[from].0;
+        seen.wrong |= violates!(
+            "intervals_exact",
+            set.gap_from(start) != missing,
+            "the first gap of {} from {} is {:?}, expected {missing:?}",
+            ranges(set.ranges()),
+            number(start),
+            set.gap_from(start)
+        );
     }
 
     /// Whether a set holds what it must, and says so.
@@ -155,14 +191,50 @@ impl Sets {
             let says = [*from, *to].map(|number| set.contains(number));
             [is_whole, is_touched] == [held.has(at); 2] && says == [held.has(at); 2]
         });
-        is_held && set.last() == held.last(self.spans)
+        holds!(is_held, "{}", self.difference(set, held))
+            && holds!(
+                set.last() == held.last(self.spans),
+                "the last number of {} is given as {}, expected {}",
+                ranges(set.ranges()),
+                number(set.last()),
+                number(held.last(self.spans))
+            )
+    }
+
+    /// Formats the numbers that a set must hold.
+    fn expected(&self, held: Held) -> String {
+        let mut merged: Vec<(u64, u64)> = Vec::new();
+        for (_, &(from, to)) in self
+            .spans
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| held.has(*at))
+        {
+            match merged.last_mut() {
+                Some(last) if last.1 + 1 == from => last.1 = to,
+                _ => merged.push((from, to)),
+            }
+        }
+        ranges(merged)
+    }
+
+    fn difference(&self, set: &IntervalSet, held: Held) -> String {
+        format!(
+            "the set has {}, expected {}",
+            ranges(set.ranges()),
+            self.expected(held)
+        )
     }
 
     /// Whether a set holds at least what it must.
     fn has_all(&self, set: &IntervalSet, held: Held) -> bool {
         let mut spans = self.spans.iter().enumerate();
         spans.all(|(at, (from, to))| {
-            !held.has(at) || set.ranges().any(|(a, b)| a <= *from && *to <= b)
+            holds!(
+                !held.has(at) || set.ranges().any(|(a, b)| a <= *from && *to <= b),
+                "{}",
+                self.difference(set, held)
+            )
         })
     }
 }
@@ -179,6 +251,12 @@ fn right_answer(missing: Option<(u64, Option<u64>)>, ceiling: Option<u64>) -> Ga
     Gap { start, end, empty }
 }
 
+fn gap_text(gap: &Gap) -> String {
+    let [start, end] = [gap.start, gap.end].map(|it| it.map_or("none".to_owned(), number));
+    let empty = if gap.empty { ", empty" } else { "" };
+    format!("(start {start}, end {end}{empty})")
+}
+
 fn is_normal(set: &IntervalSet) -> bool {
     let ranges: Vec<(u64, u64)> = set.ranges().collect();
     let is_apart = |pair: &[(u64, u64)]| pair[0].1 < pair[1].0 && pair[1].0 - pair[0].1 > 1;
@@ -186,7 +264,17 @@ fn is_normal(set: &IntervalSet) -> bool {
         .iter()
         .all(|(from, to)| set.start() <= *from && from <= to)
         && ranges.windows(2).all(is_apart);
-    is_canonical && IntervalSet::decode(set.encode().as_bytes()).as_ref() == Ok(set)
+    let parsed = || IntervalSet::decode(set.encode().as_bytes());
+    holds!(
+        is_canonical,
+        "the ranges {} are not ascending, disjoint and merged from {} on",
+        self::ranges(set.ranges()),
+        set.start()
+    ) && holds!(
+        parsed().as_ref() == Ok(set),
+        "{set:?} is parsed back as {:?}",
+        parsed()
+    )
 }
 
 impl Model for Sets {
@@ -289,6 +377,13 @@ impl Checkable for Sets {
         }
     }
 
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        let sets = process.sets.iter().zip(process.held).map(|(set, held)| {
+serde_json::json!({"ranges": ranges(set.ranges()), "expected": self.expected(held)})
+});
+        NAMES.into_iter().zip(sets).collect()
+    }
+
     fn mark(&self, action: &Action) -> Option<Mark> {
         let (Action::Add(set, ..)
         | Action::Merge(set, _)
@@ -323,7 +418,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             "A set is in canonical form after every operation, and its text is parsed into the \
              same set.",
         )
-        .witness("touching_joined"),
+        .witness("touching_joined")
+        .explains_path(cause!("intervals_normal")),
         Claim::always("intervals_grow", |model, process| {
             let mut sets = process.sets.iter().zip(process.held);
             !process.seen.reported && sets.all(|(set, held)| model.has_all(set, held))
@@ -332,7 +428,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
             "No addition, merge or failed parse removes a number, and next never reports a number \
              that is in the set.",
         )
-        .witness("inverted_refused"),
+        .witness("inverted_refused")
+        .explains_path(cause!("intervals_grow")),
         Claim::always("intervals_exact", |model, process| {
             let mut sets = process.sets.iter().zip(process.held);
             !process.seen.wrong && sets.all(|(set, held)| model.is_exact(set, held))
@@ -342,7 +439,8 @@ fn properties(_: &Sets) -> Vec<Stated<Sets>> {
              of it is answered accordingly, and inverted ranges and malformed texts alone are \
              refused.",
         )
-        .witness("full_to_the_end"),
+        .witness("full_to_the_end")
+        .explains_path(cause!("intervals_exact")),
         Claim::sometimes("touching_joined", |_, process| process.seen.joined)
             .stated("Two ranges without a number between them became one."),
         Claim::sometimes("inverted_refused", |_, process| process.seen.refused)

@@ -1,6 +1,7 @@
 //! One exchange over two pipes of bytes, between the puller's side and the server of the system, each
 //! with its reader of frames. The network cuts the bytes into pieces, and may end either direction.
 
+mod display;
 mod pipe;
 mod properties;
 mod side;
@@ -273,6 +274,20 @@ impl Checkable for Stream {
             Action::End(to) => format!("the {} sees the end", reader(to)),
             Action::Cut(to) => format!("the way to the {} is cut", reader(to)),
         }
+    }
+
+    fn displayed(&self, state: &State) -> serde_json::Value {
+        display::state(self, state)
+    }
+
+    fn views(&self, state: &State) -> Vec<(String, String)> {
+        let disks = [
+            ("puller", &state.client.disk),
+            ("server", &state.serving.disk),
+        ];
+        disks
+            .map(|(name, disk)| (name.to_owned(), display::chunks(self, disk)))
+            .into()
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {

@@ -11,9 +11,9 @@ use serde::Serialize;
 pub(super) struct Pipe {
     frames: VecDeque<Bytes>,
     /// Bytes of the first frame that arrived.
-    arrived: usize,
+    pub(super) arrived: usize,
     /// How it ends once all has arrived; a reset does not wait for that.
-    ending: Option<Ending>,
+    pub(super) ending: Option<Ending>,
     /// What was written and was not read yet, as its writer meant it.
     pub(super) unread: VecDeque<Message>,
 }

@@ -4,8 +4,9 @@ use concord_systems::pullsync::{Storage as _, Strategies, wire};
 
 use crate::checker::{Fairness, Stated};
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{braced, cause, holds};
 
-use super::{Stage, State, Stream};
+use super::{Stage, State, Stream, display};
 
 type Claim = crate::checker::Claim<Stream>;
 
@@ -17,26 +18,36 @@ pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
                 "A frame that one side may write is read by the other as the same message, in \
                  whatever pieces it arrives.",
             )
-            .witness("frames_together"),
+            .witness("frames_together")
+            .explains_path(cause!("written_is_read")),
         Claim::always("cut_is_an_error", |_, state| !state.seen.clean_cut)
             .stated(
                 "A stream that ends within a frame is never taken for one that came to its end.",
             )
-            .witness("frame_cut"),
-        Claim::always("stored_is_what_was_sent", |_, state| {
-            is_subset(state) && (!succeeded(state) || is_whole(state))
+            .witness("frame_cut")
+            .explains_path(cause!("cut_is_an_error")),
+        Claim::always("stored_is_what_was_sent", |model, state| {
+            holds!(
+                is_subset(state) && (!succeeded(state) || is_whole(state)),
+                "the puller ({}) has {}, but the server has {}",
+                display::stage(&state.client.line),
+                display::chunks(model, &state.client.disk),
+                display::chunks(model, &state.serving.disk)
+            )
         })
         .stated(
             "What the puller stored is to the byte what the server has, and all of the page if \
              the exchange succeeded.",
         )
-        .witness("partial_batch"),
+        .witness("partial_batch")
+        .explains_path(cause!("stored_is_what_was_sent")),
         Claim::leads_to("exchange_ends", has_begun, has_ended, Fairness::default())
             .stated(
                 "Once a request is sent and all uploads are made, both sides end, in whatever \
                  pieces and order bytes and ends arrive.",
             )
-            .witness("early_want_answered"),
+            .witness("early_want_answered")
+            .explains_path(cause!("exchange_ends")),
         Claim::sometimes("frames_together", |_, state| state.seen.together)
             .stated("Two frames arrived with one piece."),
         Claim::sometimes("frame_in_pieces", |_, state| {
@@ -64,8 +75,15 @@ fn has_begun(_: &Stream, state: &State) -> bool {
     state.client.line.stage != Stage::Idle
 }
 
-pub(super) fn has_ended(_: &Stream, state: &State) -> bool {
-    state.client.line.has_ended() && state.serving.line.has_ended()
+pub(super) fn has_ended(model: &Stream, state: &State) -> bool {
+    holds!(
+        state.client.line.has_ended() && state.serving.line.has_ended(),
+        "the puller is {} with unread {}, and the server is {} with unread {}",
+        display::stage(&state.client.line),
+        braced(display::unread(model, &state.down)),
+        display::stage(&state.serving.line),
+        braced(display::unread(model, &state.up))
+    )
 }
 
 fn succeeded(state: &State) -> bool {

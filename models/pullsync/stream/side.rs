@@ -8,12 +8,13 @@ use concord_systems::pullsync::{
 use serde::Serialize;
 
 use super::pipe::{Ending, Pipe};
-use super::{PULLER, Seen, Stream};
+use super::{PULLER, Seen, Stream, display};
+use crate::violation::violates;
 
 /// What both sides have: what arrived, and how far they are.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Line {
-    reader: Reader,
+    pub(super) reader: Reader,
     pub(super) stage: Stage,
 }
 
@@ -63,13 +64,27 @@ pub(super) trait Side {
     ) {
         self.line().reader.push(piece);
         while let Some(kind) = self.expects() {
-            let message = match faulty::next(&mut self.line().reader, kind, &model.frames) {
-                Ok(None) => return,
-                Ok(message) => message,
-                Err(_) => None,
+            let Some(read) = faulty::next(&mut self.line().reader, kind, &model.frames).transpose()
+            else {
+                return;
             };
-            seen.misread |= message != input.unread.pop_front();
-            let typed = message.and_then(|message| message.typed().ok());
+            let written = input.unread.pop_front();
+            seen.misread |= violates!(
+                "written_is_read",
+                read.as_ref().ok() != written.as_ref(),
+                "{} was written, but the reader {}",
+                written
+                    .as_ref()
+                    .map_or("nothing".to_owned(), |it| display::message(model, it)),
+                match &read {
+                    Ok(other) => format!(
+                        "returns a different message, {}",
+                        display::message(model, other)
+                    ),
+                    Err(error) => format!("fails: {error}"),
+                }
+            );
+            let typed = read.ok().and_then(|message| message.typed().ok());
             if typed
                 .and_then(|message| self.take(message, output, model))
                 .is_none()
@@ -90,7 +105,12 @@ pub(super) trait Side {
         let error = faulty::end(&self.line().reader, &model.frames);
         let is_cut = ending != Ending::Reset && input.is_within_frame();
         seen.cut |= is_cut;
-        seen.clean_cut |= is_cut && error.code() == "eof";
+        seen.clean_cut |= violates!(
+            "cut_is_an_error",
+            is_cut && error.code() == "eof",
+            "the stream ends after byte {} of an incomplete frame, but the reader reports a clean end",
+            input.arrived
+        );
         match self.line().stage {
             Stage::Closing => {
                 self.line().stage = Stage::Succeeded;

@@ -1,0 +1,139 @@
+//! Decoded states of a store and its nodes for counterexamples.
+
+use std::fmt::Debug;
+
+use concord_systems::catalog::{
+    KeyRange, Memory, Pair, Settings, Snapshot, StateLayout as _, Store as _, Task, codec, keys,
+};
+use serde_json::Value;
+
+use super::history::{get, raw};
+use super::{BOOTSTRAP, CLIENTS, Cluster, Nodes, SYNC};
+use crate::catalog::display::{self, route, table};
+use crate::cluster::letter;
+use crate::readable::{self, counted};
+
+/// The maximum number of deltas that are listed one by one.
+const MAX_DELTAS: usize = 8;
+
+pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
+    let settings = state.core.settings();
+    let nodes = (0..model.defaults.len() as u8).map(|node| {
+        let value = state.core.node(node).map(|running| {
+            let tasks = running.tasks.iter().map(|(id, at)| {
+                let name = match *id {
+                    BOOTSTRAP => "bootstrap".to_owned(),
+                    SYNC => "sync".to_owned(),
+                    _ => format!("client {}", id - CLIENTS),
+                };
+                (name, task(at).into())
+            });
+            let engine = ("engine".to_owned(), display::engine(&running.engine));
+            readable::parts(tasks.chain([engine]))
+        });
+        (
+            letter(node).to_string(),
+            value.unwrap_or_else(|| "stopped".into()),
+        )
+    });
+    let clients = state.clients.iter().enumerate().map(|(client, progress)| {
+        let seen = progress.seen.as_deref().map(snapshot);
+        (format!("client {client} read"), seen.into())
+    });
+    let stores = [
+        ("store", Some(state.core.store())),
+        ("checkpoint", state.core.checkpoint()),
+    ];
+    let stores =
+        stores.map(|(name, it)| (name.to_owned(), it.map(|it| store(it, settings)).into()));
+    readable::parts(nodes.chain(clients).chain(stores))
+}
+
+fn snapshot(snapshot: &Snapshot) -> String {
+    format!("version {} {}", snapshot.version, table(&snapshot.routes))
+}
+
+fn task(task: &Task) -> String {
+    match task {
+        Task::Reading(reading) => format!("has read version {}", reading.version),
+        Task::Saving(plan) => format!(
+            "saves version {} {}",
+            plan.next_version(),
+            table(plan.routes())
+        ),
+        Task::Splitting(plan) => {
+            let (left, right) = plan.children();
+            format!(
+                "splits into {} and {} for version {}",
+                route(left),
+                route(right),
+                plan.next_version()
+            )
+        }
+        Task::Adopting(split, adopting) => {
+            format!("adopts version {}: {}", split.version, stage(adopting))
+        }
+        Task::Bootstrapping(it) => match it.found() {
+            Some(found) => format!("found {}", snapshot(found)),
+            None => stage(it),
+        },
+        Task::Syncing(it) => match it.read() {
+            Some((version, _)) => format!("{} version {version}", stage(it)),
+            None => stage(it),
+        },
+        Task::Begun(_) | Task::Accessing { .. } => "begun".to_owned(),
+    }
+}
+
+/// Returns the name of a task's private stage, which its `Debug` text `Task(Stage ...)` reveals.
+fn stage(task: &impl Debug) -> String {
+    let text = format!("{task:?}");
+    let name = text.split(['(', ')', ' ']).nth(1).unwrap_or_default();
+    let spaced = name
+        .replace("LateR", "late, r")
+        .replace("UpToDate", "up to date at");
+    spaced.replace("TakingO", "taking o").to_lowercase()
+}
+
+/// Returns the newest value of each of the catalog's records.
+fn store(store: &Memory, settings: &Settings) -> Value {
+    let scan = |prefix: &[u8]| {
+        let end = keys::successor(prefix);
+        let range = KeyRange::new(prefix, end.as_deref());
+        store
+            .scan_at(range, usize::MAX, u64::MAX)
+            .unwrap_or_default()
+    };
+    let route = |pair: &Pair| match codec::decode_route(&pair.value, settings) {
+        Ok(decoded) => route(&decoded),
+        Err(_) => format!("#{} undecodable", keys::route_id(&pair.key).unwrap_or(0)),
+    };
+    let delta = |pair: &Pair| match codec::decode_delta(&pair.value, settings) {
+        Ok(decoded) => display::delta(&decoded),
+        Err(_) => format!(
+            "delta {} undecodable",
+            keys::delta_version(&pair.key).unwrap_or(0)
+        ),
+    };
+    let deltas = match scan(keys::DELTA_PREFIX) {
+        all if all.len() > MAX_DELTAS => counted(all.len(), "delta").into(),
+        all => all.iter().map(delta).collect(),
+    };
+    let floor = get(store, keys::DELTA_FLOOR).and_then(|it| codec::decode_delta_floor(&it).ok());
+    let records = raw(store);
+    readable::parts([
+        ("version", records.version.into()),
+        ("next_id", records.next_id.into()),
+        (
+            "routes",
+            scan(keys::ROUTE_PREFIX).iter().map(route).collect(),
+        ),
+        ("deltas", deltas),
+        ("delta_floor", floor.into()),
+        ("last_commit_ts", store.last_commit_ts().ok().into()),
+        (
+            "min_retained_ts",
+            store.min_retained_ts().ok().filter(|ts| *ts > 0).into(),
+        ),
+    ])
+}

@@ -1,0 +1,184 @@
+//! Decoded states for counterexamples.
+
+use bytes::Bytes;
+use concord_systems::causal::text::{Action, Operation as Text, parse_op};
+use concord_systems::causal::{
+    Clock, Disk, Log, Message, Name, Operation, Record, Sets, Settings, framed,
+};
+use serde_json::Value;
+
+use super::calls::USER;
+use super::history::Id;
+use super::oracle::{self, Elements};
+use super::{records, text};
+use crate::readable;
+use crate::violation::braced;
+
+/// Formats a message's sender and sequence number as `a1`.
+pub(super) fn id((sender, seq): Id) -> String {
+    format!("{}{seq}", text::name(sender))
+}
+
+pub(super) fn ids<'a>(all: impl IntoIterator<Item = &'a Id>) -> String {
+    braced(all.into_iter().copied().map(id))
+}
+
+pub(super) fn clock(clock: &Clock) -> String {
+    let entries = Vec::from_iter(clock.entries().iter().map(u64::to_string));
+    format!("[{}]", entries.join(" "))
+}
+
+/// Prefixes a mailbox with its user, unless that is the workload's default user.
+pub(super) fn mailbox(user: &str, name: &str) -> String {
+    match user {
+        USER => name.to_owned(),
+        _ => format!("{user}:{name}"),
+    }
+}
+
+/// Formats each element as `mailbox/mail#tag="contents" from a1`, where `a1` is the message that added it.
+pub(super) fn elements(elements: &Elements) -> Vec<String> {
+    let texts = elements.iter().map(|(place, element)| {
+        let path = match &place.mails_of {
+            Some(name) => format!("{name}/{}", place.pair.value),
+            None => place.pair.value.to_string(),
+        };
+        let contents = element.contents.as_ref();
+        let contents = contents.map(|it| format!("={:?}", String::from_utf8_lossy(it)));
+        let dots = element.dots.iter();
+        let dots = dots.map(|(node, seq)| format!("{}{seq}", crate::cluster::letter(*node as u8)));
+        format!(
+            "{}#{}{} from {}",
+            mailbox(&place.user, &path),
+            place.pair.tag,
+            contents.unwrap_or_default(),
+            Vec::from_iter(dots).join("+")
+        )
+    });
+    texts.collect()
+}
+
+/// Returns the elements of all OR-sets, and the mail sets that exist but are empty.
+fn payload(sets: &Sets) -> Vec<String> {
+    let mut all = elements(&oracle::observed(sets));
+    for (user, sets) in sets.users() {
+        let empty = sets.mails.iter().filter(|(_, mails)| mails.is_empty());
+        all.extend(empty.map(|(name, _)| format!("{}/ (no mails)", mailbox(user, name))));
+    }
+    all
+}
+
+pub(super) fn sets(record: &Record) -> String {
+    braced(payload(&record.payload))
+}
+
+/// Formats a message as `a1 [1 0 0] create M +M#t1`.
+pub(super) fn message(message: &Message) -> String {
+    let operation = match &message.operation {
+        None => "opaque".to_owned(),
+        Some(Operation::Text(operation)) => text_operation(operation),
+        Some(Operation::Framed(operation)) => framed_operation(operation),
+    };
+    let id = id((message.sender, message.seq()));
+    format!("{id} {} {operation}", clock(&message.stamp))
+}
+
+fn text_operation(operation: &Text) -> String {
+    let (removed, pair, mails) = match &operation.action {
+        Action::Create { add } => (&[][..], Some(add), &[][..]),
+        Action::Append { add } => (&[][..], None, std::slice::from_ref(add)),
+        Action::Delete { remove } | Action::Expunge { remove } => (&remove[..], None, &[][..]),
+        Action::Store { remove, add } => (&remove[..], None, std::slice::from_ref(add)),
+        Action::Rename { remove, add, mails } => (&remove[..], Some(add), &mails[..]),
+        Action::Copy { mails } => (&[][..], None, &mails[..]),
+    };
+    let removed = removed
+        .iter()
+        .map(|it| format!(" -{}#{}", it.value, it.tag));
+    let pair = pair.map(|it| format!(" +{}#{}", it.value, it.tag));
+    let mails = mails.iter().map(|it| format!(" +{}#{}", it.value, it.tag));
+    let changes: String = removed.chain(pair).chain(mails).collect();
+    let mailbox = mailbox(&operation.user, &operation.mailbox);
+    format!("{} {mailbox}{changes}", operation.word())
+}
+
+fn framed_operation(operation: &framed::Operation) -> String {
+    use framed::Operation::{Append, Create, Delete, Expunge, Store};
+    use std::slice::from_ref;
+    let (word, user, name, removed, added): (_, _, _, &[Name], _) = match operation {
+        Create(it) => ("create", &it.user, &it.mailbox, &[], Some(&it.add_tag)),
+        Append(it) => ("append", &it.user, &it.mailbox, &[], Some(&it.add_tag)),
+        Delete(it) => ("delete", &it.user, &it.mailbox, &it.rmv_tags, None),
+        Expunge(it) => (
+            "expunge",
+            &it.user,
+            &it.mailbox,
+            from_ref(&it.rmv_tag),
+            Some(&it.add_tag),
+        ),
+        Store(it) => (
+            "store",
+            &it.user,
+            &it.mailbox,
+            from_ref(&it.rmv_tag),
+            Some(&it.add_tag),
+        ),
+    };
+    let removed = removed.iter().map(|tag| format!(" -#{tag}"));
+    let changes: String = removed
+        .chain(added.map(|tag| format!(" +#{tag}")))
+        .collect();
+    format!("{word} {}{changes}", mailbox(user, name))
+}
+
+/// Formats a log record. A variant that stamps messages late logs their bare payloads.
+pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
+    if let Some(decoded) = records::decoded(settings, record) {
+        return message(&decoded);
+    }
+    let parsed = parse_op(record).ok();
+    match parsed.and_then(|(word, rest)| Text::parse(word, rest.as_bytes())) {
+        Some(Ok(operation)) => format!("unstamped {}", text_operation(&operation)),
+        _ => format!(
+            "undecodable record of {}",
+            readable::counted(record.len(), "byte")
+        ),
+    }
+}
+
+pub(super) fn log(settings: &Settings, log: &Log) -> Vec<String> {
+    let torn = log.tail().len();
+    let torn = (torn > 0).then(|| format!("torn record of {}", readable::counted(torn, "byte")));
+    let records = log.iter().map(|(_, bytes)| record(settings, &bytes));
+    records.chain(torn).collect()
+}
+
+pub(super) fn disk(settings: &Settings, disk: &Disk) -> Value {
+    let record = readable::parts([
+        ("clock", clock(&disk.record.clock).into()),
+        ("cursors", clock(&disk.record.cursors).into()),
+        ("payload", payload(&disk.record.payload).into()),
+    ]);
+    let clock_file = disk.clock_file.as_ref();
+    let clock_file = clock_file.map(|it| format!("{:?}", String::from_utf8_lossy(it)));
+    readable::parts([
+        ("record", record),
+        ("send_log", log(settings, &disk.send_log).into()),
+        ("receive_log", log(settings, &disk.receive_log).into()),
+        ("clock_file", clock_file.into()),
+        ("areas", disk.areas.keys().copied().collect()),
+    ])
+}
+
+/// Describes two nodes whose sets differ, or whose clocks should be equal.
+pub(super) fn divergence([one, other]: [(usize, &Record); 2]) -> String {
+    let [first, second] = [one, other].map(|(node, record)| {
+        let node = crate::cluster::letter(node as u8);
+        format!(
+            "{node} has {} at clock {}",
+            sets(record),
+            clock(&record.clock)
+        )
+    });
+    format!("{first}, but {second}")
+}

@@ -1,0 +1,96 @@
+//! Decoded states of a chain's nodes for counterexamples.
+
+use concord_systems::pullsync::{Disk, Handler, HandlerState, Server, Storage as _, Worker};
+use serde_json::Value;
+
+use super::history::{is_indexed, worker};
+use super::protocol::{BIN, Ids, Member, Stream};
+use super::text;
+use crate::cluster::letter;
+use crate::pullsync::display::{range, ranges};
+use crate::readable;
+use crate::violation::braced;
+
+/// Formats the pull index as `{1: x, 2: y}`.
+pub(super) fn index(disk: &Disk<Ids>) -> String {
+    let entries = disk.entries(BIN);
+    braced(entries.map(|(number, address)| format!("{number}: {}", text::name(address))))
+}
+
+/// Formats the numbers that a node has sealed for the node that it pulls from.
+pub(super) fn sealed(disk: &Disk<Ids>) -> String {
+    ranges(disk.sets().flat_map(|(_, set)| set.ranges()))
+}
+
+/// Formats the chunks in the pull index, whose numbers differ between nodes.
+pub(super) fn view(disk: &Disk<Ids>) -> String {
+    let indexed = disk.held().filter(|address| is_indexed(disk, **address));
+    braced(indexed.map(|address| text::name(*address)))
+}
+
+pub(super) fn disk(disk: &Disk<Ids>) -> Value {
+    let cached = disk.held().filter(|address| !is_indexed(disk, **address));
+    let epochs = disk.epochs().unwrap_or_default();
+    let source = disk.overlay().checked_sub(1);
+    let met = source.and_then(|peer| disk.epoch_met(&peer).ok()?);
+    readable::parts([
+        ("index", index(disk).into()),
+        ("unindexed", cached.map(|it| text::name(*it)).collect()),
+        ("sealed", source.map(|_| sealed(disk)).into()),
+        ("epochs", epochs.iter().map(|epoch| epoch.id).collect()),
+        ("peer's epoch", met.into()),
+    ])
+}
+
+pub(super) fn handler((stream, handler): (&Stream, &Handler<Ids>)) -> String {
+    let state = match &handler.state {
+        HandlerState::Open => "open".to_owned(),
+        HandlerState::Waiting { from, to, .. } => format!("waits for {}", range((*from, *to))),
+        HandlerState::Offered { hashes, .. } => format!("offered {}", text::names(hashes)),
+        HandlerState::Canceled => "canceled".to_owned(),
+        HandlerState::Finished => "finished".to_owned(),
+    };
+    format!("{} {state}", text::stream(*stream))
+}
+
+/// Formats the registry as `peer/ruid: stream`.
+pub(super) fn registry(server: &Server<Ids>) -> String {
+    braced(server.registered().map(|((peer, ruid), stream)| {
+        format!(
+            "{}/{}: {}",
+            letter(*peer),
+            text::ruid(*ruid),
+            text::stream(*stream)
+        )
+    }))
+}
+
+/// Formats a worker's state, or its exchange if it has one.
+pub(super) fn activity(member: &Member, which: Worker) -> Option<String> {
+    let mut exchanges = member.core.node().exchanges();
+    let Some((_, running)) = exchanges.find(|(_, running)| running.worker == which) else {
+        return Some(format!("{:?}", worker(member, which)?).to_lowercase());
+    };
+    Some(match running.exchange.outstanding() {
+        [] => format!("requests {}", range(running.exchange.range())),
+        wanted => format!("wants {}", text::names(wanted)),
+    })
+}
+
+pub(super) fn memory(member: &Member, nodes: usize) -> Value {
+    let node = member.core.node();
+    let server = node.server();
+    let pending = (0..nodes as u8).flat_map(|peer| {
+        let ruids = server.pending(&peer).iter();
+        ruids.map(move |ruid| format!("{}/{}", letter(peer), text::ruid(*ruid)))
+    });
+    readable::parts([
+        ("hist", activity(member, Worker::Hist).into()),
+        ("live", activity(member, Worker::Live).into()),
+        ("serves", server.handlers().map(handler).collect()),
+        ("pending cancels", pending.collect()),
+        ("peer dropped", (!member.listed).then_some(true).into()),
+        ("closed", server.is_closed().then_some(true).into()),
+        ("halted", node.halted().then_some(true).into()),
+    ])
+}

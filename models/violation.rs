@@ -1,0 +1,112 @@
+//! Descriptions of violations, written beside the conditions that detect them.
+//!
+//! States store a violation as one flag at most, because its values would multiply the state space. [`cause!`] recovers
+//! the values: it runs the counterexample's steps and the predicate again, and collects the descriptions. A search
+//! formats nothing.
+
+use std::cell::RefCell;
+
+use crate::checker::{Checkable, Goal};
+
+/// A description, with its property if a step detected the violation.
+type Description = (Option<&'static str>, String);
+
+thread_local! {
+    /// `Some` only during [`collect`].
+    static DESCRIPTIONS: RefCell<Option<Vec<Description>>> = const { RefCell::new(None) };
+}
+
+/// In a predicate: evaluates to the condition. The format arguments describe the violation if it is false.
+macro_rules! holds {
+    ($condition:expr, $($text:tt)+) => {{
+        let holds: bool = $condition;
+        if !holds {
+            $crate::violation::describe(None, &|| format!($($text)+));
+        }
+        holds
+    }};
+}
+
+/// In a step: evaluates to the condition. The format arguments describe the property's violation if it is true.
+macro_rules! violates {
+    ($property:expr, $condition:expr, $($text:tt)+) => {{
+        let violates: bool = $condition;
+        if violates {
+            $crate::violation::describe(Some($property), &|| format!($($text)+));
+        }
+        violates
+    }};
+}
+
+/// As [`violates!`], but sets the field of `flags` that is named after the property.
+macro_rules! flag {
+    ($flags:expr, $property:ident, $($rest:tt)+) => {
+        $flags.$property |= $crate::violation::violates!(stringify!($property), $($rest)+)
+    };
+}
+
+/// Expands to the function for `explains_path` that returns the description of this property's violation.
+macro_rules! cause {
+    ($property:literal) => {
+        |model, states, actions| $crate::violation::find($property, model, states, actions)
+    };
+}
+
+pub(crate) use {cause, flag, holds, violates};
+
+/// Records a description if a cause is being computed.
+#[cold]
+pub(crate) fn describe(property: Option<&'static str>, text: &dyn Fn() -> String) {
+    if DESCRIPTIONS.with_borrow(Option::is_some) {
+        let description = (property, text());
+        DESCRIPTIONS.with_borrow_mut(|all| all.get_or_insert_default().push(description));
+    }
+}
+
+/// Returns the first description that `run` gives for `property`.
+fn collect<T>(property: Option<&str>, run: impl FnOnce() -> T) -> Option<String> {
+    DESCRIPTIONS.set(Some(Vec::new()));
+    run();
+    let mut all = DESCRIPTIONS.take()?.into_iter();
+    all.find_map(|(name, text)| (name == property).then_some(text))
+}
+
+/// Returns the description from the predicate, or else from the latest step that violates the property.
+pub(crate) fn find<M: Checkable>(
+    property: &str,
+    model: &M,
+    states: &[M::State],
+    actions: &[M::Action],
+) -> String {
+    let of_state = model.claims().iter().find_map(|claim| match claim.goal {
+        Goal::Always(holds) | Goal::LeadsTo(_, holds) if claim.name == property => {
+            let last = states.last()?;
+            collect(None, || holds(model, last))
+        }
+        _ => None,
+    });
+
+    of_state
+        .or_else(|| of_steps(property, model, states, actions).pop())
+        .or_else(|| collect(Some(property), || model.init_states()))
+        .unwrap_or_default()
+}
+
+/// Returns the first description that each step of a path gives for `property`, if it gives one.
+pub(crate) fn of_steps<M: Checkable>(
+    property: &str,
+    model: &M,
+    states: &[M::State],
+    actions: &[M::Action],
+) -> Vec<String> {
+    let of_step = |(state, action): (&M::State, &M::Action)| {
+        collect(Some(property), || model.next_state(state, action.clone()))
+    };
+    states.iter().zip(actions).filter_map(of_step).collect()
+}
+
+/// Formats items as `{a, b}`.
+pub(crate) fn braced(items: impl IntoIterator<Item: ToString>) -> String {
+    let items = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
+    format!("{{{}}}", items.join(", "))
+}
