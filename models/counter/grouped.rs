@@ -1,43 +1,47 @@
-//! Grouped commits: what clients counted and were promised, and what the counter claims of it.
+//! The history variables and properties of the counter with grouped commits.
 
 use concord_systems::counter::{
     Acknowledged, CallId, Commit, Direction, Failure, Small, SmallAddress, SmallKey, State,
 };
-use concord_systems::merkle::{Disk, SortedMap};
+use concord_systems::merkle::{Block, Disk, SortedMap};
 use serde::Serialize;
+use serde_json::Value;
 
 use crate::checker::Stated;
-use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of};
+use crate::cluster::{Cause, Effect, Event, Host, Seen, call_of, letter};
+use crate::predicates::{invariant, node_name};
+use crate::readable;
 
-use super::oracle;
 use super::properties::{Cluster, DIRECTIONS, GlobalState, KEYS};
-use super::protocol::{Call, Counter, Timer, own_write};
+use super::protocol::{Call, Counter, Timer, bumps_text, own_write, read_text};
+use super::{causes, oracle};
 
-/// A sub-counter of the present life of a node.
-type Own = (u8, Direction, u8);
+/// The node, direction and key of a sub-counter that the node's current incarnation writes.
+type OwnKey = (u8, Direction, u8);
 
-/// What clients of grouped commits counted and were promised. The present life of each node only.
+/// The bumps that clients made under grouped commits, and the totals promised to be durable. Covers only each node's
+/// current incarnation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Promises {
-    /// Bumps that were taken in.
-    counted: SortedMap<Own, u64>,
+    /// The number of bumps that each sub-counter accepted.
+    counted: SortedMap<OwnKey, u64>,
     /// Totals that must survive a crash.
-    durable: SortedMap<Own, u64>,
-    /// Totals that must survive once this call has returned.
-    asked: SortedMap<CallId, Vec<(Own, u64)>>,
+    durable: SortedMap<OwnKey, u64>,
+    /// For each call in progress, the totals that must survive a crash once it returns.
+    asked: SortedMap<CallId, Vec<(OwnKey, u64)>>,
     /// A total that must survive was not on the disk after a crash.
     broken: bool,
-    /// A life wrote a total that is not above all that it wrote before.
+    /// An incarnation wrote a total that does not exceed all its earlier totals.
     total_fell: bool,
 }
 
 impl Promises {
-    /// Bumps of a node's present life.
-    pub(super) fn counted(&self, own: Own) -> u64 {
+    /// Returns the number of bumps that the node's current incarnation accepted for a sub-counter.
+    pub(super) fn counted(&self, own: OwnKey) -> u64 {
         self.counted.get(&own).copied().unwrap_or(0)
     }
 
-    fn durable(&self, own: Own) -> u64 {
+    fn durable(&self, own: OwnKey) -> u64 {
         self.durable.get(&own).copied().unwrap_or(0)
     }
 
@@ -65,7 +69,10 @@ impl Promises {
         self.note_write(seen);
         if seen.crashed {
             self.asked.remove(&flush_token(node));
-            self.broken |= !self.kept(node, seen);
+            self.broken |= seen
+                .before
+                .and_then(|machine| self.lost_total(machine, seen.disk))
+                .is_some();
         }
     }
 
@@ -96,7 +103,7 @@ impl Promises {
         self.asked.insert(token, own);
     }
 
-    fn promise(&mut self, asked: Vec<(Own, u64)>) {
+    fn promise(&mut self, asked: Vec<(OwnKey, u64)>) {
         for (own, total) in asked {
             let total = total.max(self.durable(own));
             self.durable.insert(own, total);
@@ -107,28 +114,62 @@ impl Promises {
         let (Some(machine), Some(written)) = (seen.before, own_write(seen)) else {
             return;
         };
-        let blocks = machine.store().disk().blocks.values();
-        let mut earlier = blocks.filter(|block| block.key == written.key);
-        self.total_fell |= earlier.any(|block| block.value >= written.value);
+        self.total_fell |= larger_total(machine, written).is_some();
     }
 
-    /// Whether a crash left on the disk what must survive it.
-    fn kept(&self, node: u8, seen: &Seen<'_, Counter>) -> bool {
-        let Some(machine) = seen.before else {
-            return true;
-        };
-        let mut owned = self.durable.iter().filter(|((of, ..), _)| *of == node);
-        owned.all(|(own, total)| stored(seen.disk, machine.generation(), *own) >= *total)
+    /// Describes a promised total that is not on the `disk` that a crash of `machine` left.
+    pub(super) fn lost_total(&self, machine: &State<Small>, disk: &Disk<Small>) -> Option<String> {
+        let mut owned = self
+            .durable
+            .iter()
+            .filter(|((node, ..), _)| node == machine.node());
+        owned.find_map(|(own, promised)| {
+            let stored = stored(disk, machine.generation(), *own);
+            (stored < *promised).then(|| format!(
+                "after the crash, the disk holds {stored} of {}, but returned calls promised {promised}", own_text(*own)
+            ))
+        })
+    }
+
+    /// Returns the totals as counterexamples display them.
+    pub(super) fn displayed(&self) -> Value {
+        readable::parts([
+            ("counted", totals(&self.counted)),
+            ("promised durable", totals(&self.durable)),
+        ])
     }
 }
 
-/// The call by which the timer of a node flushes; no client has it.
+/// Returns an earlier total of the sub-counter that is at least the total in `written`.
+pub(super) fn larger_total(machine: &State<Small>, written: &Block<Small>) -> Option<u64> {
+    let blocks = machine.store().disk().blocks.values();
+    let totals = blocks
+        .filter(|block| block.key == written.key)
+        .map(|block| block.value);
+    totals.max().filter(|total| *total >= written.value)
+}
+
+/// Names an own sub-counter, such as `a's increments of k0`.
+pub(super) fn own_text((node, direction, key): OwnKey) -> String {
+    format!("{}'s {}", letter(node), bumps_text(direction, key))
+}
+
+/// Returns totals under the names of their sub-counters.
+pub(super) fn totals(totals: &SortedMap<OwnKey, u64>) -> Value {
+    readable::parts(
+        totals
+            .iter()
+            .map(|(own, total)| (own_text(*own), (*total).into())),
+    )
+}
+
+/// Returns the call id of a node's timer-driven flush. No client call has this id.
 pub(super) fn flush_token(node: u8) -> CallId {
     CallId::MAX - CallId::from(node)
 }
 
-/// What a node with grouped commits does of itself: flush what is counted, unless its timer has asked
-/// for that already, and bring a block to the disk.
+/// Returns the enabled ticks of a node with grouped commits: flushing the counted bumps, unless the timer already
+/// requested a flush, and storing a block.
 pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
     let [now, next] = machine.flush_callers();
     let token = flush_token(*machine.node());
@@ -139,8 +180,8 @@ pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
     flush.into_iter().chain(store.then_some(Timer::Store))
 }
 
-/// The entry of a sub-counter.
-pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): Own) -> u64 {
+/// Returns the stored total of a sub-counter, or 0 if it has no entry.
+pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key): OwnKey) -> u64 {
     let own = SmallKey {
         direction,
         key,
@@ -152,16 +193,17 @@ pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key):
 
 type Claim = crate::checker::Claim<Cluster>;
 
-/// What is claimed in place of properties of single bumps.
+/// Returns the properties of grouped commits, which replace the properties of single bumps.
 pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     vec![
-        Claim::always("in_doubt_unflushed", in_doubt_unflushed)
-            .stated(
-                "The own sub-counter on the own replica is at least what calls that returned were \
-                 promised, and at most what was counted.",
-            )
-            .id("CTR-S6")
-            .witness("counted_during_flush"),
+        invariant!(
+            "in_doubt_unflushed",
+            total_out_of_range,
+            "The own sub-counter on the own replica is at least what calls that returned were \
+                 promised, and at most what was counted."
+        )
+        .id("CTR-S6")
+        .witness("counted_during_flush"),
         Claim::always("flushed_totals_rise", |_, state| {
             !state.ghost().promises.total_fell
         })
@@ -169,6 +211,7 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
             "Every total that one life writes to a sub-counter is above all that it wrote there \
              before.",
         )
+        .explains_path(causes::flushed_total_fell)
         .witness("flushed_two_keys"),
         Claim::always("acknowledged_survives", |_, state| {
             !state.ghost().promises.broken
@@ -177,19 +220,22 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
             "What was counted before a call that waits for a flush, its own bump included, \
              survives a crash once the call has returned.",
         )
+        .explains_path(causes::promise_broken)
         .witness("crashed_between_count_and_flush"),
-        Claim::always("announced_is_durable", announced_is_durable)
-            .stated(
-                "Every block of an announcement in flight is durable at its announcer: stored, \
-                 and processed if it wrote it. Assumes that no disk is lost.",
-            )
-            .witness("crashed_within_flush"),
-        Claim::always("live_value_is_current", live_value_is_current)
-            .stated(
-                "The live value is that of a read in which the own sub-counters are the bumps \
-                 counted in this life.",
-            )
-            .witness("counted_during_flush"),
+        invariant!(
+            "announced_is_durable",
+            undurable_announcement,
+            "Every block of an announcement in flight is durable at its announcer: stored, \
+                 and processed if it wrote it. Assumes that no disk is lost."
+        )
+        .witness("crashed_within_flush"),
+        invariant!(
+            "live_value_is_current",
+            wrong_live_value,
+            "The live value is that of a read in which the own sub-counters are the bumps \
+                 counted in this life."
+        )
+        .witness("counted_during_flush"),
         Claim::sometimes("flushed_two_keys", flushed_two_keys)
             .stated("One block of a flush is stored and the next is not."),
         Claim::sometimes("counted_during_flush", counted_during_flush)
@@ -204,8 +250,8 @@ pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     ]
 }
 
-/// Every sub-counter that a life of `node` may write.
-pub(super) fn owns(node: usize) -> impl Iterator<Item = Own> {
+/// Returns every sub-counter that an incarnation of `node` may write.
+pub(super) fn owns(node: usize) -> impl Iterator<Item = OwnKey> {
     let pairs = DIRECTIONS.iter().flat_map(|direction| {
         let keys = KEYS.iter();
         keys.map(move |key| (*direction, *key))
@@ -213,36 +259,52 @@ pub(super) fn owns(node: usize) -> impl Iterator<Item = Own> {
     pairs.map(move |(direction, key)| (node as u8, direction, key))
 }
 
-fn in_doubt_unflushed(_: &Cluster, state: &GlobalState) -> bool {
+fn total_out_of_range(_: &Cluster, state: &GlobalState) -> Option<String> {
     let promises = &state.ghost().promises;
-    state.machines().all(|(node, machine)| {
-        owns(node).all(|own| {
+    state.machines().find_map(|(node, machine)| {
+        owns(node).find_map(|own| {
             let (_, direction, key) = own;
             let stored = stored(machine.store().disk(), machine.generation(), own);
-            let counted = promises.counted(own);
-            (promises.durable(own)..=counted).contains(&stored)
-                && machine.flushed(direction, &key) <= stored
-                && machine.counted(direction, &key) == counted
+            let (promised, counted) = (promises.durable(own), promises.counted(own));
+            let (flushed, in_memory) = (machine.flushed(direction, &key), machine.counted(direction, &key));
+            let error = if !(promised..=counted).contains(&stored) {
+                format!("{stored} stored, expected between the {promised} promised and the {counted} counted")
+            } else if flushed > stored {
+                format!("the node regards {flushed} as flushed, but has stored {stored}")
+            } else if in_memory != counted {
+                format!("the node counts {in_memory}, but clients made {counted}")
+            } else {
+                return None;
+            };
+            Some(format!("{}: {error}", own_text(own)))
         })
     })
 }
 
-fn announced_is_durable(cluster: &Cluster, state: &GlobalState) -> bool {
-    state.network.packets().iter().all(|packet| {
-        let announcer = &state.hosts[usize::from(packet.from)];
-        let disk = announcer.durable(&cluster.protocol);
-        let own = |block: &SmallAddress| {
-            let block = disk.blocks.get(block);
-            block.map(|block| block.key.node == packet.from)
-        };
-        let mut blocks = packet.message.0.iter();
-        blocks.all(|block| own(block).is_some_and(|own| !own || disk.processed.contains(block)))
+fn undurable_announcement(cluster: &Cluster, state: &GlobalState) -> Option<String> {
+    state.network.packets().iter().find_map(|packet| {
+        let disk = state.hosts[usize::from(packet.from)].durable(&cluster.protocol);
+        packet.message.0.iter().find_map(|address| {
+            let missing = match disk.blocks.get(address) {
+                None => "stored",
+                Some(block)
+                    if block.key.node == packet.from && !disk.processed.contains(address) =>
+                {
+                    "merged"
+                }
+                Some(_) => return None,
+            };
+            Some(format!(
+                "{} announced the block {address:?}, but has not durably {missing} it",
+                letter(packet.from)
+            ))
+        })
     })
 }
 
-fn live_value_is_current(_: &Cluster, state: &GlobalState) -> bool {
-    state.machines().all(|(node, machine)| {
-        KEYS.iter().all(|key| {
+fn wrong_live_value(_: &Cluster, state: &GlobalState) -> Option<String> {
+    state.machines().find_map(|(node, machine)| {
+        KEYS.iter().find_map(|key| {
             let live = DIRECTIONS.map(|direction| {
                 let own = (node as u8, direction, *key);
                 let disk = machine.store().disk();
@@ -250,7 +312,11 @@ fn live_value_is_current(_: &Cluster, state: &GlobalState) -> bool {
                 let others = oracle::sum(disk, direction, *key).wrapping_sub(flushed);
                 others.wrapping_add(state.ghost().promises.counted(own))
             });
-            machine.live_value(key) == Ok(live[0].saturating_sub(live[1]))
+            let (read, expected) = (machine.live_value(key), live[0].saturating_sub(live[1]));
+            (read != Ok(expected)).then(|| format!(
+                "the live value of k{key} at {} is {}, expected {expected} (increments {}, decrements {})",
+                node_name(node), read_text(read), live[0], live[1]
+            ))
         })
     })
 }
@@ -262,7 +328,7 @@ fn flushed_two_keys(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// Whether any of these blocks is stored and not merged.
+/// Returns whether any of the blocks is stored but not merged.
 fn unmerged<'a>(disk: &Disk<Small>, blocks: impl IntoIterator<Item = &'a SmallAddress>) -> bool {
     let mut blocks = blocks.into_iter();
     blocks.any(|block| disk.blocks.contains(block) && !disk.processed.contains(block))
