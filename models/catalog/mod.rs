@@ -1,4 +1,4 @@
-//! Models of the catalog: nodes on one store, the delta log, rollback, and its parts on their own.
+//! Models of the catalog: nodes on one store, the delta log, rollback, and single components.
 
 mod commits;
 mod display;
@@ -14,7 +14,7 @@ use concord_systems::replay::Replayed;
 use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
 
-/// The catalog.
+/// The catalog's entry in the registry.
 pub const SYSTEM: System = System {
     name: "catalog",
     summary: "Versioned route catalog on an MVCC store: saves, splits, engines, watchers, deltas",

@@ -119,12 +119,12 @@ pub(super) mod text {
         })
     }
 
-    /// What is no message.
+    /// Returns a call in which a non-member sends an empty line.
     pub(in crate::causal) fn garbage() -> Call {
         line("")
     }
 
-    /// A stranger's line.
+    /// Returns a call in which a non-member sends this line.
     pub(in crate::causal) fn line(line: &str) -> Call {
         Call::Stranger(Wire(format!("{line}\r\n").into()))
     }
@@ -196,12 +196,12 @@ pub(super) mod framed {
         })))
     }
 
-    /// What is no bulk.
+    /// Returns a call in which a non-member sends a malformed bulk.
     pub(in crate::causal) fn garbage() -> Call {
         bulk("x;")
     }
 
-    /// A message of node a whose clock names a stranger.
+    /// Returns a call that injects a message of node `a` whose clock names a non-member.
     pub(in crate::causal) fn foreign() -> Call {
         let msg = framed::Msg {
             replica: "a".into(),

@@ -1,4 +1,4 @@
-//! What the properties of causal remember: which messages each node delivered, across crashes.
+//! History variables of causal: the messages that each node delivered, across crashes.
 
 use std::sync::Arc;
 
@@ -15,29 +15,28 @@ use super::protocol::{Applies, Call, Causal, Packet, Tick};
 use super::records::{self, decoded};
 use super::{display, oracle, text};
 
-/// A message: who sent it, and which of the sender's it is.
+/// A message's sender and sequence number.
 pub(super) type Id = (Node, u64);
 
-/// What properties must remember.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// What each node delivered or submitted, as far as it is durable.
+    /// The messages that each node has durably delivered or submitted.
     pub delivered: Vec<SortedSet<Id>>,
     /// Every message that any node delivered or submitted.
     pub messages: SortedMap<Id, Arc<Message>>,
-    /// What the sender of each message had delivered or submitted before.
+    /// The causal past of each message: those that its sender had delivered or submitted before.
     past: SortedMap<Id, SortedSet<Id>>,
-    /// Each message as it first travelled.
+    /// The bytes of each message when it was first sent.
     wires: SortedMap<Id, Bytes>,
-    /// Messages whose submit answered, or whose record is complete in the send log.
+    /// Messages whose submit was acknowledged, or whose record is complete in the send log.
     pub promised: SortedSet<Id>,
     /// The clock of each node when it last ran and was not crashing.
     clocks: Vec<Option<Clock>>,
-    /// What was broken.
     pub(super) broken: Broken,
 }
 
-/// What was broken, once and for all.
+/// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
     /// A message was delivered before one that its sender had delivered first.
@@ -48,17 +47,17 @@ pub(super) struct Broken {
     pub no_gap: bool,
     /// A clock entry fell.
     pub clock_monotone: bool,
-    /// Two messages travelled under one number, or a number was left out.
+    /// Two messages were sent with one sequence number, or a number was skipped.
     pub stamp_unique: bool,
-    /// A run of apply left an entry that does not wait.
+    /// A run of apply left a deliverable or duplicate entry in the receive log.
     pub log_drains: bool,
-    /// A flush left out what the peer had not confirmed.
+    /// A flush sent nothing to a peer with unconfirmed messages.
     pub flush_offers_all: bool,
-    /// A message that travels does not say what was submitted.
+    /// A sent message differs from the submitted one.
     pub codec_round_trip: bool,
-    /// A promised message was in no log that it must be in.
+    /// A promised message left the send log before every peer had stored it.
     pub no_loss: bool,
-    /// A cursor stood above what its peer has durably stored.
+    /// An ack cursor exceeded the messages that its peer has durably stored.
     pub ack_honest: bool,
 }
 
@@ -76,7 +75,7 @@ impl History {
             }
         }
         let strategies = &settings.strategies;
-        // Where tags are the only identity, elements do not say who added them.
+        // If tags are the only identity, elements do not record the message that added them.
         if delivers && strategies.identity == Identity::Dot {
             self.note_effects(seen);
         }
@@ -90,14 +89,14 @@ impl History {
         }
     }
 
-    /// `no_loss`, `ack_honest`.
+    /// Checks `no_loss` and `ack_honest` on the disks of all nodes.
     pub(super) fn survey(&mut self, protocol: &Causal, hosts: &[Arc<Host<Causal>>]) {
         let held = Held::of(protocol, hosts, &self.delivered);
         self.broken.no_loss |= !held.keeps(&self.promised);
         self.broken.ack_honest |= !held.is_acked_honestly(protocol, hosts);
     }
 
-    /// `causal_order`, `exactly_once`, `no_gap`.
+    /// Records a delivery, and checks `causal_order`, `exactly_once` and `no_gap`.
     fn note_delivery(&mut self, node: usize, message: &Arc<Message>, settings: &Settings) {
         let id = (message.sender, message.seq());
         let before = &self.delivered[node];
@@ -138,7 +137,7 @@ impl History {
         self.messages.insert(id, Arc::clone(message));
     }
 
-    /// The rest of `exactly_once`.
+    /// Checks for `exactly_once` that a node's sets follow from its delivered messages.
     fn note_effects(&mut self, seen: &Seen<'_, Causal>) {
         let delivered = self.delivered[seen.node].keys();
         let messages = delivered.filter_map(|id| self.messages.get(id));
@@ -207,7 +206,7 @@ impl History {
         }
     }
 
-    /// `stamp_unique`.
+    /// Checks `stamp_unique` and `codec_round_trip` on the transfers that a step sends.
     fn note_sends(&mut self, seen: &Seen<'_, Causal>, protocol: &Causal) {
         for effect in seen.effects {
             let Effect::Send {
@@ -274,7 +273,7 @@ impl History {
         }
     }
 
-    /// `log_drains`.
+    /// Checks `log_drains` after a run of apply.
     fn note_run(&mut self, seen: &Seen<'_, Causal>) {
         if let Some(machine) = seen.after {
             flag!(
@@ -302,7 +301,7 @@ impl History {
     }
 }
 
-/// Whether the node applies when this happens.
+/// Returns whether the event makes the node apply its receive log.
 fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
     match event {
         Event::Tick(Tick::Apply) => true,
@@ -314,8 +313,8 @@ fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
     }
 }
 
-/// Whether a step may have taken something from a log or raised a cursor: an append does neither.
-/// Where messages are stamped late, the send log does not say which they are.
+/// Returns whether a step may have removed a log entry or raised a cursor, which an append never does. Returns `false`
+/// if messages are stamped late, because the send log then does not identify them.
 pub(super) fn may_lose(
     protocol: &Causal,
     cause: &Cause<Causal>,
@@ -330,7 +329,7 @@ pub(super) fn may_lose(
         && (crashed || matches!(cause, Cause::Start) || effects.iter().any(takes))
 }
 
-/// What each node durably holds: its send log, and what it has in its receive log or has delivered.
+/// The messages that each node durably holds: those in its send log, and those that it has received or delivered.
 struct Held {
     sent: Vec<Vec<Id>>,
     stored: Vec<Vec<Id>>,
@@ -396,8 +395,7 @@ impl Held {
     }
 }
 
-/// Whether the receive log holds an entry that is to be delivered or purged (rule 4), said once more
-/// from the rule.
+/// Returns whether the receive log holds an entry to deliver or purge. Implements rule 4 independently of the core.
 pub(super) fn is_actionable(machine: &State) -> bool {
     let clock = machine.record().clock.entries();
     machine.received().any(|entry| {
@@ -410,8 +408,8 @@ pub(super) fn is_actionable(machine: &State) -> bool {
     })
 }
 
-/// The writes of a step that are durable. After a crash only a prefix is: the longest that leads from
-/// the image before to the image now.
+/// Returns the durable writes of a step. After a crash, that is the longest prefix that turns the old disk into the new
+/// one.
 fn durable_writes<'a>(settings: &Settings, seen: &'a Seen<'_, Causal>) -> Vec<&'a Write> {
     let writes = seen.effects.iter().filter_map(|effect| match effect {
         Effect::Write(durable) => Some(&durable.write),

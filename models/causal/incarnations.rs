@@ -34,46 +34,48 @@ pub(super) struct Lives {
     pub(super) settings: Vec<Arc<Settings>>,
     /// The number of starts in a row that one restart stands for.
     pub(super) starts: u64,
-    /// Whether nodes greet each other; else each takes its peers for ones of an older release.
+    /// Whether nodes greet each other. Otherwise each treats its peers as nodes of an older release.
     greets: bool,
-    /// Whether all have met each other when the first lives begin.
+    /// Whether all nodes have met in the initial state.
     acquainted: bool,
     fair: bool,
 }
 
-/// What a node keeps.
+/// A node's durable state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Kept {
     pub(super) image: Disk,
     pub(super) incarnations: Incarnations,
 }
 
-/// A running node, with what its disk holds.
+/// A running node and its disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Running {
     member: Member,
     kept: Kept,
 }
 
-/// What is made durable in one.
+/// An atomic write to a node's disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Write {
-    /// One of the writes of a node that loses nothing.
+    /// An ordinary write of the core.
     Step(causal::Write),
-    /// The state, replaced by what others hold.
+    /// Replaces the node's state by the one taken over from its peers.
     Disk(Box<Disk>),
     Incarnations(Incarnations),
 }
 
-/// What two nodes send each other. A connection ends with either of the incarnations that it joins, so what
-/// comes later is not heard. Nodes that do not greet know of none: then both are 0.
+/// A message between two nodes. A connection ends with either of its incarnations, so later packets are ignored. Nodes
+/// that do not greet use 0 for both incarnations.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Packet {
-    /// A greeting.
     Greeting(Wire),
     /// The answer to a greeting of the incarnation `to`.
-    Welcome { to: u64, wire: Wire },
+    Welcome {
+        to: u64,
+        wire: Wire,
+    },
     /// A transfer with the messages up to `upto`.
     Transfer {
         from: u64,
@@ -81,13 +83,18 @@ pub(super) enum Packet {
         upto: u64,
         wire: Wire,
     },
-    /// Its confirmation.
-    Stored { to: u64, upto: u64 },
-    /// Nobody listens on the connection of a transfer.
-    Closed { to: u64 },
+    /// The confirmation of a transfer.
+    Stored {
+        to: u64,
+        upto: u64,
+    },
+    /// The transfer's connection has ended.
+    Closed {
+        to: u64,
+    },
 }
 
-/// What a node does of itself.
+/// A step that a node takes without input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Tick {
@@ -95,20 +102,20 @@ pub(super) enum Tick {
     Flush(Node),
 }
 
-/// What properties ask about the past.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// Calls whose messages were acknowledged by a directory that is not lost since.
+    /// The calls that were acknowledged by a directory that has not been lost since.
     acknowledged: Vec<u32>,
-    /// A node took over what others hold.
+    /// A node took over its peers' state.
     took_over: bool,
     /// A node that took over submitted messages again.
     resubmitted: bool,
 }
 
-/// Node `a` submits before and after it loses its directory, or as much of it as came after its last start.
-/// Within full bounds a third member may miss messages that only the lost directory had; a node whose peers
-/// never met its former life could not tell, so all have met there.
+/// Node `a` submits before and after it loses its directory, or the part written since its last start. In the full
+/// budget, a third member may miss messages that only the lost directory had. All nodes have met there, because peers
+/// that never met an earlier incarnation cannot detect its loss.
 pub(super) fn check(budget: Budget) -> Check<Cluster> {
     let (replicas, crashes) = match budget {
         Budget::Quick => (2, 2),
@@ -134,7 +141,6 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster).documented(properties)
 }
 
-/// What such nodes claim.
 fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = match cluster.protocol.fair {
         true => Fairness {
@@ -172,7 +178,6 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     ]
 }
 
-/// The remedy taken out, and parts of it.
 pub(super) fn variants() -> Vec<VariantOf<Cluster>> {
     vec![
         VariantOf::mutant(
@@ -245,12 +250,12 @@ pub(super) fn all_run<P: Protocol>(
     )
 }
 
-/// The number of a life.
+/// Returns the incarnation number for a node's start number `life`.
 fn incarnation(node: usize, life: u8) -> u64 {
     16 * (node as u64 + 1) + u64::from(life)
 }
 
-/// The incarnation that a node is.
+/// Returns a member's current incarnation.
 fn present(member: &Member) -> u64 {
     let own = &member.incarnations().own;
     *own.last().expect("a running node has begun a life")
@@ -334,7 +339,7 @@ impl Lives {
         Ok(())
     }
 
-    /// Steps the core and carries out what it asks for.
+    /// Steps the core, turns its writes into effects, and returns its answer.
     fn drive(&self, running: &mut Running, input: Input, effects: &mut Effects) -> Output {
         let mut outputs = Vec::new();
         running.member.step(input, &mut outputs);
@@ -529,7 +534,7 @@ impl Protocol for Lives {
 
     fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {
         if let Cause::DataLoss = seen.cause {
-            // Which client calls which node is in its number: client and node are the same.
+            // Each client has the number of its node.
             history
                 .acknowledged
                 .retain(|token| call_of(*token).0 != seen.node);
@@ -609,7 +614,6 @@ impl Protocol for Lives {
         }
     }
 
-    /// What a node knows beside what it keeps.
     fn logged(&self, kept: &Kept) -> Option<Value> {
         Some(causal::trace::held(&self.settings[0], &kept.image))
     }

@@ -33,7 +33,7 @@ use properties::{Cluster, properties};
 
 pub use protocol::{Applies, Call, Causal, Packet, Tick, Wire};
 
-/// Causal.
+/// Causal's entry in the registry.
 pub const SYSTEM: System = System {
     name: "causal",
     summary: "Reliable, causally ordered messages with vector clocks, and the OR-set they carry",
@@ -134,7 +134,7 @@ const NOT_EXPRESSIBLE: &[NotExpressible] = &[
 
 type Bounds = ClusterBounds<Causal>;
 
-/// A correct group of `members`, all clocks at `preset`.
+/// Returns a correct group of `members` nodes whose clock entries all start at `preset`.
 fn group(profile: Profile, members: usize, preset: u64) -> Causal {
     let names = (0..members as u8).map(|node| crate::cluster::letter(node).to_string().into());
     let group = Group::new(names).expect("letters are distinct legal names");
@@ -154,7 +154,7 @@ fn group(profile: Profile, members: usize, preset: u64) -> Causal {
     }
 }
 
-/// Two messages of one node, of which the second is no operation, and one of another.
+/// One node submits an operation and an opaque payload, and a second node submits an operation.
 fn text(budget: Budget) -> Check<Cluster> {
     use calls::text::{create, send};
     let mut group = group(Profile::Text, MEMBERS, 0);
@@ -167,7 +167,7 @@ fn text(budget: Budget) -> Check<Cluster> {
     check(group, bounds)
 }
 
-/// Likewise. Within full bounds a second crash may strike, also in the midst of a recovery.
+/// The workload of [`text()`] in the framed profile. The full budget allows a second crash, also during recovery.
 fn framed(budget: Budget) -> Check<Cluster> {
     use calls::framed::{create, send_empty};
     let mut bounds = bounds(
@@ -268,14 +268,14 @@ fn framed_operations(budget: Budget) -> Check<Cluster> {
     operations(Profile::Framed, &first, &second)
 }
 
-/// A correct pair of nodes, each with a client.
+/// Returns the check of two correct nodes, each with a client.
 fn operations(profile: Profile, first: &[Call], second: &[Call]) -> Check<Cluster> {
     let bounds = Bounds {
         replicas: 2,
         started: true,
         timers: Timers::AfterDelivery,
         clients: ClientProgram::of(&[(0, first), (1, second)]),
-        // What arrives is applied at once, and nothing is left over by a crash.
+        // Nodes apply messages on arrival, and no crash leaves any behind.
         never: &["apply"],
         ..Bounds::default()
     };

@@ -1,8 +1,8 @@
-//! What sets must hold, recomputed by definition from every message that was delivered at a node:
-//! slow, obvious, and independent of the sets' own effects and of the order of delivery.
+//! Computes the expected OR-sets from the messages that a node delivered, independently of the implementation and of
+//! the delivery order.
 //!
-//! An add is alive if no delivered message removes its pair and had seen it. A message never removes
-//! what it adds itself, since its removals come first.
+//! An add survives unless a delivered message had seen it and removes its pair. A message never removes its own adds,
+//! because its removals come first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,30 +10,30 @@ use concord_systems::causal::framed::Operation as Framed;
 use concord_systems::causal::text::{Action, Triple};
 use concord_systems::causal::{Contents, Message, Name, Operation, Pair, Set, Sets};
 
-/// Where a pair stands.
+/// The location of a pair among a node's sets.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Place {
-    /// Whose it is.
+    /// The user who owns the set.
     pub user: Name,
-    /// Text: in the mails of this mailbox. None: in `structure`.
+    /// The mailbox whose mails contain the pair (text profile), or `None` for the `structure` set.
     pub mails_of: Option<Name>,
-    /// Value and tag.
+    /// The element's value and tag.
     pub pair: Pair,
 }
 
-/// What stands there.
+/// The adds and the contents of one pair.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Element {
-    /// Place of the sender, number among its messages.
+    /// The sender's index and the sequence number of each surviving add.
     pub dots: BTreeSet<(usize, u64)>,
-    /// Those of the pair.
+    /// The contents stored with the pair.
     pub contents: Contents,
 }
 
-/// Everything that the sets of a node hold.
+/// All elements of a node's sets.
 pub type Elements = BTreeMap<Place, Element>;
 
-/// What the sets hold after these messages were delivered, in whatever order.
+/// Returns the expected elements after these messages are delivered in any causal order.
 pub fn expected(history: &[&Message]) -> Elements {
     let mut adds: BTreeMap<Place, BTreeMap<(u64, usize), Contents>> = BTreeMap::new();
     for message in history {
@@ -54,7 +54,7 @@ pub fn expected(history: &[&Message]) -> Elements {
         .collect()
 }
 
-/// What the sets do hold, and what they say about contents.
+/// Returns the actual elements of the sets, with their contents.
 pub fn observed(sets: &Sets) -> Elements {
     let mut elements = Elements::new();
     for (user, of_user) in sets.users() {
@@ -82,13 +82,13 @@ fn observe(elements: &mut Elements, user: &Name, mails_of: Option<&Name>, set: &
     }
 }
 
-/// Place of the sender, number among its messages.
+/// Returns the index of a message's sender and its sequence number.
 fn dot(message: &Message) -> (usize, u64) {
     let node = message.sender.index();
     (node, message.stamp.entries()[node])
 }
 
-/// Whether `remover` removes what `adder` put there.
+/// Returns whether `remover` removes the element that `adder` added at `place`.
 fn removes(remover: &Message, adder: &Message, place: &Place) -> bool {
     let (node, seq) = dot(adder);
     dot(remover) != (node, seq)
@@ -96,7 +96,7 @@ fn removes(remover: &Message, adder: &Message, place: &Place) -> bool {
         && (listed(remover).contains(place) || drops(remover, place))
 }
 
-/// What a message adds, in the order of its payload.
+/// Returns the elements that a message adds, in payload order.
 fn added(message: &Message) -> Vec<(Place, Contents)> {
     match &message.operation {
         None => Vec::new(),
@@ -136,7 +136,7 @@ fn added(message: &Message) -> Vec<(Place, Contents)> {
     }
 }
 
-/// The pairs that a message lists to be removed.
+/// Returns the pairs that a message lists for removal.
 fn listed(message: &Message) -> Vec<Place> {
     match &message.operation {
         None => Vec::new(),
@@ -167,7 +167,7 @@ fn listed(message: &Message) -> Vec<Place> {
     }
 }
 
-/// Whether a message removes whatever stands there, with all mails of its mailbox.
+/// Returns whether a message removes all mails of the mailbox that contains `place`.
 fn drops(message: &Message, place: &Place) -> bool {
     let Some(Operation::Text(operation)) = &message.operation else {
         return false;

@@ -1,4 +1,4 @@
-//! What causal claims on a cluster (section 8).
+//! Properties of causal on a cluster (spec 8).
 
 use concord_systems::causal::strategy::Stamping;
 use concord_systems::causal::{Disk, Halt, Profile, Record};
@@ -17,19 +17,19 @@ pub(super) type Cluster = cluster::Cluster<Causal>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Causal>;
 
-/// Every node that stopped starts again and applies; what is flushed again and again arrives.
+/// Stopped nodes restart and apply, and a message that is flushed infinitely often arrives.
 const FAIR: Fairness = Fairness {
     weak: &["start"],
     strong: &["flush", "deliver", "apply"],
 };
 
-/// What a cluster claims, according to its bounds.
+/// Returns the properties that apply within the cluster's bounds.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = match cluster.protocol.fair {
         true => FAIR,
         false => Fairness::default(),
     };
-    // Until a late stamp is given, a node has the effect of a message and not its number.
+    // With late stamping, a node applies a message before its clock counts it.
     let stamping = cluster.protocol.settings[0].strategies.stamping;
     let is_stamped_first = stamping != Stamping::AtSend;
     let crashes = cluster.bounds.faults.crashes > 0;
@@ -209,7 +209,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties
 }
 
-/// What a cluster claims whose nodes do not fail, and whose clients make every operation.
+/// Returns the properties of a fault-free cluster whose clients run every operation.
 pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     const CLAIMED: &[&str] = &[
         "no_poison",
@@ -218,7 +218,7 @@ pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         "opaque_delivered",
         "rest_after_work",
     ];
-    // Nothing that is known to be wrong with operations of the framed profile breaks these.
+    // No variant of the framed profile's operations violates these.
     const OF_TEXT: &[&str] = &["exactly_once", "codec_round_trip"];
     let is_text = cluster.protocol.settings[0].profile == Profile::Text;
     let mut properties = properties(cluster);
@@ -227,7 +227,7 @@ pub(super) fn of_operations(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         CLAIMED.contains(name) || is_text && OF_TEXT.contains(name)
     });
     for property in &mut properties {
-        // Nothing arrives twice here: that sets follow from messages matters where these are concurrent.
+        // No message arrives twice here, so the interesting case is concurrent messages.
         if property.claim.name == "exactly_once" {
             property.witness = Some("concurrent_messages");
         }
@@ -248,7 +248,7 @@ const CRASHED: &[Crashed<Causal>] = crashed!(
     "ack_before_truncate",
 );
 
-/// The state records of all nodes that run.
+/// Returns the state record of each running node.
 fn records(state: &GlobalState) -> impl Iterator<Item = (usize, &Record)> {
     let machines = state.machines();
     machines.map(|(node, machine)| (node, machine.record()))
@@ -332,7 +332,8 @@ fn convergence(cluster: &Cluster, state: &GlobalState) -> bool {
     agree && (!at_rest(cluster, state) || all.windows(2).all(has_same_clock))
 }
 
-/// All run, nothing is in flight, no client has anything to ask, no node has anything to do.
+/// Returns whether the cluster is quiescent: all nodes run and are idle, all clients are done, and nothing is in
+/// flight.
 fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
     use crate::cluster::Protocol as _;
     cluster.all_running(state)

@@ -1,4 +1,4 @@
-//! Causal as the cluster model drives it: translation only.
+//! Adapts causal's core to the cluster model.
 
 use std::sync::Arc;
 
@@ -20,63 +20,63 @@ use super::{calls, display, records, text};
 /// Causal on a cluster.
 #[derive(Clone, Debug)]
 pub struct Causal {
-    /// What never changes of each node.
+    /// Each node's fixed settings.
     pub settings: Vec<Arc<Settings>>,
-    /// When nodes apply what they received.
+    /// When nodes apply received messages.
     pub applies: Applies,
-    /// Whether liveness is judged under fairness.
+    /// Whether liveness properties assume fairness.
     pub fair: bool,
 }
 
-/// When nodes apply what they received.
+/// When nodes apply received messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Applies {
-    /// By an action of its own, at any time.
+    /// In a separate action, at any time.
     Anytime,
-    /// Within the step that stored it, after its confirmation; by an action of its own after a
-    /// recovery. Crashes still come between.
+    /// In the step that stores and confirms them, or in a separate action after a recovery. A crash can still come
+    /// between storing and applying.
     AtOnce,
 }
 
-/// What a client asks of its node.
+/// A client's call to its node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Submits.
+    /// Submits a request.
     Submit(Request),
-    /// Somebody who is no member sends these bytes to the node's port.
+    /// A non-member sends these bytes to the node's port.
     Stranger(Wire),
 }
 
-/// Bytes that travel, in hex where they are written down.
+/// Bytes on the network, serialized as hex.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Wire(pub Bytes);
 
-/// What two nodes send each other on one connection. Which transfer a confirmation belongs to is
-/// known to the connection, and noted here.
+/// A message on a connection between two nodes. A real connection knows which transfer a confirmation belongs to; here
+/// the packet says so.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Packet {
-    /// A transfer (6.3).
+    /// Messages for a peer (spec 6.3).
     Transfer {
-        /// The last of the sender's messages in it.
+        /// The sequence number of the transfer's last message.
         upto: u64,
         wire: Wire,
     },
-    /// A confirmed transfer.
+    /// The confirmation of a transfer.
     Stored {
-        /// The last of the receiver's messages in it.
+        /// The sequence number of the last confirmed message.
         upto: u64,
     },
 }
 
-/// What a node does of itself.
+/// A step that a node takes without input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tick {
-    /// Transfers what a peer has not confirmed.
+    /// Sends a peer the messages that it has not confirmed.
     Flush(Node),
-    /// Delivers what can be delivered.
+    /// Delivers all deliverable messages.
     Apply,
 }
 
@@ -84,11 +84,11 @@ pub enum Tick {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Durable {
     pub write: causal::Write,
-    /// The crash point (6.5).
+    /// The crash point after the write (spec 6.5).
     point: Point,
 }
 
-/// Which operation a write belongs to.
+/// The operation that a write belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum During {
     Submit,
@@ -99,7 +99,7 @@ enum During {
     Other,
 }
 
-/// Crash points in the midst of a step, as 6.5 names them; `idle` is a crash at rest.
+/// The crash points within a step, named as in spec 6.5. Its point `idle` is a crash between steps.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Point {
     SendTorn,
@@ -146,7 +146,7 @@ impl Point {
         }
     }
 
-    /// The point after a whole write; appends have one before their last byte, too.
+    /// Returns the crash point after a complete write. Appends can also be torn.
     fn after(during: During, write: &causal::Write) -> Self {
         use causal::Write;
         match (during, write) {
@@ -164,12 +164,12 @@ impl Point {
 }
 
 impl Causal {
-    /// The profile of the group.
+    /// Returns the group's profile.
     pub fn profile(&self) -> Profile {
         self.settings[0].profile
     }
 
-    /// Steps the core and carries out what it asks for.
+    /// Steps the core, turns its writes into effects, and passes its other outputs to `answer`.
     fn drive(
         &self,
         machine: &mut State,
@@ -189,8 +189,8 @@ impl Causal {
         }
     }
 
-    /// The first connection of a flush that ends with the message `upto`. Text: one message per
-    /// connection, and the next one once it is confirmed.
+    /// Returns the first transfer of a flush that ends with message `upto`. The text profile sends one message per
+    /// connection, and the next after its confirmation.
     fn transfer(&self, wire: Bytes, upto: u64) -> Packet {
         let settings = &self.settings[0];
         let records = records::of_wire(settings.profile, &wire);
@@ -203,14 +203,14 @@ impl Causal {
         }
     }
 
-    /// Applies what is received.
+    /// Applies the receive log.
     fn run(&self, machine: &mut State, effects: &mut Vec<Effect<Self>>) {
         let input = Input::Apply { limit: None };
         self.drive(machine, During::Apply, input, effects, |_, _| {});
     }
 
-    /// A crash may tear an append: it is cut into pieces after its first byte, before its last one
-    /// and between records. Other lengths leave nothing else.
+    /// Adds the effects of a write. A crash may tear an append, so it is split after its first byte, before its last
+    /// byte and between records. Other offsets give equivalent states.
     fn write(&self, during: During, write: causal::Write, effects: &mut Vec<Effect<Self>>) {
         let point = Point::after(during, &write);
         let torn = match point {
@@ -232,7 +232,7 @@ impl Causal {
         effects.push(append(log, bytes.slice(done..), point));
     }
 
-    /// Where a crash may tear an append.
+    /// Returns the offsets at which a crash may tear an append.
     fn cuts(&self, bytes: &[u8]) -> Vec<usize> {
         let last = bytes.len() - 1;
         let mut cuts = vec![1, last];
@@ -443,7 +443,6 @@ impl Protocol for Causal {
         false
     }
 
-    /// The index of the receive log follows from the disk.
     fn logged(&self, disk: &Disk) -> Option<Value> {
         Some(causal::trace::held(&self.settings[0], disk))
     }

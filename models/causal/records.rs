@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use concord_systems::causal::{Message, Profile, Settings, framed, text};
 
-/// The message of a record, if it is one.
+/// Decodes a record, or returns `None` if it is not a message.
 pub(super) fn decoded(settings: &Settings, record: &Bytes) -> Option<Message> {
     settings.message_of(record).ok()
 }
 
-/// The records of a transfer; those that cannot be told apart are left out.
+/// Splits a transfer into its records. A malformed transfer has none.
 pub(super) fn of_wire(profile: Profile, wire: &Bytes) -> Vec<Bytes> {
     match profile {
         Profile::Text => text::line_of(wire)

@@ -1,4 +1,4 @@
-//! Messages and calls for people.
+//! Descriptions of messages and calls.
 
 use bytes::Bytes;
 use concord_systems::causal::incarnation::{Greeting, Holdings, Welcome};
@@ -12,12 +12,12 @@ use super::calls::USER;
 use super::protocol::{Call, Causal, Packet};
 use super::records;
 
-/// The letter of a node.
+/// Returns a node's letter.
 pub(super) fn name(node: Node) -> char {
     letter(node.0 as u8)
 }
 
-/// A transfer by its messages, a confirmation by its number.
+/// Describes a transfer by its messages, and a confirmation by its sequence number.
 pub(super) fn packet(protocol: &Causal, packet: &Packet) -> String {
     match packet {
         Packet::Stored { upto } => format!("stored to {upto}"),
@@ -25,7 +25,7 @@ pub(super) fn packet(protocol: &Causal, packet: &Packet) -> String {
     }
 }
 
-/// The messages of a transfer.
+/// Describes the messages of a transfer.
 pub(super) fn transfer(settings: &Settings, wire: &Bytes) -> String {
     let records = records::of_wire(settings.profile, wire);
     let messages = records
@@ -47,7 +47,6 @@ pub(super) fn transfer(settings: &Settings, wire: &Bytes) -> String {
     messages.collect::<Vec<_>>().join(", ")
 }
 
-/// What a node says first.
 pub(super) fn greeting(greeting: &Greeting) -> String {
     let lives = greeting.incarnations.iter().map(u64::to_string);
     let lives: Vec<String> = lives.collect();
@@ -59,7 +58,6 @@ pub(super) fn greeting(greeting: &Greeting) -> String {
     text
 }
 
-/// The answer to a greeting.
 pub(super) fn welcome(welcome: &Welcome) -> String {
     let mut text = String::from(if welcome.behind {
         "you are behind"
@@ -102,7 +100,7 @@ fn operation(operation: Option<&Operation>) -> &'static str {
     }
 }
 
-/// A call in the words of 7.3.
+/// Describes a call in the terms of spec 7.3.
 pub(super) fn call(call: &Call) -> String {
     match call {
         Call::Stranger(wire) => format!("stranger sends {:?}", String::from_utf8_lossy(&wire.0)),

@@ -1,4 +1,4 @@
-//! Variants of causal: one remedy taken out, one step replaced, or one budget opened.
+//! Variants of causal. Each removes a fix, replaces a step or raises a fault budget.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn allow_one_crash(cluster: &mut Cluster) {
     cluster.bounds.faults.crashes = 1;
 }
 
-/// Changes how every node chooses, and opens the crash points that correct nodes do not have.
+/// Changes every node's strategies, and enables the crash points that correct nodes do not have.
 fn choose(cluster: &mut Cluster, change: impl Fn(&mut Strategies)) {
     cluster.bounds.never = &[];
     for settings in &mut cluster.protocol.settings {
@@ -95,7 +95,7 @@ fn common(profile: Profile) -> Vec<Variant> {
             move |cluster| {
                 choose(cluster, |how| how.clock_save = ClockSave::InPlace);
                 allow_one_crash(cluster);
-                // What is cut is the entry of the last member.
+                // The truncation removes the last member's entry.
                 let create = match profile {
                     Profile::Text => calls::text::create,
                     Profile::Framed => calls::framed::create,
@@ -474,7 +474,7 @@ pub(super) fn garbage(profile: Profile) -> Call {
     }
 }
 
-/// A message of a member whose clock names a stranger.
+/// Returns a call that injects a member's message whose clock names a non-member.
 pub(super) fn foreign(profile: Profile) -> Call {
     match profile {
         Profile::Text => calls::text::line("a|a:1;z:1|x"),

@@ -1,7 +1,7 @@
-//! Histories of a group, drawn from a seed: what property tests, models and benches deliver.
+//! Seeded random histories of a group, for property tests, models and benchmarks.
 //!
-//! Users, mailboxes, values and tags are few, so that messages meet: tags are used again, removes
-//! list what is absent, and one message may list a pair twice.
+//! There are few users, mailboxes, values and tags, so that messages conflict: tags are reused, removes list absent
+//! pairs, and one message may list a pair twice.
 
 use std::sync::Arc;
 
@@ -15,12 +15,12 @@ use concord_systems::causal::{
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-/// How large a history is.
+/// The profile and size of a history.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
-    /// What the payloads are.
+    /// The profile of the payloads.
     pub profile: Profile,
-    /// Members; at least two.
+    /// The number of members, at least two.
     pub nodes: u16,
     pub messages: usize,
 }
@@ -35,7 +35,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Nobody submitted anything yet.
+    /// Returns a group without messages.
     pub fn new(seed: u64, profile: Profile, nodes: u16) -> Self {
         let zero = Clock::zero(nodes.into());
         let records = (0..nodes).map(|node| Record::new(zero.clone(), Node(node)));
@@ -47,17 +47,17 @@ impl Cluster {
         }
     }
 
-    /// The state record of a node.
+    /// Returns a node's state record.
     pub fn record(&self, node: Node) -> &Record {
         &self.records[node.index()]
     }
 
-    /// All messages, in an order in which they were submitted.
+    /// Returns all messages in submission order.
     pub fn messages(&self) -> &[Arc<Message>] {
         &self.messages
     }
 
-    /// A node submits some operation. One in ten payloads is opaque.
+    /// Submits a random operation at a node. One in ten payloads is opaque.
     pub fn submit(&mut self, node: Node) -> Arc<Message> {
         let record = &self.records[node.index()];
         let mut stamp = record.clock.clone();
@@ -85,7 +85,7 @@ impl Cluster {
         message
     }
 
-    /// A node delivers one of the messages that it can. False if there is none.
+    /// Delivers a random deliverable message at a node. Returns `false` if there is none.
     pub fn deliver(&mut self, node: Node) -> bool {
         let clock = &self.records[node.index()].clock;
         let message = next(&mut self.rng, clock, &self.messages);
@@ -94,7 +94,7 @@ impl Cluster {
             .is_some()
     }
 
-    /// Every node delivers everything.
+    /// Delivers all messages at every node.
     pub fn settle(&mut self) {
         for node in 0..self.records.len() {
             while self.deliver(Node(node as u16)) {}
@@ -107,7 +107,7 @@ impl Cluster {
     }
 }
 
-/// The messages that `seed` gives, in an order in which they were submitted.
+/// Returns the messages generated from `seed`, in submission order.
 pub fn history(seed: u64, shape: Shape) -> Vec<Arc<Message>> {
     let mut cluster = Cluster::new(seed, shape.profile, shape.nodes);
     while cluster.messages.len() < shape.messages {
@@ -121,7 +121,7 @@ pub fn history(seed: u64, shape: Shape) -> Vec<Arc<Message>> {
     cluster.messages
 }
 
-/// The messages in another causal order, which `seed` gives. They are all that their stamps name.
+/// Returns the messages in a causal order chosen by `seed`. They must include all their dependencies.
 pub fn reordered(seed: u64, messages: &[Arc<Message>]) -> Vec<Arc<Message>> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let members = messages.first().map_or(0, |m| m.stamp.entries().len());
@@ -134,7 +134,7 @@ pub fn reordered(seed: u64, messages: &[Arc<Message>]) -> Vec<Arc<Message>> {
     order
 }
 
-/// Any of the messages that a node with this clock can deliver.
+/// Returns a random message that a node with this clock can deliver.
 fn next(rng: &mut ChaCha8Rng, clock: &Clock, messages: &[Arc<Message>]) -> Option<Arc<Message>> {
     let messages = messages.iter();
     let deliverable: Vec<&Arc<Message>> = messages
@@ -153,7 +153,7 @@ fn pick(rng: &mut ChaCha8Rng, names: &[&str]) -> Name {
     names[rng.random_range(0..names.len())].into()
 }
 
-/// Draws an operation of a user with these sets.
+/// A generator of random operations on one user's sets.
 struct Draw<'a> {
     rng: &'a mut ChaCha8Rng,
     user: Name,
@@ -258,14 +258,14 @@ impl Draw<'_> {
         triples.map(|_| self.triple()).collect()
     }
 
-    /// What stands there, mostly; else any pair.
+    /// Returns a mailbox's pairs to remove: usually its present pairs, otherwise a random one.
     fn removed_mailbox(&mut self, mailbox: &Name) -> Vec<Pair> {
         let pairs = self.sets.structure.of_value(mailbox);
         let seen: Vec<Pair> = pairs.map(|(pair, _)| pair.clone()).collect();
         self.or_any(seen, |draw| draw.mailbox_pair(mailbox))
     }
 
-    /// What stands there, mostly; else any pair.
+    /// Returns a mail's pairs to remove: usually its present pairs, otherwise a random one.
     fn removed_mails(&mut self, mailbox: &Name) -> Vec<Pair> {
         let value = self.name(VALUES);
         let mails = self.sets.mails_of(mailbox).into_iter();

@@ -13,7 +13,7 @@ use concord_systems::replay::Replayed;
 use crate::lockstep;
 use crate::registry::{NotExpressible, Source, Subject, System};
 
-/// Pullsync.
+/// Pullsync's entry in the registry.
 pub const SYSTEM: System = System {
     name: "pullsync",
     summary: "Chunk replication by intervals: offer, want, delivery, cursors, cancel",

@@ -1,5 +1,5 @@
-//! Transactions that are judged by the commit guard while keys move between two groups (level 2). Each node
-//! takes the deltas of the moves in its own time.
+//! The commit guard (level 2) checks transactions while keys move between two groups. Each node applies the deltas of
+//! the moves at its own pace.
 
 mod oracle;
 mod properties;
@@ -16,7 +16,6 @@ use crate::violation::{braced, violates};
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
 
-/// The models.
 pub(super) fn models() -> Vec<Named> {
     vec![model_with(
         "catalog/commits",
@@ -25,10 +24,10 @@ pub(super) fn models() -> Vec<Named> {
     )]
 }
 
-/// Nodes that judge, each by its own engine.
+/// The names of the nodes. Each checks commits against its own engine.
 const NODES: [&str; 2] = ["n", "m"];
 
-/// Who may begin: a group, and whether it pins what it observes.
+/// The kinds of transaction: its group, and whether it pins the version that it observes.
 const KINDS: [(u64, bool); 4] = [(1, true), (2, true), (1, false), (0, true)];
 
 /// Two nodes and their clients.
@@ -41,70 +40,69 @@ struct Commits {
     registrations: u8,
 }
 
-/// The durable moves, what each node knows of them, and who is at work.
+/// The model's state: the durable moves, the nodes and the open transactions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     moves: Moves,
     nodes: [Node; NODES.len()],
-    /// Ascending: clients are alike.
+    /// Sorted, because clients are interchangeable.
     transactions: Vec<Transaction>,
     restarts: u8,
     registrations: u8,
     note: Note,
 }
 
-/// A node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Node {
     engine: Engine,
-    /// Versions that it had since it started, by bit; none for a table without routes.
+    /// A bit for each version that the node has had since it started, except for a table without routes.
     had: u8,
 }
 
-/// A transaction under way.
+/// An open transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 struct Transaction {
     group: u64,
     observed: Option<u64>,
-    /// Keys that it writes, by bit.
+    /// A bit for each key that the transaction writes.
     keys: u8,
 }
 
-/// What the last step was seen to do.
+/// Observations about the last step.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Note {
-    /// It committed a key that was another group's at the observed version.
+    /// A committed key belonged to another group at the observed version.
     foreign_at_observed: bool,
-    /// It committed a key that is another group's at the version of the node.
+    /// A committed key belongs to another group at the node's version.
     foreign_at_current: bool,
-    /// It committed at a later version than the observed one.
+    /// A transaction committed at a later version than it observed.
     committed_later: bool,
-    /// It committed what the guard does not look at.
+    /// A transaction without a pinned version committed, which the guard does not check.
     unpinned_committed: bool,
     ungrouped_committed: bool,
-    /// It refused a key that was another group's when observed.
+    /// The guard refused a key that belonged to another group at the observed version.
     refused_at_observed: bool,
-    /// It refused a key that was the group's when observed.
+    /// The guard refused a key that left the group after the observed version.
     refused_at_current: bool,
-    /// It refused a version that the node does not remember.
+    /// The guard refused a version that the node does not remember.
     refused_forgotten: bool,
-    /// It refused for no reason.
+    /// The guard refused a commit without a valid reason.
     refused_wrongly: bool,
-    /// It refused a delta that follows the version of the node.
+    /// A node refused the delta that follows its version.
     delta_refused: bool,
-    /// A node took a delta that another had taken before.
+    /// A node applied a delta that was not the newest.
     caught_up: bool,
-    /// A node remembers what was not, or forgot what was.
+    /// A node's history ring has a wrong or missing table.
     history_wrong: bool,
     /// A node remembers that a key belonged to another group.
     recalled: bool,
-    /// A node routes a key to another group than that by which it judges.
+    /// A node's lookup and its commit guard disagree on a key's group.
     routed_elsewhere: bool,
-    /// A node routes a key to where it moved.
+    /// A node routes a key to the group that it moved to.
     routed_to_new: bool,
 }
 
-/// What can happen. Nodes, transactions and keys are named by their places.
+/// An action. Nodes, transactions and keys are indices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
@@ -118,11 +116,11 @@ enum Action {
     Move(u8, u8),
     /// A node is given the delta of a version.
     Deliver(u8, u8),
-    /// A node starts anew, by a snapshot.
+    /// A node restarts from a snapshot.
     Restart(u8),
     /// A route is registered on a node by hand.
     Register(u8),
-    /// A node is asked for all that it remembers, and for the owner of each key.
+    /// Queries a node's history ring and the owner of each key.
     Ask(u8),
 }
 
@@ -343,7 +341,7 @@ fn deliver(process: &mut Process, node: u8, version: u64) -> Option<()> {
     Some(())
 }
 
-/// The durable table of a version: a route for each key.
+/// Returns the durable table of a version, with one route per key.
 fn table(moves: &Moves, version: u64) -> Vec<Route> {
     if version == 0 {
         return Vec::new();
@@ -377,7 +375,7 @@ impl Model for Commits {
         }]
     }
 
-    /// Some of them are not enabled.
+    /// `next_state` rejects the actions that are not enabled.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         let nodes = 0..NODES.len() as u8;
         let keys = 0..KEYS.len() as u8;

@@ -1,4 +1,4 @@
-//! What is claimed of the commit guard and the history ring, and what breaks it.
+//! Properties and variants of the commit guard and the history ring.
 
 use concord_systems::catalog::strategy::{DeltaBase, Guard, Ring};
 use concord_systems::catalog::{Level, Settings};
@@ -13,7 +13,6 @@ use super::{Action, Commits, KEYS, KINDS, NODES, Process, table};
 
 type Claim = crate::checker::Claim<Commits>;
 
-/// What is claimed.
 pub(super) fn properties(_: &Commits) -> Vec<Stated<Commits>> {
     vec![
         Claim::always("composed_1", |_, process| !process.note.foreign_at_observed)
@@ -218,7 +217,7 @@ impl Checkable for Commits {
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 pub(super) fn correct(budget: Budget) -> Commits {
     let (moves, transactions) = match budget {
         Budget::Quick => (3, 1),
@@ -235,7 +234,6 @@ pub(super) fn correct(budget: Budget) -> Commits {
 
 type Variant = VariantOf<Commits>;
 
-/// The variants.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::Present;
     vec![

@@ -1,5 +1,5 @@
-//! One engine of level 1: threads count accesses and prepare snapshots, and anything may come between the two
-//! phases of either.
+//! One engine of level 1, on which threads count accesses and apply snapshots. Both operations have two phases, and any
+//! step may run between them.
 
 mod oracle;
 mod properties;
@@ -17,7 +17,6 @@ use crate::violation::violates;
 
 use properties::{correct, properties, variants};
 
-/// The models.
 pub(super) fn models() -> Vec<Named> {
     vec![
         model_with(
@@ -32,15 +31,15 @@ pub(super) fn models() -> Vec<Named> {
 /// Keys that are accessed.
 const KEYS: [&[u8]; 3] = [b"a", b"b", b"c"];
 
-/// Keys at and beside every bound that a table may have.
+/// Keys at and next to every possible route boundary.
 const PROBES: [&[u8]; 9] = [
     b"", b"a", b"a\0", b"a\0\0", b"b", b"b\0", b"c", b"c\0", b"z",
 ];
 
-/// Accesses that make a route hot.
+/// The number of accesses that make a route hot.
 const THRESHOLD: u64 = 2;
 
-/// A route without parent.
+/// Returns a route without a parent.
 fn route(id: u64, range: (&'static [u8], Option<&'static [u8]>), group: u64, state: u8) -> Route {
     let (start, end) = range;
     let (start, end) = (Bytes::from_static(start), end.map(Bytes::from_static));
@@ -50,7 +49,7 @@ fn route(id: u64, range: (&'static [u8], Option<&'static [u8]>), group: u64, sta
     }
 }
 
-/// The tables of versions 1 to 4. Some routes are not active, the third table overlaps.
+/// Returns the tables of versions 1 to 4. Some routes are inactive, and the third table has an overlap.
 fn tables() -> Vec<Vec<Route>> {
     vec![
         vec![
@@ -72,7 +71,7 @@ fn tables() -> Vec<Vec<Route>> {
     ]
 }
 
-/// What may be registered; the second lies within the first.
+/// The ranges that can be registered. The second lies within the first.
 const RANGES: [(&[u8], &[u8]); 2] = [(b"a", b"z"), (b"b", b"c")];
 
 /// An engine that threads share.
@@ -80,29 +79,29 @@ const RANGES: [(&[u8], &[u8]); 2] = [(b"a", b"z"), (b"b", b"c")];
 struct Engines {
     settings: Settings,
     accesses: u8,
-    /// Threads that may wait for the second phase of an access.
+    /// The maximum number of threads between the two phases of an access.
     accessors: usize,
-    /// Threads that may hold a snapshot that is not installed.
+    /// The maximum number of snapshots that are prepared but not installed.
     appliers: usize,
     registrations: u8,
     tables: Vec<Vec<Route>>,
 }
 
-/// The engine, who waits for it, and what must be true of it.
+/// The model's state: the engine, its unfinished operations and the history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     engine: Engine,
-    /// Ascending: threads are alike.
+    /// Sorted, because threads are interchangeable.
     waiting: Vec<Waiting>,
     /// Ascending by version.
     prepared: Vec<Prepared>,
     accesses: u8,
     registrations: u8,
-    /// What the loads must be together.
+    /// The expected sum of all routes' loads.
     counted: u64,
-    /// Routes that became hot and were neither split nor reset since.
+    /// The number of routes that became hot and have not been split or reset since.
     hot: u8,
-    /// The highest version that it had.
+    /// The highest version that the engine has had.
     highest: u64,
     note: Note,
 }
@@ -111,48 +110,47 @@ struct Process {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 struct Waiting {
     key: u8,
-    /// Of the table in which it was counted.
+    /// The version of the table in which the access was counted.
     version: u64,
 }
 
-/// What the last step was seen to do.
+/// Observations about the last step.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Note {
-    /// It split although no route had become hot.
+    /// A route was split although none had become hot.
     split_twice: bool,
-    /// Its split changed the owner of a key.
+    /// A split changed the owner of a key.
     coverage_changed: bool,
-    /// It split a route that is not active.
+    /// An inactive route was split.
     fenced_split: bool,
-    /// It reset a route that could not be split.
+    /// The load of a hot route that could not be split was reset.
     split_refused: bool,
-    /// It split a half, and the key that was accessed is in the right half again.
+    /// A half was split again, and the accessed key is again in the right half.
     hot_key_stayed: bool,
-    /// Its split discarded accesses that were counted after the one that made the route hot.
+    /// A split discarded accesses that were counted after the one that made the route hot.
     accesses_lost: bool,
-    /// It found the route split already.
+    /// The second phase of an access found its route already split.
     found_split: bool,
-    /// It split a route of a later table than that in which its access was counted.
+    /// An access split a route of a later table than the one in which it was counted.
     split_later_table: bool,
     /// A snapshot was refused since a newer one was installed after it was prepared.
     late_install_refused: bool,
     /// A snapshot with overlapping routes was refused.
     overlap_refused: bool,
-    /// A snapshot replaced halves.
+    /// A snapshot replaced the halves of a hotspot split.
     halves_vanished: bool,
 }
 
-/// What can happen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     /// An access of this key is counted.
     Begin(u8),
-    /// The second phase of this access that waits.
+    /// Runs the second phase of the waiting access with this index.
     Finish(u8),
     /// The snapshot of this version is checked.
     Prepare(u8),
-    /// This one of the snapshots that are checked is installed.
+    /// Installs the prepared snapshot with this index.
     Install(u8),
     /// This range is registered.
     Register(u8),
@@ -215,7 +213,7 @@ impl Engines {
         Some(())
     }
 
-    /// The table of a version.
+    /// Returns the table of a version.
     fn table(&self, version: u64) -> Option<&[Route]> {
         let at = usize::try_from(version).ok()?.checked_sub(1)?;
         self.tables.get(at).map(Vec::as_slice)
@@ -271,7 +269,7 @@ fn finish(process: &mut Process, at: usize) -> Option<()> {
     Some(())
 }
 
-/// Group and state of a key's owner.
+/// Returns the group and state of the route that owns a key.
 fn owned(routes: &[EngineRoute], key: &[u8]) -> Option<(u64, u8)> {
     oracle::owner(routes, key).map(|route| (route.group, route.state))
 }
@@ -310,7 +308,7 @@ impl Model for Engines {
         }]
     }
 
-    /// Some of them are not enabled.
+    /// `next_state` rejects the actions that are not enabled.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         actions.extend((0..KEYS.len() as u8).map(Action::Begin));
         actions.extend((0..process.waiting.len() as u8).map(Action::Finish));

@@ -1,15 +1,15 @@
-//! Owners of keys by walking lists from end to end.
+//! Finds the owner of a key by a linear scan of the routes.
 
 use concord_systems::catalog::{EngineRoute, Route};
 
-/// The last route in the list that starts at or before the key, unless it ends there or before.
+/// Returns the last route that starts at or before the key, if it contains the key.
 pub(super) fn owner<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Option<&'a EngineRoute> {
     let started = routes.iter().rfind(|route| &route.start[..] <= key)?;
     let has_ended = started.end.as_ref().is_some_and(|end| &end[..] <= key);
     (!has_ended).then_some(started)
 }
 
-/// All routes that have the key, in list order.
+/// Returns all routes that contain the key, in list order.
 pub(super) fn covering<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Vec<&'a EngineRoute> {
     let has = |route: &&EngineRoute| {
         let has_ended = route.end.as_ref().is_some_and(|end| &end[..] <= key);
@@ -18,7 +18,7 @@ pub(super) fn covering<'a>(routes: &'a [EngineRoute], key: &[u8]) -> Vec<&'a Eng
     routes.iter().filter(has).collect()
 }
 
-/// Group and state that a table without overlap gives a key.
+/// Returns the group and state of a key in a table without overlaps.
 pub(super) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     let mut owner = None;
     for route in table {
@@ -30,7 +30,7 @@ pub(super) fn owner_in(table: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     owner
 }
 
-/// Whether every route ends before any other one starts that starts later, and none start together.
+/// Returns whether the routes have strictly ascending starts and do not overlap.
 pub(super) fn is_disjoint_and_ordered(routes: &[EngineRoute]) -> bool {
     for (at, left) in routes.iter().enumerate() {
         for right in &routes[at + 1..] {

@@ -1,4 +1,4 @@
-//! What is claimed of an engine, and what breaks it.
+//! Properties and variants of a single engine.
 
 use concord_systems::catalog::strategy::{
     HalfLoads, Halves, Overlapping, Recheck, SecondLook, Stale,
@@ -15,7 +15,6 @@ use super::{Action, Engines, KEYS, PROBES, Process, RANGES, THRESHOLD, oracle, t
 
 type Claim = crate::checker::Claim<Engines>;
 
-/// What is claimed.
 pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     vec![
         Claim::always("load_accounting", |_, process| {
@@ -115,7 +114,7 @@ pub(super) fn properties(_: &Engines) -> Vec<Stated<Engines>> {
     ]
 }
 
-/// At most one route has the key, and both ways to ask for it give that one.
+/// Returns whether at most one route contains the key, and both a lookup and a range query return it.
 fn has_single_owner(process: &Process, key: &[u8]) -> bool {
     let engine = &process.engine;
     let covering = oracle::covering(engine.routes(), key);
@@ -136,7 +135,7 @@ fn has_single_owner(process: &Process, key: &[u8]) -> bool {
     )
 }
 
-/// Every key has the owner that the table of the engine's version gives it.
+/// Returns whether every key has the owner given by the table of the engine's version.
 fn mirrors(model: &Engines, process: &Process) -> bool {
     let Some(table) = model.table(process.engine.version()) else {
         return true;
@@ -232,7 +231,7 @@ impl Checkable for Engines {
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 pub(super) fn correct(budget: Budget) -> Engines {
     let accesses = match budget {
         Budget::Quick => 7,
@@ -250,7 +249,6 @@ pub(super) fn correct(budget: Budget) -> Engines {
 
 type Variant = VariantOf<Engines>;
 
-/// The variants.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     vec![

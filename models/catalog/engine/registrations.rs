@@ -1,4 +1,4 @@
-//! One engine of level 1 that nobody but update route fills, and its timestamps.
+//! One engine of level 1 that issues timestamps and gets its routes only from `update_route`.
 
 use bytes::Bytes;
 use concord_systems::catalog::strategy::EqualStarts;
@@ -13,7 +13,7 @@ use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
 use crate::violation::{braced, cause, holds};
 
-/// What may be registered, again and again.
+/// The ranges that can be registered, each any number of times.
 const RANGES: [(&[u8], Option<&[u8]>); 4] = [
     (b"a", None),
     (b"a", Some(b"c")),
@@ -21,10 +21,10 @@ const RANGES: [(&[u8], Option<&[u8]>); 4] = [
     (b"c", Some(b"b")),
 ];
 
-/// Keys at and beside every bound.
+/// Keys at and next to every range boundary.
 const PROBES: [&[u8]; 6] = [b"", b"a", b"b", b"b\0", b"c", b"d"];
 
-/// An engine.
+/// The settings and bounds of the model.
 #[derive(Debug)]
 struct Registry {
     settings: Settings,
@@ -33,31 +33,31 @@ struct Registry {
     restarts: u8,
 }
 
-/// The engine, and what it was told and told itself.
+/// The model's state: the engine, its registrations and the timestamps that it issued.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     engine: Engine,
-    /// Ranges in the order in which they were registered; the group of each is its place, from 1.
+    /// Indices into [`RANGES`] in registration order. The n-th registration is for group n.
     registered: Vec<u8>,
-    /// Timestamps in the order in which they were given.
+    /// The issued timestamps, in order.
     given: Vec<u64>,
     restarts: u8,
 }
 
-/// What can happen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     /// This range is registered.
     Register(u8),
-    /// A timestamp is given.
+    /// The engine issues a timestamp.
     NextTimestamp,
-    /// The node starts anew.
+    /// The node restarts with an empty engine.
     Restart,
 }
 
 impl Process {
-    /// What has the key, in the order of starts and then of registration: where it starts, and its group.
+    /// Returns the start and group of each registered range that contains the key, by start and then registration
+    /// order.
     fn covering(&self, key: &[u8]) -> Vec<(&'static [u8], u64)> {
         let mut covering = self.ranges(|(start, end)| {
             let has_ended = end.is_some_and(|end| end <= key);
@@ -67,7 +67,7 @@ impl Process {
         covering
     }
 
-    /// The group of the range that was registered last of those that start last at or before the key.
+    /// Returns the expected lookup result: the group of the newest range with the greatest start at or before the key.
     fn newest(&self, key: &[u8]) -> Option<u64> {
         let started = self.ranges(|(start, _)| start <= key);
         let newest = started.into_iter().max()?;
@@ -206,7 +206,7 @@ impl Checkable for Registry {
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 fn correct(budget: Budget) -> Registry {
     let registrations = match budget {
         Budget::Quick => 4,
@@ -220,7 +220,6 @@ fn correct(budget: Budget) -> Registry {
     }
 }
 
-/// What is claimed.
 fn properties(_: &Registry) -> Vec<Stated<Registry>> {
     vec![
         Claim::always("lookup_is_newest_registered", |_, process| {
@@ -299,7 +298,6 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
 
 type Variant = VariantOf<Registry>;
 
-/// The variants.
 fn variants() -> Vec<Variant> {
     use Status::Present;
     vec![
@@ -322,7 +320,7 @@ fn variants() -> Vec<Variant> {
     ]
 }
 
-/// `catalog/registrations`.
+/// Returns the model `catalog/registrations`.
 pub(super) fn model() -> Named {
     model_with(
         "catalog/registrations",

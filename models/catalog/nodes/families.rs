@@ -1,4 +1,4 @@
-//! The models: which nodes, what their clients do, and what is claimed.
+//! The models of nodes on one store: their nodes, workloads and properties.
 
 use concord_systems::catalog::{Admission, Level, Settings};
 
@@ -9,7 +9,6 @@ use super::properties::properties;
 use super::workload::{Client, Edit, Write};
 use super::{Nodes, variants};
 
-/// The models.
 pub(crate) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Nodes, variants| {
         let check = move |budget| {
@@ -46,7 +45,7 @@ pub(crate) fn models() -> Vec<Named> {
     ]
 }
 
-/// `count` nodes with watchers, seeded, without clients.
+/// Returns `count` bootstrapped nodes with watchers and without clients.
 fn nodes(count: usize, level: Level, claimed: &'static [&'static str]) -> Nodes {
     Nodes {
         settings: Settings::strict(level),
@@ -145,7 +144,7 @@ const TABLES: &[&str] = &[
     "stale_lookup",
 ];
 
-/// Tables that strict admission refuses.
+/// Clients save tables that strict admission refuses.
 fn tables(budget: Budget) -> Nodes {
     let mut model = nodes(2, Level::One, TABLES);
     model.clients = vec![
@@ -170,7 +169,7 @@ const PERMISSIVE: &[&str] = &[
     "sync_fails_again",
 ];
 
-/// What upstream admits.
+/// Nodes use upstream's permissive admission.
 fn permissive(budget: Budget) -> Nodes {
     let mut model = tables(budget);
     model.settings.admission = Admission::Permissive;
@@ -248,7 +247,7 @@ const ROLLBACKS: &[&str] = &[
     "same_version_other_table",
 ];
 
-/// A store that goes back, as if restored from a copy.
+/// The store is rolled back, as if restored from a backup.
 fn rollbacks(budget: Budget) -> Nodes {
     let count = if budget == Budget::Full { 2 } else { 1 };
     let mut model = nodes(count, Level::One, ROLLBACKS);
@@ -281,7 +280,7 @@ const FOREIGN: &[&str] = &[
     "compacted_past_the_newest",
 ];
 
-/// Others write reserved keys.
+/// A foreign writer modifies the catalog's reserved keys.
 fn foreign_writes(budget: Budget) -> Nodes {
     let mut model = nodes(1, Level::One, FOREIGN);
     model.seeded = false;
@@ -306,7 +305,7 @@ const FOREIGN_DELTAS: &[&str] = &[
     "hole_in_the_log",
 ];
 
-/// A writer without delta log, and a route that is registered with one engine only.
+/// A foreign writer skips the delta log, and a route is registered with only one engine.
 fn foreign_deltas(budget: Budget) -> Nodes {
     let mut model = nodes(1, Level::Two, FOREIGN_DELTAS);
     model.clients = vec![

@@ -1,4 +1,4 @@
-//! What happened, as far as properties have to know it.
+//! History variables for the properties of nodes on one store.
 
 use std::sync::Arc;
 
@@ -20,36 +20,36 @@ use super::state::State;
 /// Keys whose owners are compared.
 pub(super) const PROBES: [&[u8]; 3] = [b"", b"a", b"b"];
 
-/// What must never happen.
+/// A kind of safety violation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Wrong {
-    /// A commit that raised the version by something else than 1.
+    /// A commit changed the version by an amount other than 1.
     VersionStep,
-    /// A table that was not built from the one before it, or a save that was refused though nobody was faster.
+    /// A table was not built from its predecessor, or a save was refused without a competing commit.
     LostSave,
-    /// A commit at or below what was committed before.
+    /// A commit's timestamp was not above all earlier ones.
     CommitTs,
-    /// A snapshot with the table of another version.
+    /// A snapshot returned the table of another version.
     TornSnapshot,
-    /// An id that came back.
+    /// A retired route id was used again.
     ReusedId,
-    /// A counter that fell, or is not above all ids.
+    /// The next-id counter fell, or is not above all ids.
     Counter,
-    /// A table with overlaps.
+    /// A committed table has overlapping routes.
     Overlap,
-    /// A split that changed who owns a key.
+    /// A split changed the owner of a key.
     Coverage,
-    /// An engine's version that fell.
+    /// An engine's version fell.
     EngineVersion,
-    /// A catalog that could not be read, or was not the last one committed.
+    /// The catalog could not be read, or a read missed the last commit.
     Unreadable,
-    /// A bootstrap that failed because another node was faster, or ended with another table.
+    /// A bootstrap failed because another node was faster.
     Bootstrap,
-    /// A split that is durable and was reported as failed though the engine is only newer.
+    /// A durable split was reported as failed only because the engine had a newer version.
     DurableSplit,
-    /// A delta that does not make a table from the one before.
+    /// A delta does not turn the previous table into the next.
     Delta,
-    /// A version of the log without delta.
+    /// A version in the delta log has no delta.
     DeltaGap,
 }
 
@@ -88,16 +88,16 @@ pub(super) use wrong;
 /// The property whose cause lists the clients' calls and results.
 pub(super) const LINEARIZABLE: &str = "saves_linearizable";
 
-/// Interesting cases.
+/// A situation that a `sometimes` property looks for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Met {
     /// A foreign write came between preparing a save and applying it.
     WriteWithin,
-    /// A save or split lost against another.
+    /// A save or split was refused because of a competing commit.
     Refused,
-    /// A split found its engine ahead.
+    /// A split found a newer version in its engine.
     NewerEngine,
-    /// A sync found something newer already in the engine.
+    /// A sync found a newer version in the engine than it had read.
     StaleSync,
     /// A save was refused for an overlap.
     OverlapRefused,
@@ -115,21 +115,21 @@ pub(super) enum Met {
     SyncFails,
     /// A bootstrap found routes of version 0 (H6).
     RoutesWithoutVersion,
-    /// An operation failed on a record that somebody else wrote (H11).
+    /// An operation failed on a foreign writer's record (H11).
     BadRecord,
     /// A read was refused after a compaction past the newest commit (H12).
     Compacted,
 }
 
-/// What properties remember. Sets are bits.
+/// The history variables. Sets are bit masks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
     wrong: Part<u32>,
-    /// By the last step.
+    /// The [`Met`] situations of the last step.
     met: Part<u32>,
-    /// The tables committed, by version - 1.
+    /// The committed tables, indexed by version minus 1.
     pub(super) tables: Part<Arc<Vec<Arc<Vec<Route>>>>>,
-    /// Ids ever stored.
+    /// The route ids that were ever stored.
     ids: Part<u64>,
     /// The newest commit.
     pub(super) last: Part<Arc<Raw>>,
@@ -139,13 +139,13 @@ pub(super) struct History {
     tester: Part<Option<Arc<LinearizabilityTester<u8, Sequential>>>>,
 }
 
-/// What a client meant a commit to be.
+/// The commit that a client intended.
 pub(super) struct Intent<'a> {
-    /// The version it expects.
+    /// The version that the client expects to replace.
     pub(super) expected: u64,
-    /// The table that it builds upon.
+    /// The table that the client read.
     pub(super) base: &'a [Route],
-    /// Whether it only splits.
+    /// Whether the commit is a split.
     pub(super) splits: bool,
 }
 
@@ -164,7 +164,7 @@ impl History {
         parts.add(&mut self.engines).add(&mut self.tester);
     }
 
-    /// Keeps calls and returns from now on, for the consistency tester.
+    /// Starts recording calls and results for the linearizability tester.
     pub(super) fn record(&mut self) {
         let now = Sequential {
             version: self.last.version,
@@ -173,7 +173,7 @@ impl History {
         *self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
     }
 
-    /// What is met is kept for one step, as all that is kept makes more states.
+    /// Clears the last step's situations, because keeping them would multiply the states.
     pub(super) fn begin_step(&mut self) {
         self.met.set(0);
     }
@@ -198,8 +198,8 @@ impl History {
         }
     }
 
-    /// Notes what a step of a node made of the store. Of a step that committed, `intent` says what was
-    /// meant; none for a bootstrap, which builds on nothing.
+    /// Checks the change that a node's step made to the store. `intent` is `None` for a bootstrap, which expects an
+    /// empty catalog.
     pub(super) fn wrote(&mut self, last: &State, next: &State, intent: Option<&Intent<'_>>) {
         if std::ptr::eq(last.store(), next.store()) {
             return;
@@ -361,7 +361,7 @@ impl History {
         );
     }
 
-    /// Checks a snapshot that somebody read.
+    /// Checks a snapshot against the table that was committed as its version.
     pub(super) fn read(&mut self, version: u64, routes: &[Route]) {
         let none = Vec::new();
         let table = self.table(version).map_or(&none, |table| table);
@@ -375,7 +375,7 @@ impl History {
         );
     }
 
-    /// The table committed as `version`, none for 0 and for what was never committed.
+    /// Returns the table committed as `version`, or `None` if there is none.
     pub(super) fn table(&self, version: u64) -> Option<&Vec<Route>> {
         let at = version.checked_sub(1)? as usize;
         self.tables.get(at).map(|table| &**table)
@@ -395,14 +395,14 @@ impl History {
         );
     }
 
-    /// Takes in what somebody else wrote, whose timestamp counts as committed.
+    /// Records a foreign write, whose timestamp counts as committed.
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
         *self.last = Arc::new(raw(next.store()));
     }
 
-    /// The store went back; what was committed since never was.
+    /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
         *self.last = Arc::new(raw(next.store()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
@@ -442,19 +442,19 @@ impl History {
     }
 }
 
-/// Group and state of the first owner.
+/// Returns the group and state of the first route that contains the key.
 fn owner_of(routes: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     let owner = oracle::owners(routes, key).next()?;
     Some((owner.group, owner.state))
 }
 
-/// Applies one change to a list of routes, as slowly as can be.
+/// Applies one change of a delta to a list of routes.
 fn replay(table: &mut Vec<Route>, change: &Change) {
     table.retain(|route| route.id != change.route_id);
     table.extend(change.route.clone());
 }
 
-/// The newest records of the catalog.
+/// Returns the newest records of the catalog.
 pub(super) fn raw(store: &Memory) -> Raw {
     let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
     let pairs = store
@@ -470,7 +470,7 @@ pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
     store.get_at(key, u64::MAX).ok()
 }
 
-/// Whether each probe has in the engine the owner that it has in `table`.
+/// Returns whether each of [`PROBES`] has the same owner in the engine and in `table`.
 pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
     PROBES.iter().all(|key| {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));

@@ -1,5 +1,5 @@
-//! Nodes on one store. Everything that is atomic in reality is an action of its own: the steps of saves,
-//! splits, bootstraps, syncs and snapshots, starts, crashes, and what others write.
+//! Nodes on one store. Each atomic operation is an action: a step of a save, split, bootstrap, sync or snapshot, a
+//! start, a crash, or a foreign write.
 
 mod display;
 mod families;
@@ -33,7 +33,7 @@ use workload::{Client, Edit, Write};
 
 pub(super) use families::models;
 
-/// Nodes, their clients, and what else may happen.
+/// A model of nodes on one store, with their clients and fault budgets.
 #[derive(Clone, Debug)]
 pub struct Nodes {
     settings: Settings,
@@ -41,27 +41,27 @@ pub struct Nodes {
     defaults: Vec<bool>,
     /// Whether each node has a watcher.
     watchers: Vec<bool>,
-    /// Deltas that a watcher takes at once.
+    /// The maximum number of deltas that a watcher applies at once.
     batch: i64,
     clients: Vec<Client>,
     writes: Vec<Write>,
     crashes: u8,
-    /// Checkpoints are taken at any time, and gone back to so often.
+    /// The maximum number of rollbacks to a checkpoint, which can be taken at any time.
     rollbacks: u8,
-    /// Registrations of a route on the first node.
+    /// The maximum number of route registrations on the first node.
     registrations: u8,
     /// Whether nodes bootstrap again, at any time.
     rebootstraps: bool,
-    /// Whether all nodes have bootstrapped before.
+    /// Whether all nodes have bootstrapped in the initial state.
     seeded: bool,
     /// Whether the history of calls is kept for the consistency tester.
     linear: bool,
     fair: bool,
-    /// Names of what is claimed.
+    /// The names of the properties to check.
     claimed: &'static [&'static str],
 }
 
-/// The store with its nodes, and where their clients are.
+/// The model's state: the store, its nodes and their clients' progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Cluster {
     core: State,
@@ -77,16 +77,16 @@ pub struct Cluster {
     history: History,
 }
 
-/// Where a client is.
+/// A client's position in its list of edits.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Progress {
-    /// Index of its edit.
+    /// The index of the current edit.
     at: u8,
-    /// What it builds on.
+    /// The snapshot that the client read for the current edit.
     seen: Option<Arc<Snapshot>>,
 }
 
-/// What can happen. Nodes, tasks and clients are named by index.
+/// An action. Nodes, tasks and clients are indices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
@@ -104,33 +104,33 @@ pub enum Action {
     Edit(u8, u8),
     /// A task of a node takes its next step, which is of this kind.
     Step(u8, u8, Stage),
-    /// Somebody else writes.
+    /// A foreign writer makes its write of this index.
     Write(u8),
     /// The state of the store is saved.
     Checkpoint,
-    /// The store goes back to it.
+    /// The store is rolled back to the checkpoint.
     Rollback,
     /// A route is registered on the first node.
     Register,
 }
 
-/// What a step does.
+/// The kind of a task's next step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// It reads the routes of a snapshot.
+    /// Reads the routes of a snapshot.
     Routes,
-    /// It writes; variants take several steps.
+    /// Commits a save or split. Variants take several steps.
     Commit,
-    /// It brings the engine to the split that was committed.
+    /// Applies a committed split to the engine.
     Adopt,
-    /// One of a bootstrap.
+    /// Advances a bootstrap.
     Bootstrap,
-    /// One of a sync.
+    /// Advances a sync.
     Sync,
 }
 
-/// Tasks of a node. Those of clients follow.
+/// The ids of a node's tasks. Client `n` has the id `CLIENTS + n`.
 const BOOTSTRAP: u8 = 0;
 const SYNC: u8 = 1;
 const CLIENTS: u8 = 2;
@@ -147,7 +147,7 @@ impl Nodes {
         edits.get(usize::from(at)).copied()
     }
 
-    /// The edit that a client makes of what it read.
+    /// Returns the call that applies a client's current edit to the snapshot that it read.
     fn edit_call(&self, state: &Cluster, client: u8) -> Option<Call> {
         let edit = self.edit(state, client)?;
         edit.call(state.clients[usize::from(client)].seen.as_ref()?)
@@ -229,7 +229,7 @@ impl Nodes {
         Some(())
     }
 
-    /// Takes an action and every step that is due then.
+    /// Takes an action, then runs all tasks to completion.
     fn settle(&self, state: &mut Cluster, action: Action) {
         let mut due = Some(action);
         while let Some(action) = due {
@@ -278,7 +278,7 @@ impl Nodes {
         }
         *next.failing &= !(1 << node);
         for (spec, client) in self.clients.iter().zip(&mut next.clients) {
-            // Whoever called gives the call up.
+            // The node's clients abandon their calls.
             if spec.node == node
                 && usize::from(client.at) < spec.edits.len()
                 && client.seen.take().is_some()
@@ -336,7 +336,7 @@ impl Nodes {
         Some(())
     }
 
-    /// A call of a client returned.
+    /// Records the result of a client's call.
     fn called(
         &self,
         next: &mut Cluster,
@@ -406,7 +406,7 @@ impl Nodes {
     }
 }
 
-/// Whether a save or split is prepared and not applied.
+/// Returns whether the task is a save or split that is prepared but not applied.
 fn is_prepared(task: &Task) -> bool {
     matches!(task, Task::Saving(_) | Task::Splitting(_))
 }
@@ -431,14 +431,14 @@ fn operation(call: &Call) -> Op {
     }
 }
 
-/// Hands an input to the core; each has one output at most.
+/// Applies an input to the core and returns its only output, if any.
 fn feed(next: &mut Cluster, input: Input) -> Option<Output> {
     let mut outputs = Vec::new();
     next.core.apply(input, &mut outputs);
     outputs.pop()
 }
 
-/// The catalog could not be read.
+/// Records that the catalog could not be read.
 fn unreadable(history: &mut History, error: &Error) {
     match error {
         Error::ReadTsCompacted { .. } => history.note_met(Met::Compacted, true),

@@ -1,21 +1,21 @@
-//! What the durable table is, read from raw records by a reader of its own, and who owns a key in it.
+//! An independent decoder of the durable table, and a sequential specification of the catalog.
 
 use concord_systems::catalog::Route;
 use serde::Serialize;
 use stateright::semantics::SequentialSpec;
 
-/// The newest records.
+/// The catalog's newest records, decoded.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Raw {
     /// 0 if there is no version record.
     pub(super) version: u64,
     pub(super) next_id: Option<u64>,
-    /// By start, then end, then id; none if a record cannot be read.
+    /// Sorted by start, end and id. `None` if a record cannot be decoded.
     pub(super) routes: Option<Vec<Route>>,
 }
 
 impl Raw {
-    /// From the values of the version record and the next-id record, and all pairs below the route prefix.
+    /// Decodes the version record, the next-id record and all pairs under the route prefix.
     pub(super) fn read<'a>(
         version: Option<&[u8]>,
         next_id: Option<&[u8]>,
@@ -40,7 +40,7 @@ impl Raw {
     }
 }
 
-/// The route in a record of codec version 1 or 2.
+/// Decodes a route record of codec version 1 or 2.
 fn record(key: &[u8], raw: &[u8]) -> Option<Route> {
     let mut rest = raw;
     let codec = *rest.split_off_first()?;
@@ -76,7 +76,7 @@ fn bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     rest.split_off(..usize::try_from(length).ok()?)
 }
 
-/// Every route that contains `key`.
+/// Returns every route that contains `key`.
 pub(super) fn owners<'a>(routes: &'a [Route], key: &'a [u8]) -> impl Iterator<Item = &'a Route> {
     routes.iter().filter(move |route| {
         let starts = route.start.as_ref() <= key;
@@ -84,7 +84,7 @@ pub(super) fn owners<'a>(routes: &'a [Route], key: &'a [u8]) -> impl Iterator<It
     })
 }
 
-/// Whether no key has two owners.
+/// Returns whether no two routes overlap.
 pub(super) fn is_disjoint(routes: &[Route]) -> bool {
     routes.iter().enumerate().all(|(at, one)| {
         routes.iter().skip(at + 1).all(|other| {
@@ -96,30 +96,30 @@ pub(super) fn is_disjoint(routes: &[Route]) -> bool {
     })
 }
 
-/// The catalog as one object whose operations take no time.
+/// The sequential specification of the catalog, in which operations are atomic.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Sequential {
     pub(super) version: u64,
     pub(super) routes: Vec<Route>,
 }
 
-/// An operation on it.
+/// An operation on the catalog.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Op {
     /// Replaces the table if the version is the expected one.
     Save { expected: u64, routes: Vec<Route> },
-    /// Reads version and table.
+    /// Reads the version and the table.
     Snapshot,
 }
 
-/// What it returns.
+/// The result of an [`Op`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Ret {
-    /// The new version.
+    /// The save created this version.
     Saved(u64),
-    /// The version was another one.
+    /// The save expected another version.
     Refused,
-    /// Version and table.
+    /// The version and the table that were read.
     Snapshot(u64, Vec<Route>),
 }
 

@@ -1,4 +1,4 @@
-//! What is claimed of nodes on one store.
+//! Properties of nodes on one store.
 
 use concord_systems::catalog::{Engine, Error, Level, Settings, StateLayout as _, Task, durable};
 
@@ -28,7 +28,7 @@ macro_rules! met {
     };
 }
 
-/// What a model claims: what is said here under the names that it has.
+/// Returns the properties that the model names in `claimed`.
 pub(super) fn properties(model: &Nodes) -> Vec<Stated<Nodes>> {
     let mut all = all(model);
     let claimed = model.claimed.iter().map(|name| {
@@ -351,7 +351,7 @@ format!("no sequential order explains: {}", calls.join("; "))
     ]
 }
 
-/// What nodes do of themselves.
+/// Weak fairness for the steps that nodes take without a client.
 const FAIR: Fairness = Fairness {
     weak: &["start", "bootstrap", "tick", "step"],
     strong: &[],
@@ -365,7 +365,7 @@ fn converges(model: &Nodes) -> Claim {
     Claim::leads_to("watcher_converges", has_settled, has_converged, fairness)
 }
 
-/// All clients are done, and nobody else writes.
+/// Returns whether all clients and the foreign writer are done.
 fn has_settled(model: &Nodes, state: &Cluster) -> bool {
     let mut clients = model.clients.iter().zip(&state.clients);
     let done = clients.all(|(client, progress)| usize::from(progress.at) == client.edits.len());
@@ -507,7 +507,7 @@ fn most_mutations(_: &Nodes, state: &Cluster) -> usize {
     mutations.max().unwrap_or(0)
 }
 
-/// The limit of 13.3, and the other writes of a save of two routes.
+/// Returns whether each save stays within the clean-up limit (spec 13.3) plus the writes for two routes.
 fn is_bounded(model: &Nodes, state: &Cluster) -> bool {
     const MAX_MUTATIONS: usize = 1024 + 8;
     let count = most_mutations(model, state);

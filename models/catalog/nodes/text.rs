@@ -1,4 +1,4 @@
-//! Actions and bounds for people.
+//! Descriptions of actions and bounds.
 
 use concord_systems::catalog::{Admission, Level};
 
@@ -50,7 +50,7 @@ impl Nodes {
         }
     }
 
-    /// Nodes have lanes, and so has their store. What a client does is done on its node.
+    /// Returns an action's mark in the sequence diagram. Nodes and the store have lanes, and clients use their node's.
     pub(super) fn shown(&self, action: &Action) -> Mark {
         let node = |at: u8| letter(at).to_string();
         let of = |client: u8| {

@@ -1,4 +1,4 @@
-//! Variants of the nodes: one remedy taken out, one step replaced, or one budget opened.
+//! Variants of the nodes. Each removes a fix, replaces a step or raises a fault budget.
 
 use concord_systems::catalog::Strategies;
 use concord_systems::catalog::strategy::{
@@ -154,7 +154,7 @@ pub(super) fn deltas() -> Vec<Variant> {
             |model| {
                 model.settings.strategies.log_read = LogRead::Newest;
                 model.settings.strategies.delta_base = DeltaBase::Unchecked;
-                // What is skipped must be no part of what follows.
+                // Later deltas must not overwrite the skipped one.
                 model.clients[0] = client(0, &[Edit::Split("b"), Edit::Move("b", 2)]);
                 model.clients[1] = client(1, &[Edit::Fence("a")]);
             },
@@ -178,7 +178,7 @@ pub(super) fn deltas() -> Vec<Variant> {
             "The ring keeps, under a new version, the table that was replaced.",
             |model| {
                 model.settings.strategies.ring = Ring::Replaced;
-                // Seeded, its first step would have been taken before the first state.
+                // In a seeded model, the first commit would precede the initial state.
                 model.seeded = false;
             },
         ),
@@ -186,7 +186,7 @@ pub(super) fn deltas() -> Vec<Variant> {
     ]
 }
 
-/// Variants of models whose store goes back, or whose reserved keys others write.
+/// Variants of the models with rollbacks or foreign writes to reserved keys.
 pub(super) fn rollbacks() -> Vec<Variant> {
     vec![stale_installed()]
 }

@@ -1,4 +1,4 @@
-//! What the clients of a model do, and what others write to its store.
+//! The clients' edits and the foreign writes.
 
 use bytes::Bytes;
 use concord_systems::catalog::{Call, Route, Settings, Snapshot, StoreCall, codec, keys};
@@ -11,10 +11,10 @@ pub(super) struct Client {
     pub(super) edits: Vec<Edit>,
 }
 
-/// What a client does with the table that it read.
+/// A client's change to the table that it read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Edit {
-    /// Nothing.
+    /// Only reads the table.
     Read,
     /// Gives the route that owns this key to another group.
     Move(&'static str, u64),
@@ -31,7 +31,7 @@ pub(super) enum Edit {
 }
 
 impl Edit {
-    /// The call that does it; none if reading was all.
+    /// Returns the call that applies the edit to `seen`, or `None` for a plain read.
     pub(super) fn call(self, seen: &Snapshot) -> Option<Call> {
         let expected = seen.version;
         let first = seen.routes.first().map_or(1, |route| route.id);
@@ -72,26 +72,26 @@ pub(super) fn route(id: u64, start: &'static str, end: Option<&'static str>, gro
     Route::new(id, start.into(), end.map(Into::into), group)
 }
 
-/// What somebody else writes, made in the order of its list.
+/// A write to the store by a foreign writer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Write {
-    /// A key of a user, two after the last timestamp.
+    /// Writes a user key, two timestamps after the last commit.
     User,
-    /// A record of a route, at version 0 or beside the table.
+    /// Writes a route record with this id without raising the version.
     Route(u64),
-    /// Bytes under a route key that are no record.
+    /// Writes undecodable bytes under a route key.
     Garbage,
-    /// A next id.
+    /// Sets the next-id counter.
     Counter(u64),
-    /// A version record, as a writer without delta log leaves it.
+    /// Sets the version without writing a delta.
     Version(u64),
-    /// Compaction past the newest commit.
+    /// Compacts the store past the newest commit.
     Compact,
 }
 
 impl Write {
-    /// The call that makes it, given the last commit timestamp.
+    /// Returns the store call for this write, given the last commit timestamp.
     pub(super) fn call(self, last_ts: u64, settings: &Settings) -> StoreCall {
         let put = |key: Bytes, value: Bytes, after: u64| StoreCall::Put {
             key,

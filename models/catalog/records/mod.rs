@@ -1,4 +1,4 @@
-//! Records between a writer and a reader: what is written, what becomes of its bytes, what is read.
+//! The record codec: a value is written, its bytes may be damaged, and the record is read.
 
 mod display;
 mod oracle;
@@ -21,7 +21,7 @@ use crate::checker::{self, Bound, Bounds, Checkable, Claim};
 use properties::{correct, properties, variants, variants_of_level_one};
 use writing::Fields;
 
-/// The models: records of level 1, and of level 2.
+/// Returns one model for each of levels 1 and 2.
 pub(super) fn models() -> Vec<Named> {
     let check =
         |level| move |budget| Check::declared(correct(level, budget)).documented(properties);
@@ -35,32 +35,32 @@ pub(super) fn models() -> Vec<Named> {
     ]
 }
 
-/// Deltas are of this version.
+/// The version of every delta.
 const VERSION: u64 = 5;
 
-/// A change that no draft makes.
+/// The route id that a delta deletes. No draft has it.
 const DELETED: u64 = 2;
 
-/// One record at a time, at one level.
+/// A model that writes and reads one record at one level.
 #[derive(Debug)]
 struct Records {
     settings: Settings,
-    /// What routes may be made of.
+    /// The possible values of each route field.
     fields: Fields,
-    /// All of them.
+    /// All routes with those field values.
     universe: Vec<Route>,
-    /// Upserts in a delta, which has at most two changes.
+    /// The maximum number of upserts in a delta, which has at most two changes.
     upserts: usize,
     /// Whether altered records are cut as well.
     combined: bool,
 }
 
-/// What is being written, and what became of it.
+/// The model's state: the value being built, or the outcome of writing it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Writing {
-    /// The route under way.
+    /// The route being built.
     draft: Route,
-    /// The delta under way.
+    /// The changes of the delta being built.
     changes: Vec<Change>,
     outcome: Outcome,
 }
@@ -69,13 +69,13 @@ struct Writing {
 enum Outcome {
     /// Nothing was written.
     Nothing,
-    /// It could not be written.
+    /// The encoder refused the value.
     Refused(Value, Error),
-    /// It was written.
+    /// The value was encoded.
     Written(Record),
 }
 
-/// Bytes that stand for a value.
+/// An encoded value, with its damage and the result of reading it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Record {
     value: Value,
@@ -84,7 +84,7 @@ struct Record {
     read: Option<Result<Value, Error>>,
 }
 
-/// What became of bytes.
+/// The kinds of damage done to a record's bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Damage {
     altered: bool,
@@ -92,7 +92,7 @@ struct Damage {
     extended: bool,
 }
 
-/// What records hold.
+/// The content of a record.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Value {
     Route(Route),
@@ -100,40 +100,39 @@ enum Value {
     Number(Number, u64),
 }
 
-/// What a number is.
+/// The meaning of a number record.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Number {
     Version,
     NextId,
-    /// Level 2.
+    /// Exists only at level 2.
     DeltaFloor,
 }
 
-/// What can happen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     /// A field of the draft gets a value.
     Set(Field),
-    /// The draft becomes an upsert; there is a new one.
+    /// Adds the draft to the delta as an upsert, and resets the draft.
     Upsert,
     /// The delta gets a deletion.
     Delete,
     WriteRoute,
     WriteDelta,
-    /// The number is the id of the draft.
+    /// Writes the draft's id as a number record of this kind.
     WriteNumber(Number),
-    /// The record keeps so many bytes.
+    /// Truncates the record to this length.
     Cut(u16),
-    /// A byte is added to it.
+    /// Appends a byte to the record.
     Extend,
-    /// The byte at this place becomes another.
+    /// Sets the byte at this offset to this value.
     Alter(u16, u8),
     Read,
 }
 
-/// A field with its value; keys by their place among [`Fields`].
+/// A route field with its value. Keys are indices into [`Fields`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Field {
@@ -188,7 +187,7 @@ impl Records {
         }
     }
 
-    /// Whether the draft can still become something.
+    /// Returns whether the draft can still be written or added to the delta.
     fn is_drafting(&self, writing: &Writing) -> bool {
         let upserts = writing
             .changes
@@ -197,7 +196,7 @@ impl Records {
         writing.changes.is_empty() || writing.changes.len() < 2 && upserts.count() < self.upserts
     }
 
-    /// What can be written, and how it is changed before.
+    /// Adds the actions that edit or write the draft and the delta.
     fn drafting(&self, writing: &Writing, actions: &mut Vec<Action>) {
         if self.is_drafting(writing) {
             let others = self.fields.of(&writing.draft);
@@ -206,7 +205,7 @@ impl Records {
         if writing.changes.is_empty() {
             actions.push(Action::WriteRoute);
             actions.push(Action::WriteNumber(Number::Version));
-            // 0 can be written in their place, but is neither.
+            // The encoder accepts 0, but it is not a valid next id or delta floor.
             let is_some = writing.draft.id != 0;
             actions.extend(is_some.then_some(Action::WriteNumber(Number::NextId)));
         }
@@ -225,7 +224,7 @@ impl Records {
         actions.push(Action::WriteDelta);
     }
 
-    /// Records are altered first, then cut or extended.
+    /// Adds the actions that damage a record. Alterations precede cuts and extensions.
     fn damaging(&self, record: &Record, actions: &mut Vec<Action>) {
         let Damage {
             altered,
@@ -289,7 +288,7 @@ impl Model for Records {
 
     fn next_state(&self, last: &Writing, action: Action) -> Option<Writing> {
         let mut writing = last.clone();
-        // What is written is no longer under way.
+        // Writing resets the draft and the delta.
         let written = |value| Writing {
             outcome: self.write(value),
             ..self.blank()

@@ -1,10 +1,10 @@
-//! Records written field by field, and whether bytes are one: by writing what they may stand for.
+//! An independent encoder of records. It classifies bytes by encoding every candidate value.
 
 use concord_systems::catalog::{Change, Delta, Route};
 
 type Code = &'static str;
 
-/// The route record of a codec version (3.2, 13.1).
+/// Encodes a route in the given codec version (spec 3.2, 13.1).
 pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![codec],
@@ -24,7 +24,7 @@ pub(super) fn route_record(route: &Route, codec: u8) -> Vec<u8> {
     fields.concat()
 }
 
-/// The delta record of level 2 (13.2).
+/// Encodes a delta of level 2 (spec 13.2).
 pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
     let mut fields: Vec<Vec<u8>> = vec![
         vec![1],
@@ -42,12 +42,12 @@ pub(super) fn delta_record(delta: &Delta) -> Vec<u8> {
     fields.concat()
 }
 
-/// A number record (3.1).
+/// Encodes a number (spec 3.1).
 pub(super) fn number_record(number: u64) -> Vec<u8> {
     [vec![1], eight(number)].concat()
 }
 
-/// The first rule that a route breaks (4).
+/// Returns the error code of the first rule that a route breaks (spec 4).
 pub(super) fn route_flaw(route: &Route) -> Option<Code> {
     let is_empty = route.end.as_ref().is_some_and(|end| *end <= route.start);
     match (route.id, route.group, route.state, is_empty) {
@@ -59,7 +59,8 @@ pub(super) fn route_flaw(route: &Route) -> Option<Code> {
     }
 }
 
-/// The first rule that a delta breaks (13.2); its upserts have their own ids.
+/// Returns the error code of the first rule that a delta breaks (spec 13.2). Assumes that each upsert has its route's
+/// id.
 pub(super) fn delta_flaw(delta: &Delta) -> Option<Code> {
     if delta.previous + 1 != delta.version {
         return Some("catalog_delta_version_gap");
@@ -79,7 +80,7 @@ pub(super) fn delta_flaw(delta: &Delta) -> Option<Code> {
     })
 }
 
-/// Whether readers of a level take these bytes for a record of this route.
+/// Returns whether a reader of this level must decode `raw` as `route`.
 pub(super) fn stands_for(raw: &[u8], route: &Route, level: u8) -> bool {
     match raw.first() {
         Some(1) => route.split_at == 0 && raw == route_record(route, 1),
@@ -89,7 +90,7 @@ pub(super) fn stands_for(raw: &[u8], route: &Route, level: u8) -> bool {
     }
 }
 
-/// What must come of bytes that stand for none of these routes that is valid.
+/// Returns the expected error code for decoding `raw`, or `None` if it encodes a valid route of `universe`.
 pub(super) fn route_code(raw: &[u8], universe: &[Route], level: u8) -> Option<Code> {
     match universe.iter().find(|route| stands_for(raw, route, level)) {
         Some(route) => route_flaw(route),
@@ -97,7 +98,7 @@ pub(super) fn route_code(raw: &[u8], universe: &[Route], level: u8) -> Option<Co
     }
 }
 
-/// What must come of bytes that stand for none of these deltas that is valid.
+/// Returns the expected error code for decoding `raw`, or `None` if it encodes a valid delta of `universe`.
 pub(super) fn delta_code(raw: &[u8], universe: &[Delta]) -> Option<Code> {
     match universe.iter().find(|delta| raw == delta_record(delta)) {
         Some(delta) => delta_flaw(delta),

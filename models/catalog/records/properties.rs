@@ -1,4 +1,4 @@
-//! What is claimed of records, and what breaks it.
+//! Properties and variants of the record codec.
 
 use concord_systems::catalog::strategy::{
     Level, OpenEnd, Settings, Surplus, Truncation, Validation,
@@ -13,7 +13,6 @@ use crate::violation::{cause, holds};
 
 type Claim = crate::checker::Claim<Records>;
 
-/// What is claimed of records of a level.
 pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
     let level = model.settings.level;
     vec![
@@ -122,7 +121,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
 
 type Variant = VariantOf<Records>;
 
-/// What breaks the claims of level 2.
+/// Returns the variants of level 2.
 pub(super) fn variants() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -155,7 +154,7 @@ pub(super) fn variants() -> Vec<Variant> {
     ]
 }
 
-/// What breaks the claims of level 1, which has no deltas.
+/// Returns the variants of level 1, which has no deltas.
 pub(super) fn variants_of_level_one() -> Vec<Variant> {
     let but_deltas = |variant: Variant| match variant.variant().name {
         "endless_read_as_empty" => variant.violating(&["codec_round_trip"]),
@@ -165,7 +164,7 @@ pub(super) fn variants_of_level_one() -> Vec<Variant> {
     variants().into_iter().map(but_deltas).collect()
 }
 
-/// The correct model of a level.
+/// Returns a level's model without seeded bugs.
 pub(super) fn correct(level: Level, budget: Budget) -> Records {
     let few = Fields {
         ids: &[1, 0],
@@ -212,7 +211,7 @@ pub(super) fn correct(level: Level, budget: Budget) -> Records {
 }
 
 impl Records {
-    /// Whether a record is written as it must be, and whether what is read is what it stands for.
+    /// Returns whether a record has the specified layout and is decoded as the value that its bytes encode.
     fn is_faithful(&self, record: &Record) -> bool {
         let is_whole = is_damaged(record) || record.raw == self.bytes(&record.value);
         let is_read = match &record.read {
@@ -237,7 +236,7 @@ impl Records {
         )
     }
 
-    /// Whether a damaged record is refused with the right code, or read since it is still sound.
+    /// Returns whether a damaged record is refused with the right code, or is decoded because it is still valid.
     fn is_refused_rightly(&self, record: &Record) -> bool {
         let is_right = match &record.read {
             None => true,
@@ -276,7 +275,7 @@ impl Records {
         }
     }
 
-    /// What must come of a damaged record, unless it stands for a valid value.
+    /// Returns the expected error code for reading a record, or `None` if it encodes a valid value.
     fn code(&self, record: &Record) -> Option<&'static str> {
         let raw = &record.raw;
         match &record.value {
@@ -309,7 +308,7 @@ impl Records {
     }
 }
 
-/// The first rule that a value breaks.
+/// Returns the error code of the first rule that a value breaks.
 fn flaw(value: &Value) -> Option<&'static str> {
     match value {
         Value::Route(route) => oracle::route_flaw(route),

@@ -1,4 +1,4 @@
-//! What routes are made of, and where records are altered.
+//! The field values of routes, and the byte alterations of records.
 
 use bytes::Bytes;
 use concord_systems::catalog::Route;
@@ -18,7 +18,7 @@ pub(super) struct Fields {
 }
 
 impl Fields {
-    /// The route of the first values.
+    /// Returns the route with the first value of each field.
     pub(super) fn first(&self) -> Route {
         let mut route = Route::new(0, Bytes::new(), None, 0);
         for values in self.values() {
@@ -27,7 +27,7 @@ impl Fields {
         route
     }
 
-    /// Every route.
+    /// Returns the routes with every combination of field values.
     pub(super) fn routes(&self) -> Vec<Route> {
         let mut routes = vec![self.first()];
         for values in self.values() {
@@ -43,7 +43,7 @@ impl Fields {
         routes
     }
 
-    /// Values that a route does not have.
+    /// Returns the field values that differ from the route's.
     pub(super) fn of(&self, route: &Route) -> Vec<Field> {
         let values = self.values().into_iter().flatten();
         let others = values.filter(|value| {
@@ -100,8 +100,8 @@ impl Fields {
     }
 }
 
-/// Places of a record with what they may become: codec byte, flags, counts, and fields that make it
-/// invalid.
+/// Returns the offsets to alter, each with a new byte: the codec version, flags, counts, and values that invalidate the
+/// record.
 pub(super) fn alterations(value: &Value) -> Vec<(u16, u8)> {
     match value {
         Value::Route(route) => {

@@ -1,4 +1,4 @@
-//! A store in memory on its own: two clients write, scan and compact as they like.
+//! The in-memory store alone: two clients write, scan and compact in any order.
 
 mod display;
 pub mod oracle;
@@ -24,28 +24,28 @@ use oracle::History;
 const CLIENTS: usize = 2;
 const CLIENT_NAMES: [&str; CLIENTS] = ["p", "q"];
 
-/// What clients put.
+/// The value that each client writes.
 const VALUES: [Bytes; CLIENTS] = [Bytes::from_static(b"p"), Bytes::from_static(b"q")];
 
-/// The second one is where scans end.
+/// The store's keys. Bounded scans end at the second.
 const KEYS: [Bytes; 2] = [Bytes::from_static(b"a"), Bytes::from_static(b"b")];
 const KEY_NAMES: [&str; 2] = ["a", "b"];
 
-/// What single writes, compactions and reads name; batches go beyond.
+/// Single writes, compactions and reads use timestamps below this. Batches may commit above it.
 const TIMES: u64 = 4;
 
 const UNBOUNDED: KeyRange<'_> = KeyRange::ALL;
 const BOUNDED: KeyRange<'_> = KeyRange::new(b"a", Some(b"b"));
 
-/// One store and what is done to it.
+/// The store's strategies and the model's bound.
 #[derive(Debug)]
 struct Stores {
     strategies: Strategies,
-    /// Changes of the store.
+    /// The maximum number of calls that modify the store.
     changes: u8,
 }
 
-/// The store, what it must hold, and what was seen.
+/// The model's state: the store, its reference and the observations.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     store: Memory,
@@ -57,45 +57,45 @@ struct Process {
     seen: Seen,
 }
 
-/// What calls were seen to do.
+/// Observations about the calls so far.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
     /// A batch was written in part.
     torn: bool,
-    /// A batch was refused or carried out against the rules.
+    /// A batch's result differed from the reference's.
     misjudged: bool,
     /// A scan returned a key outside its range.
     beyond: bool,
-    /// An old read was answered.
+    /// A read below the retained timestamps was not refused.
     unguarded: bool,
-    /// A read was answered with anything else than what was written.
+    /// A read returned a wrong result, or a call failed that must succeed.
     wrong: bool,
     /// A batch was refused for its second mutation, which is of unknown kind.
     unknown_refused: bool,
-    /// A batch was refused as another client came first.
+    /// A batch was refused for a write conflict.
     conflict_refused: bool,
 }
 
-/// What can happen. Keys and clients stand for their places.
+/// An action. Keys and clients are indices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     Put(u8, u64),
-    /// Of the first key; it expires one later.
+    /// Puts the first key at this timestamp, to expire at the next.
     PutExpiring(u64),
-    /// Of the first key.
+    /// Deletes the first key at this timestamp.
     Delete(u64),
     /// A client reads the last commit timestamp.
     Begin(u8),
-    /// It commits what it has begun.
+    /// A client commits the batch that it began.
     Apply(u8, Kind),
     Compact(u64),
     Retain(u64),
     Checkpoint,
     Rollback,
-    /// From the first key up to the second.
+    /// Scans from the first key up to the second, in both directions.
     Scan(u64),
-    /// All that can be asked of both keys.
+    /// Runs every kind of read on both keys.
     Read(u64),
 }
 
@@ -466,7 +466,7 @@ impl Checkable for Stores {
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 fn correct(budget: Budget) -> Stores {
     let changes = match budget {
         Budget::Quick => 3,
@@ -478,7 +478,6 @@ fn correct(budget: Budget) -> Stores {
     }
 }
 
-/// What is claimed.
 fn properties(_: &Stores) -> Vec<Stated<Stores>> {
     vec![
         Claim::always("batches_are_atomic", |_, process| !process.seen.torn)
@@ -550,7 +549,6 @@ fn properties(_: &Stores) -> Vec<Stated<Stores>> {
 
 type Variant = VariantOf<Stores>;
 
-/// The variants.
 fn variants() -> Vec<Variant> {
     use Status::{Fixed, Present};
     vec![
@@ -621,7 +619,7 @@ fn variants() -> Vec<Variant> {
     ]
 }
 
-/// `catalog/store`.
+/// Returns the model `catalog/store`.
 pub(super) fn models() -> Vec<Named> {
     vec![model_with(
         "catalog/store",

@@ -1,13 +1,14 @@
-//! What a store must answer (5), by going through a flat list of its writes for every question.
+//! A reference store (spec 5) that answers each query by scanning a flat list of writes.
 
 use bytes::Bytes;
 use concord_systems::catalog::{CommitAt, Mutation, Op, Pair};
 use serde::Serialize;
 
-/// The writes to a store that were neither replaced nor dropped, and its numbers. Failures are codes of 15.8.
+/// A reference store: the writes that were not replaced or compacted, and two timestamps. Errors are the codes of spec
+/// 15.8.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// Sorted, so that histories that tell the same are equal.
+    /// Sorted, so that equivalent histories are equal.
     writes: Vec<Write>,
     last_commit_ts: u64,
     min_retained_ts: u64,
@@ -22,19 +23,19 @@ struct Write {
 }
 
 impl History {
-    /// A value is written; `expire_at` 0: it never expires.
+    /// Writes a value. It never expires if `expire_at` is 0.
     pub fn put(&mut self, key: &Bytes, value: &Bytes, ts: u64, expire_at: u64) {
         self.last_commit_ts = self.last_commit_ts.max(ts);
         self.write(key, Some(value.clone()), ts, expire_at);
     }
 
-    /// A tombstone is written.
+    /// Writes a tombstone.
     pub fn delete(&mut self, key: &Bytes, ts: u64) {
         self.last_commit_ts = self.last_commit_ts.max(ts);
         self.write(key, None, ts, 0);
     }
 
-    /// A batch is committed, and where, or why it is not.
+    /// Commits a batch and returns its timestamp, or the error code.
     pub fn commit(
         &mut self,
         batch: &[Mutation],
@@ -70,7 +71,7 @@ impl History {
         Ok(ts)
     }
 
-    /// Versions below another one that is not above `min_ts` are dropped.
+    /// Drops the versions that are shadowed by a newer one at or below `min_ts`.
     pub fn compact(&mut self, min_ts: u64) {
         let all = self.writes.clone();
         self.writes.retain(|write| {
@@ -80,24 +81,24 @@ impl History {
         self.set_min_retained_ts(min_ts);
     }
 
-    /// Older reads are refused.
+    /// Refuses reads below `ts` from now on.
     pub fn set_min_retained_ts(&mut self, ts: u64) {
         self.min_retained_ts = self.min_retained_ts.max(ts);
     }
 
-    /// What stands under a key.
+    /// Returns the value of a key at a timestamp.
     pub fn get(&self, key: &[u8], ts: u64) -> Result<Bytes, &'static str> {
         self.guard(ts)?;
         self.visible(key, ts).ok_or("key_not_found")
     }
 
-    /// Whether anything stands under a key.
+    /// Returns whether a key has a value at a timestamp.
     pub fn exists(&self, key: &[u8], ts: u64) -> Result<bool, &'static str> {
         self.guard(ts)?;
         Ok(self.visible(key, ts).is_some())
     }
 
-    /// What stands under the keys of a range.
+    /// Returns the first `limit` pairs of a range, in ascending order.
     pub fn scan(
         &self,
         start: &[u8],
@@ -110,7 +111,7 @@ impl History {
         Ok(pairs)
     }
 
-    /// The same from the top.
+    /// Returns the last `limit` pairs of a range, in descending order.
     pub fn reverse_scan(
         &self,
         start: &[u8],
@@ -124,23 +125,23 @@ impl History {
         Ok(pairs)
     }
 
-    /// When a key was written last.
+    /// Returns the timestamp of a key's newest write.
     pub fn latest_commit_ts(&self, key: &[u8]) -> Option<u64> {
         let writes = self.writes.iter().filter(|write| write.key == key);
         writes.map(|write| write.ts).max()
     }
 
-    /// The larger of all timestamps of writes and batches.
+    /// Returns the highest timestamp of any write or batch.
     pub fn last_commit_ts(&self) -> u64 {
         self.last_commit_ts
     }
 
-    /// The largest bound below which reads are refused.
+    /// Returns the timestamp below which reads are refused.
     pub fn min_retained_ts(&self) -> u64 {
         self.min_retained_ts
     }
 
-    /// Whether the newest version at this timestamp has expired, with others below it.
+    /// Returns whether the key's newest version at `ts` has expired and hides older ones.
     pub fn hides_by_expiry(&self, key: &[u8], ts: u64) -> bool {
         let writes = || self.writes.iter().filter(|write| write.key == key);
         let newest = writes().filter(|write| write.ts <= ts).max();

@@ -1,13 +1,13 @@
-//! What may arrive in place of a message.
+//! Damaged and forged messages.
 
 use concord_systems::pullsync::{Message, Protocol as Streams, SmallData};
 
 use super::protocol::{End, FOREIGN, LIVE, Part};
 
-/// What a connection or a misbehaving server makes of what was sent.
+/// A way in which a connection or a misbehaving server changes the sent messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Forgery {
-    /// The stream ends after so many of the messages.
+    /// The stream ends after a prefix of the messages.
     Cut,
     /// An offer names its first hash twice.
     RepeatedHash,
@@ -27,7 +27,7 @@ pub enum Forgery {
     Unsolicited,
 }
 
-/// The address of a chunk that nobody has.
+/// The address of a chunk that no node has.
 const STRANGER: u8 = 0x17;
 
 impl Forgery {
@@ -46,12 +46,12 @@ impl Forgery {
     }
 }
 
-/// What may arrive in place of `part`.
+/// Returns the forgeries of this kind that may arrive instead of `part`.
 pub(super) fn of(kind: Forgery, part: &Part) -> Vec<Part> {
     if kind == Forgery::Cut {
         return cuts(part);
     }
-    // To a range that never ends no topmost is too high.
+    // No topmost is too high for an unbounded range.
     if kind == Forgery::TopmostAbove && part.stream.1 & LIVE != 0 {
         return Vec::new();
     }
@@ -66,13 +66,12 @@ pub(super) fn of(kind: Forgery, part: &Part) -> Vec<Part> {
         .collect()
 }
 
-/// The stream ends after each number of messages. Cancels are lost instead, and streams of clients are
-/// left alone.
+/// Returns `part` cut after each number of messages. Cancels are lost instead, and clients' streams are never cut.
 fn cuts(part: &Part) -> Vec<Part> {
     if part.opens == Some(Streams::Cancel) || part.stream.1 & FOREIGN != 0 {
         return Vec::new();
     }
-    // A request that arrives in part is as one that does not.
+    // A partial request is equivalent to a lost one.
     let most = match part.opens {
         Some(_) => part.messages.len().min(1),
         None => part.messages.len(),

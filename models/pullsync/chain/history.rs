@@ -1,4 +1,4 @@
-//! What the properties of a chain remember, and what they see of a single step.
+//! History variables of a chain, and the checks of single steps.
 
 use concord_systems::map::SortedMap;
 use concord_systems::pullsync::{
@@ -22,42 +22,39 @@ const MAX_NUMBERS: u64 = 256;
 /// The address of the only chunk whose first stamp is not verifiable.
 pub(super) const UNSTAMPED: u8 = 0x19;
 
-/// What properties must remember.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// The entries between from and topmost of each offer that was made, as they were then, and whether each
-    /// was admissible.
+    /// The server's entries in the range of each offer when it was made, and whether each was admissible.
     pages: SortedMap<Stream, Vec<(u64, u8, bool)>>,
-    /// What was uploaded again with a stamp that is verifiable.
+    /// The chunks that were uploaded again with a verifiable stamp.
     pub(super) restamped: SortedMap<u8, ()>,
-    /// For each node: of the numbers it sealed, those that stood for a chunk that it must have.
+    /// For each node: the sealed numbers whose chunks it must have, with their addresses.
     pub(super) owed: Vec<SortedMap<u64, u8>>,
     /// For each node: the numbers it sealed since its set was last deleted or it was started.
     pub(super) sealed: Vec<SortedMap<u64, ()>>,
-    /// For each node: what was deleted there on purpose.
+    /// For each node: the chunks that a client deleted there.
     pub(super) deleted: Vec<SortedMap<u8, ()>>,
     /// For each node: the highest number that was durably assigned, and the highest cursor.
     assigned: Vec<(u64, u64)>,
-    /// What has happened.
     pub(super) happened: Happened,
-    /// What was broken.
     pub(super) broken: Broken,
 }
 
-/// What has happened, for `sometimes`.
+/// Flags for the `sometimes` properties.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Happened {
     /// A part of a page was stored and nothing sealed.
     pub partial: bool,
     /// A pending cancel was consumed by the registration that it overtook.
     pub overtook: bool,
-    /// A chunk was left out for its stamp, and its page sealed.
+    /// A chunk was rejected for its stamp, and its page was sealed.
     pub rejected: bool,
     /// A handler was ended by a cancel.
     pub canceled: bool,
     /// A wanted chunk was gone, and the others were delivered.
     pub vanished: bool,
-    /// A request outside its domain came.
+    /// A request had an invalid bin or range.
     pub absurd: bool,
     /// An offer was refused.
     pub refused: bool,
@@ -65,7 +62,7 @@ pub(super) struct Happened {
     pub full: bool,
 }
 
-/// What was broken, once and for all.
+/// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
     pub topmost_backed: bool,
@@ -88,13 +85,13 @@ pub(super) struct Broken {
     pub cursors_asked_anew: bool,
 }
 
-/// Whether the first stamp of a chunk is verifiable, which its address says in these models.
+/// Returns whether a chunk's first stamp is verifiable. In these models, the address determines that.
 pub(super) const fn is_stamped(address: u8) -> bool {
     address != UNSTAMPED
 }
 
 impl History {
-    /// Whether the stamp is verifiable with which a chunk was last uploaded.
+    /// Returns whether a chunk was last uploaded with a verifiable stamp.
     pub(super) fn is_admissible(&self, address: u8) -> bool {
         is_stamped(address) || self.restamped.contains(&address)
     }
@@ -128,7 +125,7 @@ impl History {
         }
     }
 
-    /// A node has another disk than it had.
+    /// Resets a node's history after its disk was lost or restored.
     fn forget(&mut self, node: usize, disk: &Disk<Ids>) {
         self.owed[node] = SortedMap::new();
         self.sealed[node] = SortedMap::new();
@@ -143,7 +140,7 @@ impl History {
         }
     }
 
-    /// `stored_once`, `binid_monotone`, `cursors_monotone`, of what is durable.
+    /// Checks `stored_once`, `binid_monotone` and `cursors_monotone` on a node's disk.
     fn note_disk(&mut self, seen: &Seen<'_, Chain>) {
         if matches!(seen.cause, Cause::DataLoss) {
             return;
@@ -151,7 +148,7 @@ impl History {
         let (assigned, cursor) = &mut self.assigned[seen.node];
         let entries: Vec<(u64, u8)> = seen.disk.entries(BIN).collect();
         let old: Vec<(u64, u8)> = seen.disk_before.entries(BIN).collect();
-        // What it was first given.
+        // Initial chunks count as assigned.
         let given = old.last().map_or(0, |(number, _)| *number);
         *assigned = (*assigned).max(given);
         let once = entries
@@ -187,7 +184,7 @@ impl History {
         *cursor = now;
     }
 
-    /// `requests_missing_only`.
+    /// Checks `requests_missing_only` on the requests that a step sends.
     fn note_requests(&mut self, seen: &Seen<'_, Chain>) {
         let Some(after) = seen.after else {
             return;
@@ -250,7 +247,7 @@ impl<'a, 'b> Step<'a, 'b> {
         })
     }
 
-    /// The chunks that the step stored by syncing.
+    /// Returns the chunks that the step stored by syncing.
     fn synced_chunks(&self) -> impl Iterator<Item = &'a Chunk<Ids>> + use<'a, 'b> {
         self.writes().flat_map(|write| match write {
             Write::Put { mode, chunks } if *mode == Mode::Sync => chunks.as_slice(),
@@ -258,7 +255,7 @@ impl<'a, 'b> Step<'a, 'b> {
         })
     }
 
-    /// The client's call, if that is what happened.
+    /// Returns the client's call, if one caused the step.
     fn call(&self) -> Option<&'a Call> {
         match self.event {
             Event::Call { call, .. } => Some(call),
@@ -266,7 +263,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// What arrived on a stream, if that is what happened.
+    /// Returns the part of a stream whose arrival caused the step, if any.
     fn part(&self) -> Option<&'a Part> {
         match self.event {
             Event::Deliver { message, .. } => message.part(),
@@ -301,8 +298,8 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `intervals_grow`, `topmost_backed` of what is reported, and what `sealed_implies_present` and
-    /// `no_lost_seal` need.
+    /// Checks `intervals_grow` and `topmost_backed` on seals, and records them for `sealed_implies_present` and
+    /// `no_lost_seal`.
     fn note_sets(&mut self) {
         let node = self.seen.node;
         let mut set = set_of(self.before.core.disk(), node);
@@ -364,7 +361,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `failed_exchange_seals_nothing`, `deliveries_subset_wanted`.
+    /// Checks `failed_exchange_seals_nothing` and `deliveries_subset_wanted`.
     fn note_exchanges(&mut self) {
         let node = self.before.core.node();
         let seals = |write: &Write<Ids>| matches!(write, Write::SetIntervals { .. });
@@ -436,7 +433,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `only_valid_stored`.
+    /// Checks `only_valid_stored`.
     fn note_puts(&mut self) {
         for chunk in self.synced_chunks() {
             let valid = chunk.stamp && chunk.data == SmallData::Valid;
@@ -452,7 +449,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `topmost_backed`, `page_limit`, `requests_checked`.
+    /// Checks `topmost_backed`, `page_limit` and `requests_checked` at the server.
     fn note_offers(&mut self, chain: &Chain) {
         let limit = chain.settings[self.seen.node].max_page;
         let entries: Vec<(u64, u8)> = self.after.core.disk().entries(BIN).collect();
@@ -522,7 +519,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// The range that a stream asks for.
+    /// Returns the range that a stream requested.
     fn asked(&self, stream: Stream) -> Option<(u64, u64)> {
         if let Some(part) = self.part().filter(|part| part.stream == stream) {
             for message in &part.messages {
@@ -537,7 +534,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `fetched_once`, `wanted_subset_offered`.
+    /// Checks `fetched_once` and `wanted_subset_offered`.
     fn note_wants(&mut self) {
         let mut offers = self.messages().iter();
         let hashes = offers.find_map(|message| match message {
@@ -591,7 +588,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `delivers_the_rest`.
+    /// Checks `delivers_the_rest`.
     fn note_deliveries(&mut self) {
         let Some(part) = self.part() else {
             return;
@@ -633,7 +630,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `cancel_scoped`, `no_leaked_handler`, `cancels_own_failures`.
+    /// Checks `cancel_scoped`, `no_leaked_handler` and `cancels_own_failures`.
     fn note_cancels(&mut self) {
         let (before, after) = (self.before.core.node(), self.after.core.node());
         if let (Event::Deliver { from, .. }, Some(part)) = (self.event, self.part())
@@ -725,7 +722,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `cursors_asked_anew`, and what was uploaded again.
+    /// Checks `cursors_asked_anew`, and records restamped chunks.
     fn note_calls(&mut self) {
         if let Some(Call::Put(Mode::Upload, chunk)) = self.call()
             && chunk.stamp
@@ -748,7 +745,7 @@ impl<'a, 'b> Step<'a, 'b> {
     }
 }
 
-/// What was sent in a step, with the part it belongs to.
+/// Returns the messages that a step sent, each with its part.
 fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Message<Ids>)> {
     let parts = seen.effects.iter().filter_map(|effect| match effect {
         Effect::Send { message, .. } => message.part(),
@@ -757,7 +754,7 @@ fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Me
     parts.flat_map(|part| part.messages.iter().map(move |message| (part, message)))
 }
 
-/// Whether an exchange of this stream runs somewhere.
+/// Returns whether any node has an exchange on this stream.
 fn is_running(seen: &Seen<'_, Chain>, stream: &Stream) -> bool {
     let mut machines = seen.hosts.iter().filter_map(|host| host.machine.as_ref());
     machines.any(|member| {
@@ -766,7 +763,7 @@ fn is_running(seen: &Seen<'_, Chain>, stream: &Stream) -> bool {
     })
 }
 
-/// Whether a handler neither ended nor is cancelled.
+/// Returns whether the stream has a handler that has not ended or been canceled.
 pub(super) fn runs(server: &Server<Ids>, stream: &Stream) -> bool {
     server.handler(stream).is_some_and(Handler::is_running)
 }
@@ -776,7 +773,7 @@ fn cursor_of(disk: &Disk<Ids>) -> u64 {
     cursors.get(usize::from(BIN)).copied().unwrap_or(0)
 }
 
-/// Whether a chunk is in the pull index.
+/// Returns whether a chunk is in the pull index.
 pub(super) fn is_indexed(disk: &Disk<Ids>, address: u8) -> bool {
     disk.entries(BIN).any(|(_, indexed)| indexed == address)
 }
@@ -790,14 +787,14 @@ fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
     found
 }
 
-/// The small numbers in the set of a node for the node before it.
+/// Returns the numbers up to [`MAX_NUMBERS`] that a node has sealed for the node it pulls from.
 pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> SortedMap<u64, ()> {
     let peer = node.checked_sub(1);
     let set = peer.and_then(|peer| disk.intervals(&(peer as u8), BIN).ok().flatten());
     set.map_or_else(SortedMap::new, |set| numbers(&set))
 }
 
-/// The worker of a member, none if its bin is not active.
+/// Returns the state of a member's worker, or `None` if its bin is inactive.
 pub(super) fn worker(member: &Member, worker: Worker) -> Option<WorkerState> {
     let node = member.core.node();
     let source = node.settings().overlay.checked_sub(1)?;

@@ -33,7 +33,7 @@ const Y: Chunk<Ids> = chunk(0x12);
 const Z: Chunk<Ids> = chunk(0x13);
 const W: Chunk<Ids> = chunk(0x14);
 const BAD: Chunk<Ids> = chunk(history::UNSTAMPED);
-/// The same chunk with a stamp that is.
+/// [`BAD`] with a verifiable stamp.
 const RESTAMPED: Chunk<Ids> = Chunk { stamp: true, ..BAD };
 
 const fn chunk(address: u8) -> Chunk<Ids> {
@@ -51,7 +51,6 @@ const fn upload(chunk: Chunk<Ids>) -> Call {
     Call::Put(Mode::Upload, chunk)
 }
 
-/// The models.
 pub(super) fn models() -> Vec<Named> {
     let model = |name, build: fn(Budget) -> Cluster, variants| {
         let check = move |budget| Check::declared(build(budget)).documented(properties);
@@ -70,7 +69,7 @@ pub(super) fn models() -> Vec<Named> {
     ]
 }
 
-/// A correct chain, which claims what `variants` violate.
+/// Returns a correct chain whose properties are those that `variants` violate.
 fn chain(
     nodes: u8,
     max_page: usize,
@@ -104,8 +103,8 @@ fn cluster(chain: Chain, bounds: Bounds) -> Cluster {
     Cluster::new(chain, bounds, |cluster| claims(properties(cluster)))
 }
 
-/// Pages of one chunk: two are there at the start, one is uploaded later. Streams are cut, an exchange
-/// is given up, its cancel may be lost.
+/// Pages hold one chunk. Two chunks exist initially, and one is uploaded later. Streams are cut, an exchange times out,
+/// and its cancel may be lost.
 fn cancels(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)]), (1, &[EXPIRE])]);
@@ -118,7 +117,7 @@ fn cancels(budget: Budget) -> Cluster {
     cluster(chain(3, 1, &held, &variants::cancels()), bounds)
 }
 
-/// Pages of two chunks, likewise. A chunk is collected, a stream is cut, a node crashes.
+/// The chunks of [`cancels`], in pages of two. A chunk is deleted, a stream is cut, and a node crashes.
 fn restarts(budget: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)]), (0, &[Call::Delete(X.address)])]);
@@ -130,8 +129,8 @@ fn restarts(budget: Budget) -> Cluster {
     cluster(chain(3, 2, &held, &variants::restarts()), bounds)
 }
 
-/// Pages of two chunks, of which one has a stamp that is not verifiable and one is cached on the way. A
-/// peer leaves and returns, a put is refused.
+/// Pages hold two chunks. One chunk has an unverifiable stamp, and one is cached at the middle node. A peer leaves and
+/// returns, and a put fails.
 fn neighbours(budget: Budget) -> Cluster {
     let held = [
         (0, Mode::Upload, X),
@@ -151,8 +150,8 @@ fn neighbours(budget: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// Two nodes, pages of two chunks, of which one has a stamp that is not verifiable. It is uploaded again with
-/// one that is. A node crashes and gets an older copy of its store back: what it was given at the start.
+/// Two nodes, with pages of two chunks. A chunk with an unverifiable stamp is uploaded again with a verifiable one. A
+/// node crashes, and its store is restored to its initial contents.
 fn stores(budget: Budget) -> Check<Cluster> {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, BAD)];
     let uploads = [RESTAMPED, Z].map(upload);
@@ -188,7 +187,7 @@ fn set_crashes(model: &mut Cluster, count: u8) {
     };
 }
 
-/// Pages of two chunks. A server sends something else than it should, once.
+/// Pages hold two chunks. A server forges one message.
 fn forgeries(_: Budget) -> Cluster {
     let held = [(0, Mode::Upload, X), (0, Mode::Upload, Y)];
     let mut bounds = bounds(&[(0, &[upload(Z)])]);
@@ -260,7 +259,7 @@ fn removals(_: Budget) -> Cluster {
     cluster(chain, bounds)
 }
 
-/// What a misbehaving server may send.
+/// The forgeries of a misbehaving server.
 const FORGERIES: &[Forgery] = &[
     Forgery::RepeatedHash,
     Forgery::ZeroHash,

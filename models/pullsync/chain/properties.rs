@@ -1,4 +1,4 @@
-//! What pullsync claims on a chain (section 10).
+//! Properties of pullsync on a chain (spec 10).
 
 use concord_systems::pullsync::store::Failing;
 use concord_systems::pullsync::{Disk, IntervalSet, Worker, WorkerState};
@@ -19,21 +19,20 @@ pub(super) type Cluster = cluster::Cluster<Chain>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Chain>;
 
-/// Messages arrive, nodes start again, timers fire, and what failed is tried again.
+/// Messages arrive, nodes restart, timers fire, and failed workers retry.
 const FAIR: Fairness = Fairness {
     weak: &["start", "deliver", "retry", "idle"],
     strong: &[],
 };
 
-/// A claim that one flag of the history stays down.
+/// Expands to the invariant that the history's flag of this name is never set.
 macro_rules! unbroken {
     ($name:ident) => {
         Claim::always(stringify!($name), |_, state| !state.ghost().broken.$name)
     };
 }
 
-/// What a chain claims: of its promises those that its variants break, and what is reached under its
-/// bounds.
+/// Returns the properties that the chain's variants violate, and the witnesses that its bounds can reach.
 pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let mut properties = promises(cluster);
     let claimed = &cluster.protocol.claimed;
@@ -453,7 +452,7 @@ fn registry_exact(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// A handler serves an exchange that its puller, which runs, has given up, and no cancel got lost.
+/// Returns whether a handler serves an exchange that its puller has given up, although no cancel was lost.
 fn orphaned(cluster: &Cluster, state: &GlobalState) -> bool {
     if state.left().losses < cluster.bounds.faults.losses {
         return false;
@@ -498,8 +497,8 @@ fn hist_rests(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// The pairs of a puller and its server that both run, are listed and not closed; none if some node is
-/// stopped, which is not for ever.
+/// Returns each puller with its server, if they are neighbours and neither is closed. Returns `None` while a node is
+/// stopped.
 fn pairs(state: &GlobalState) -> Option<Vec<(usize, &Member, &Member)>> {
     let running = |node: usize| {
         let member = state.machine(node);
@@ -544,7 +543,7 @@ fn replicated(_: &Cluster, state: &GlobalState) -> bool {
     })
 }
 
-/// Whether a node has every admissible chunk of another that it did not delete itself.
+/// Returns whether the puller has every admissible chunk of the server, except those that it deleted.
 fn holds_all(state: &GlobalState, node: usize, puller: &Member, server: &Member) -> bool {
     server.core.disk().entries(BIN).all(|(_, address)| {
         let is_settled = !state.ghost().is_admissible(address)
@@ -585,7 +584,7 @@ fn chained(_: &Cluster, state: &GlobalState) -> bool {
     holds_all(state, node, puller, first)
 }
 
-/// Nothing is in flight, and no node has anything to do.
+/// Returns whether nothing is in flight and all nodes run and are idle.
 fn at_rest(cluster: &Cluster, state: &GlobalState) -> bool {
     use crate::cluster::Protocol as _;
     cluster.all_running(state)

@@ -1,4 +1,4 @@
-//! Pullsync as the cluster model drives it: translation only.
+//! Adapts pullsync's core to the cluster model.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,62 +22,62 @@ use super::forgery::Forgery;
 
 /// Addresses, chunks and stamps of the model: two bins, of which the second is synced.
 pub type Ids = Small<2>;
-/// A stream: who opened it, and a number.
+/// A stream's id: the node that opened it, and a number.
 pub type Stream = (u8, u32);
 
 type Effects = Vec<Effect<Chain>>;
 
 /// The bin that is synced.
 pub(super) const BIN: u8 = 1;
-/// Numbers from here on are those of streams that a client opens at another node.
+/// Set in the numbers of streams that a client opens to another node.
 pub(super) const FOREIGN: u32 = 1 << 29;
 /// Set in the numbers of exchanges of live workers.
 pub(super) const LIVE: u32 = 1 << 11;
 pub(super) const CANCEL: u32 = 1 << 30;
 pub(super) const FETCH: u32 = 1 << 31;
 
-/// A chain of nodes: each pulls from the one before it, and the first from nobody.
+/// A chain of nodes, in which each node but the first pulls from its predecessor.
 #[derive(Clone, Debug)]
 pub struct Chain {
-    /// What never changes of each node.
+    /// Each node's fixed settings.
     pub settings: Vec<Arc<Settings<Ids>>>,
-    /// What nodes hold when they are first started.
+    /// The initial chunks, each with its node and the mode of its put.
     pub held: Vec<(usize, Mode, Chunk<Ids>)>,
-    /// What may arrive in place of a message.
+    /// The forgeries that may replace a message.
     pub forgeries: &'static [Forgery],
-    /// Whether stores keep epochs. Without them nodes are to each other as those of an earlier release.
+    /// Whether stores keep epochs. Without them, nodes behave as in an earlier release.
     pub epochs: bool,
-    /// The properties that are claimed: those that some variant violates.
+    /// The names of the properties to check: those that some variant violates.
     pub claimed: Vec<&'static str>,
-    /// Whether liveness is judged under fairness.
+    /// Whether liveness properties assume fairness.
     pub fair: bool,
 }
 
-/// A node of the chain: the core, and what its driver knows of connections.
+/// A node of the chain: the core, and its driver's connection state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Member {
     pub core: State<Ids>,
     life: u8,
-    /// Exchanges and fetches begun or failed, modulo 4: numbers of streams are not used again while
-    /// somebody may remember them.
+    /// The counts of failed exchanges and of fetches, modulo 4. They keep a stream number from being reused while a
+    /// peer may remember it.
     failures: u8,
     fetches: u8,
     /// Whether the node that it pulls from is among its neighbours.
     pub listed: bool,
     /// Whether the next stream cannot be opened.
     unreachable: bool,
-    /// In which life it knows each node to be.
+    /// The latest known incarnation of each node.
     lives: Vec<Option<u8>>,
 }
 
-/// What travels.
+/// A message between two nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Packet {
-    /// The sender, and its life.
+    /// The sender and its incarnation.
     from: (u8, u8),
-    /// Life of the receiver as the sender knows it.
+    /// The receiver's incarnation as the sender knows it.
     to: Option<u8>,
-    /// What it is.
+    /// The packet's content.
     pub body: Body,
 }
 
@@ -90,29 +90,29 @@ impl Packet {
     }
 }
 
-/// What a packet is.
+/// The content of a [`Packet`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Body {
-    /// A node that was started again connects: all former streams with it are gone.
+    /// A restarted node connects, which ends all earlier streams with it.
     Connected,
-    /// What a node sends on one stream in one step.
+    /// Messages on one stream.
     Part(Part),
 }
 
-/// What a node sends on one stream in one step.
+/// The messages that a node sends on one stream in one step.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Part {
     pub stream: Stream,
-    /// Which kind of stream it opens.
+    /// The stream's protocol, if this part opens it.
     pub opens: Option<Streams>,
     /// Messages in order.
     pub messages: Vec<Message<Ids>>,
-    /// What follows them.
+    /// The stream's state after the messages.
     pub end: End,
 }
 
-/// What follows the messages of a packet.
+/// The state of a stream after a packet's messages.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum End {
@@ -122,17 +122,17 @@ pub enum End {
     Finished,
     /// The sender resets the stream.
     Reset,
-    /// The connection cuts it: both sides learn of a reset.
+    /// The connection cuts the stream, and both sides see a reset.
     Cut,
 }
 
-/// What a client asks of its node.
+/// A client's call to its node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
     /// Puts a chunk.
     Put(Mode, Chunk<Ids>),
-    /// Collects a chunk.
+    /// Deletes a chunk, as garbage collection does.
     Delete(u8),
     /// Evicts a chunk that was synced.
     Evict(u8),
@@ -145,13 +145,13 @@ pub enum Call {
     Refuse(Failing),
     /// The next stream cannot be opened.
     Unreachable,
-    /// The core is closed; the node goes on to run.
+    /// Closes the core. The node keeps running.
     Close,
-    /// Asks another node for a range, as some peer may do that is no puller here.
+    /// Requests a range from another node, as an arbitrary peer could.
     Ask {
-        /// The node asked.
+        /// The node that gets the request.
         to: u8,
-        /// Tells this stream from others.
+        /// Distinguishes this stream from the client's others.
         nth: u8,
         ruid: u32,
         bin: i32,
@@ -163,23 +163,23 @@ pub enum Call {
 }
 
 impl Call {
-    /// Whether it puts a chunk with another stamp than the one that its address stands for.
+    /// Returns whether the call uploads a chunk with a different stamp than its first.
     pub(super) const fn restamps(&self) -> bool {
         matches!(self, Self::Put(Mode::Upload, chunk) if chunk.stamp != is_stamped(chunk.address))
     }
 }
 
-/// What a node does of itself.
+/// A step that a node takes without input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tick {
-    /// It looks at its topology again: failed workers and fetches are begun anew.
+    /// Rereads the topology, which restarts failed workers and fetches.
     Retry,
     /// The idle timer of a handler fires.
     Idle(Stream),
 }
 
-/// What a step sends, by stream, in order of the first message of each.
+/// A step's effects and outgoing parts, one per stream in the order of first use.
 struct Batch<'a> {
     effects: &'a mut Effects,
     parts: Vec<Part>,
@@ -206,12 +206,12 @@ impl Member {
         self.core.node().settings().overlay
     }
 
-    /// The node that this one pulls from.
+    /// Returns the node that this one pulls from.
     fn source(&self) -> Option<u8> {
         self.me().checked_sub(1)
     }
 
-    /// The topology as it is now.
+    /// Returns the input that reports the current topology.
     fn topology(&self) -> Input<Ids> {
         let source = self.source().filter(|_| self.listed);
         let peers = source.map(|peer| Neighbour { peer, order: BIN });
@@ -252,7 +252,7 @@ impl Member {
         }
     }
 
-    /// Steps the core, opens the streams it asks for, and collects what it wants done.
+    /// Steps the core, opens the streams that it requests, and adds its outputs to `batch`.
     fn drive(&mut self, input: Input<Ids>, batch: &mut Batch<'_>) {
         let mut inputs = VecDeque::from([input]);
         while let Some(input) = inputs.pop_front() {
@@ -283,7 +283,7 @@ impl Member {
         }
     }
 
-    /// Takes in what arrives on a stream.
+    /// Handles a part that arrives on a stream.
     fn take(&mut self, from: u8, part: Part, batch: &mut Batch<'_>) {
         let Part {
             stream,
@@ -319,7 +319,7 @@ impl Member {
         if end == End::Cut {
             batch.part(stream).end = End::Reset;
         }
-        // Who collects a page does not read: only a cancel reaches it.
+        // A handler that waits for a page does not read, so only a cancel reaches it.
         if !self.collects(&stream) {
             self.drive(Input::Ended { stream, reason }, batch);
         }
@@ -340,7 +340,7 @@ impl Member {
         }
     }
 
-    /// The stream of the own exchange of a worker.
+    /// Returns the stream of a worker's running exchange.
     pub(super) fn exchange_of(&self, worker: Worker) -> Option<Stream> {
         let mut exchanges = self.core.node().exchanges();
         let found = exchanges.find(|(_, running)| running.worker == worker);
@@ -426,7 +426,7 @@ impl Member {
         let me = self.me();
         for part in batch.parts {
             let (opener, _) = part.stream;
-            // Who opened a stream and has all it wanted is not waited for, nor is anybody who cancelled.
+            // No peer waits for the end of a cancel stream, or for the opener's end of a completed stream.
             let ends = part.messages.is_empty() && part.end != End::Reset;
             let cancels = part.stream.1 & (FETCH | CANCEL) == CANCEL;
             let done = ends && (opener == me || cancels);
@@ -440,7 +440,7 @@ impl Member {
         }
     }
 
-    /// Whether a packet was sent on a connection that is gone.
+    /// Returns whether a packet was sent on a connection that has ended.
     fn is_stale(&self, from: usize, packet: &Packet) -> bool {
         packet.to.is_some_and(|life| life < self.life)
             || self.lives[from].is_some_and(|life| packet.from.1 < life)
@@ -476,7 +476,7 @@ impl Protocol for Chain {
         let known = (life == 0).then_some(0);
         let mut disk = disk.clone();
         if self.epochs {
-            // Lives are numbered whatever becomes of the disk, as random numbers are never drawn twice.
+            // Incarnation numbers survive the loss of a disk, which models random ids that never repeat.
             let id = 1 + u64::from(life);
             let begins = Write::BeginEpoch { id };
             disk.apply(&begins);
@@ -542,7 +542,7 @@ impl Protocol for Chain {
     }
 
     fn ready(&self, member: &Member, packet: &Packet) -> bool {
-        // A later life is heard of once it has connected.
+        // Packets of a new incarnation wait until it has connected.
         let (sender, life) = packet.from;
         let known = member.lives[usize::from(sender)];
         matches!(packet.body, Body::Connected) || known.is_none_or(|known| life <= known)

@@ -1,4 +1,4 @@
-//! Streams, packets and calls for people.
+//! Descriptions of streams, packets and calls.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
 use crate::cluster::letter;
 
-/// Who opened a stream, and for what; a stroke for each exchange that failed before.
+/// Names a stream by its opener and purpose, with a `'` for each earlier failed exchange.
 pub(super) fn stream((opener, number): Stream) -> String {
     let purpose = match number {
         _ if number & FETCH != 0 => format!("fetch{}", number & 0xf),
@@ -19,7 +19,7 @@ pub(super) fn stream((opener, number): Stream) -> String {
     format!("{}.{purpose}", letter(opener))
 }
 
-/// Exchanges have the number of their stream for a ruid.
+/// Names a ruid, which is the number of its exchange's stream.
 pub(super) fn ruid(number: u32) -> String {
     let worker = match number & LIVE {
         0 => "hist",
@@ -70,7 +70,7 @@ pub(super) fn message_text(message: &Message<Ids>) -> String {
     }
 }
 
-/// A chunk is a letter from the end of the alphabet; one whose stamp is not verifiable a capital.
+/// Names a chunk by a letter. The chunk with an unverifiable stamp has a capital.
 pub(super) fn name(address: u8) -> String {
     match address {
         0 => "zero".to_owned(),

@@ -1,4 +1,4 @@
-//! Variants of a chain: one remedy taken out, one step replaced, or one budget opened.
+//! Variants of a chain. Each removes a fix, replaces a step or raises a fault budget.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ use Status::{Fixed, Present};
 
 type Variant = VariantOf<Cluster>;
 
-/// Changes how every node chooses.
+/// Changes every node's strategies.
 fn choose(cluster: &mut Cluster, change: impl Fn(&mut Strategies)) {
     for settings in &mut cluster.protocol.settings {
         change(&mut Arc::make_mut(settings).strategies);
@@ -73,7 +73,7 @@ pub(super) fn cancels() -> Vec<Variant> {
             "The ruids of all peers share a table: one overwrites another, and anybody cancels it.",
             |cluster| {
                 choose(cluster, |how| how.keys = Keys::Shared);
-                // That of the first live exchange of the last node.
+                // The ruid of the last node's first live exchange.
                 let ask = ask(0, 0x803, 1, 4, u64::MAX);
                 only(cluster, &[(0, &[ask]), (2, &[EXPIRE])]);
             },
@@ -589,13 +589,13 @@ pub(super) fn removals() -> Vec<Variant> {
     variants
 }
 
-/// A workload without faults.
+/// Replaces the workload, and removes all faults.
 fn only(cluster: &mut Cluster, clients: &[(usize, &[Call])]) {
     cluster.bounds.clients = ClientProgram::of(clients);
     cluster.bounds.faults = Faults::default();
 }
 
-/// One forged message, and nothing else.
+/// Allows one forged message and no other fault.
 fn forged(cluster: &mut Cluster, kinds: &'static [Forgery]) {
     debug_assert!(kinds.iter().all(|kind| FORGERIES.contains(kind)));
     only(cluster, &[]);
@@ -609,7 +609,7 @@ fn limit(cluster: &mut Cluster, max_page: usize) {
     }
 }
 
-/// A client of the first node asks the one in the middle.
+/// Returns a call in which the first node's client requests a range from the middle node.
 pub(super) fn ask(nth: u8, ruid: u32, bin: i32, from: u64, until: u64) -> Call {
     Call::Ask {
         to: 1,

@@ -1,4 +1,4 @@
-//! Interval sets on their own: two sets of one process, of different limits.
+//! Interval sets alone: two sets with different lower limits.
 
 mod oracle;
 
@@ -31,21 +31,21 @@ const MANY: Spans = &[
     (MAX, MAX),
 ];
 
-/// Spans at which the sets begin.
+/// The index of the span at which each set begins.
 const LIMITS: [usize; 2] = [0, 2];
 const NAMES: [&str; LIMITS.len()] = ["a", "b"];
 
-/// A limit that is nobody's, a range, and what is none.
+/// An encoded set with a limit that neither set has, a valid range and a malformed one.
 const MALFORMED: &[u8] = b"1;3,3;5";
 
-/// Two sets, to which spans are added as one likes.
+/// A model of two sets, to which any spans can be added.
 #[derive(Debug)]
 struct Sets {
     intervals: Intervals,
     spans: Spans,
 }
 
-/// The sets, what they must hold, and what was seen.
+/// The model's state: the sets, their expected contents and the observations.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     sets: [IntervalSet; LIMITS.len()],
@@ -53,41 +53,41 @@ struct Process {
     seen: Seen,
 }
 
-/// What calls were seen to do.
+/// Observations about the calls so far.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
     /// A number that is in the set was reported as missing.
     reported: bool,
-    /// An answer was not the one that follows from what the set must hold.
+    /// A call's result differed from the reference's.
     wrong: bool,
-    /// Ranges that touch became one.
+    /// Adjacent ranges were merged.
     joined: bool,
     /// An inverted range was refused.
     refused: bool,
 }
 
-/// What can happen to the set of this place. Spans stand for where ranges start and end.
+/// An operation on the set whose index is the first field. Range bounds are indices of spans.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
-    /// It gets a range: the first number of one span to the last one of another.
+    /// Adds the range from the start of one span to the end of another.
     Add(u8, u8, u8),
-    /// It gets all ranges of the other place.
+    /// Merges the other set into this one.
     Merge(u8, u8),
-    /// It is replaced by what a text says.
+    /// Replaces the set by a parsed text.
     Parse(u8, Text),
-    /// It is asked what is missing first, up to the end of a span.
+    /// Queries the first gap, optionally up to the end of a span.
     Next(u8, Option<u8>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Text {
-    /// That of the set itself.
+    /// The set's own encoding.
     Own,
-    /// That of an empty set of the same limit.
+    /// The encoding of an empty set with the same limit.
     Empty,
-    /// None of a set.
+    /// The text [`MALFORMED`].
     Malformed,
 }
 
@@ -182,7 +182,7 @@ impl Sets {
         );
     }
 
-    /// Whether a set holds what it must, and says so.
+    /// Returns whether a set's ranges and queries match exactly its expected contents.
     fn is_exact(&self, set: &IntervalSet, held: Held) -> bool {
         let mut spans = self.spans.iter().enumerate();
         let is_held = spans.all(|(at, (from, to))| {
@@ -226,7 +226,7 @@ impl Sets {
         )
     }
 
-    /// Whether a set holds at least what it must.
+    /// Returns whether a set includes its expected contents.
     fn has_all(&self, set: &IntervalSet, held: Held) -> bool {
         let mut spans = self.spans.iter().enumerate();
         spans.all(|(at, (from, to))| {
@@ -289,7 +289,7 @@ impl Model for Sets {
         }]
     }
 
-    /// What must change nothing is done to sets that have something to lose.
+    /// Operations that must change nothing apply only to non-empty sets.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         let spans = 0..self.spans.len() as u8;
         let sets = 0..LIMITS.len() as u8;
@@ -398,7 +398,7 @@ serde_json::json!({"ranges": ranges(set.ranges()), "expected": self.expected(hel
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 fn correct(budget: Budget) -> Sets {
     Sets {
         intervals: Intervals::CORRECT,
@@ -517,7 +517,7 @@ fn variants() -> Vec<Variant> {
     ]
 }
 
-/// `pullsync/intervals`.
+/// Returns the model `pullsync/intervals`.
 pub(super) fn model() -> Named {
     model_with(
         "pullsync/intervals",

@@ -1,5 +1,5 @@
-//! One exchange over two pipes of bytes, between the puller's side and the server of the system, each
-//! with its reader of frames. The network cuts the bytes into pieces, and may end either direction.
+//! One exchange between a puller and a server over two byte pipes, each side with its own frame reader. The network
+//! splits the bytes into pieces, and may end either direction.
 
 mod display;
 mod pipe;
@@ -23,11 +23,11 @@ use pipe::Pipe;
 use properties::{correct, properties, variants};
 use side::{Client, Serving, Side as _, Stage};
 
-/// Overlays; all chunks are in bin 0 of both.
+/// The overlay addresses of both sides. All chunks are in bin 0 of both.
 const SERVER: Address = Address([0x80; HASH_SIZE]);
 const PULLER: Address = Address([0xc0; HASH_SIZE]);
 
-/// The model.
+/// Returns the model `pullsync/stream`.
 pub(super) fn model() -> Named {
     model_with(
         "pullsync/stream",
@@ -36,73 +36,70 @@ pub(super) fn model() -> Named {
     )
 }
 
-/// A puller, a server and what is between them.
+/// A model of one exchange between a puller and a server.
 #[derive(Debug)]
 pub(super) struct Stream {
-    /// Of both sides.
+    /// The strategies of both sides.
     how: Strategies,
     frames: wire::Strategies,
-    /// Chunks put on the server, before the request or later; as many as a page has.
+    /// The number of chunks put on the server, before or after the request. It equals the page size.
     uploads: u8,
-    /// Directions that the network ends.
+    /// The maximum number of directions that the network cuts.
     cuts: u8,
-    /// What the server may be given: a page, and one that is longer than a frame.
+    /// The chunks that can be uploaded: a page of small ones, and one that exceeds the frame limit.
     chunks: Vec<Chunk<Real>>,
     batches: Batches,
 }
 
-/// Both sides, and what is under way between them.
+/// The model's state: both sides and the bytes in flight.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct State {
     client: Client,
     serving: Serving,
-    /// To the server.
+    /// The pipe to the server.
     up: Pipe,
-    /// To the puller.
+    /// The pipe to the puller.
     down: Pipe,
     uploads: u8,
     cuts: u8,
     seen: Seen,
 }
 
-/// What was seen to happen.
+/// Observations about the steps so far.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Seen {
-    /// A frame that was written was refused, or read as something else.
+    /// A written frame was refused, or decoded as a different message.
     misread: bool,
     /// A direction ended within a frame.
     cut: bool,
-    /// That was taken for an end between frames.
+    /// An end within a frame was reported as a clean end.
     clean_cut: bool,
-    /// Two frames came with one piece.
+    /// Two frames arrived in one piece.
     together: bool,
 }
 
-/// What can happen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     /// A chunk is put on the server.
     Upload(u8),
-    /// The puller asks for it all.
+    /// The puller requests all chunks.
     Request,
-    /// Likewise, and sends its want at once.
+    /// The puller requests all chunks and sends its want without waiting for the offer.
     RequestAndWant,
-    /// A piece of so many bytes arrives at a side.
+    /// This number of bytes arrives at a side.
     Deliver(To, u32),
-    /// A side sees the end of what the other wrote.
+    /// A side reads the end of its input.
     End(To),
-    /// The network ends a direction; what did not arrive is lost.
+    /// The network ends a direction, and its bytes in flight are lost.
     Cut(To),
 }
 
-/// A direction, by who reads.
+/// A direction, named after its reader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum To {
-    /// Up.
     Server,
-    /// Down.
     Puller,
 }
 
@@ -119,7 +116,7 @@ impl To {
 const DIRECTIONS: [To; 2] = [To::Server, To::Puller];
 
 impl Stream {
-    /// The correct one, with at most three uploads.
+    /// Returns the model without seeded bugs. `uploads` is at most 3.
     fn new(uploads: u8, cuts: u8) -> Self {
         let batch = [7; HASH_SIZE];
         let mut stamp = vec![9; STAMP_SIZE];
@@ -134,7 +131,7 @@ impl Stream {
                 stamp,
             }
         };
-        // Nobody looks at what a store is given.
+        // A store does not validate the chunks that it is given.
         let large = Chunk {
             address: Address([1; HASH_SIZE]),
             data: vec![0; MAX_MESSAGE + 1].into(),
@@ -215,7 +212,7 @@ impl Model for Stream {
         }]
     }
 
-    /// Some of them are not enabled.
+    /// `next_state` rejects the actions that are not enabled.
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         actions.extend((0..self.chunks.len() as u8).map(Action::Upload));
         actions.extend([Action::Request, Action::RequestAndWant]);

@@ -6,31 +6,31 @@ use bytes::Bytes;
 use concord_systems::pullsync::wire::{self, FrameError, Message, faulty};
 use serde::Serialize;
 
-/// What was written and did not arrive yet.
+/// The frames in flight in one direction.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Pipe {
     frames: VecDeque<Bytes>,
-    /// Bytes of the first frame that arrived.
+    /// The number of bytes of the first frame that have arrived.
     pub(super) arrived: usize,
-    /// How it ends once all has arrived; a reset does not wait for that.
+    /// The end that the reader sees after the last frame. A reset is seen at once.
     pub(super) ending: Option<Ending>,
-    /// What was written and was not read yet, as its writer meant it.
+    /// The original messages that were written and have not been read.
     pub(super) unread: VecDeque<Message>,
 }
 
 /// How a direction ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Ending {
-    /// Its writer closed it.
+    /// The writer closed the direction.
     Closed,
-    /// It was cut, which its writer does not know. Its reader sees the same as after a close.
+    /// The network cut the direction. The writer does not notice, and the reader sees an ordinary close.
     Cut,
-    /// Its writer reset it.
+    /// The writer reset the stream.
     Reset,
 }
 
 impl Pipe {
-    /// Writes a frame. What follows the end of the direction is lost.
+    /// Writes a frame, which is lost if the direction has ended.
     pub(super) fn write(
         &mut self,
         message: Message,
@@ -49,7 +49,7 @@ impl Pipe {
         self.ending.get_or_insert(ending);
     }
 
-    /// The direction ends here: what did not arrive is lost. Only if there is any.
+    /// Ends the direction and drops the frames in flight. Returns `None` if there are none, or after a reset.
     pub(super) fn cut(&mut self) -> Option<()> {
         if self.frames.is_empty() || self.ending == Some(Ending::Reset) {
             return None;
@@ -60,20 +60,20 @@ impl Pipe {
         Some(())
     }
 
-    /// The end, if its reader can see it now.
+    /// Returns the ending, if the reader can see it now.
     pub(super) fn seen_end(&self) -> Option<Ending> {
         let ending = self.ending?;
         let seen = ending == Ending::Reset || self.frames.is_empty();
         seen.then_some(ending)
     }
 
-    /// Whether the reader holds a part of a frame and not all of it.
+    /// Returns whether the reader has received an incomplete frame.
     pub(super) fn is_within_frame(&self) -> bool {
         self.arrived > 0
     }
 
-    /// Of how many bytes the next piece may be: up to the first byte of a length, to its end, to the first
-    /// byte of a body, to the last but one or to the end, of each frame.
+    /// Returns the possible sizes of the next piece. It ends in any frame: after the first or last byte of the length,
+    /// or after the first, second-to-last or last byte of the body.
     pub(super) fn pieces(&self) -> Vec<u32> {
         let mut start = 0;
         let mut pieces = Vec::new();
@@ -91,7 +91,7 @@ impl Pipe {
         pieces.map(|cut| (cut - self.arrived) as u32).collect()
     }
 
-    /// Takes a piece, and how many frames end with it.
+    /// Removes a piece, and returns it with the number of frames that it completes.
     pub(super) fn take(&mut self, bytes: u32) -> Option<(Vec<u8>, usize)> {
         let mut left = bytes as usize;
         let mut piece = Vec::with_capacity(left);
@@ -112,7 +112,7 @@ impl Pipe {
         Some((piece, whole))
     }
 
-    /// Nobody reads any more: what is there, and what is still written, is lost.
+    /// Stops reading, which drops all present and future frames.
     pub(super) fn stop(&mut self) {
         *self = Self {
             ending: Some(Ending::Reset),

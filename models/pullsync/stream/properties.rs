@@ -1,4 +1,4 @@
-//! What is claimed of a stream, and what breaks it.
+//! Properties and variants of a single stream.
 
 use concord_systems::pullsync::{Storage as _, Strategies, wire};
 
@@ -10,7 +10,6 @@ use super::{Stage, State, Stream, display};
 
 type Claim = crate::checker::Claim<Stream>;
 
-/// What is claimed.
 pub(super) fn properties(_: &Stream) -> Vec<Stated<Stream>> {
     vec![
         Claim::always("written_is_read", |_, state| !state.seen.misread)
@@ -90,21 +89,21 @@ fn succeeded(state: &State) -> bool {
     matches!(state.client.line.stage, Stage::Closing | Stage::Succeeded)
 }
 
-/// All that the puller has is what the server has, to the byte.
+/// Returns whether each of the puller's chunks equals the server's.
 fn is_subset(state: &State) -> bool {
     let (ours, theirs) = (&state.client.disk, &state.serving.disk);
     let mut held = ours.held();
     held.all(|address| ours.chunk(address) == theirs.chunk(address))
 }
 
-/// The puller has all that was asked for, up to what it succeeded with.
+/// Returns whether the puller has every chunk up to the topmost of its exchange.
 fn is_whole(state: &State) -> bool {
     let entries = state.serving.disk.entries(0);
     let mut entries = entries.take_while(|(number, _)| Some(*number) <= state.client.topmost);
     entries.all(|(_, address)| state.client.disk.has(&address) == Ok(true))
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 pub(super) fn correct(budget: Budget) -> Stream {
     match budget {
         Budget::Quick => Stream::new(2, 1),
@@ -114,7 +113,6 @@ pub(super) fn correct(budget: Budget) -> Stream {
 
 type Variant = VariantOf<Stream>;
 
-/// The variants.
 pub(super) fn variants() -> Vec<Variant> {
     use Status::Present;
     const FRAMES: wire::Strategies = wire::Strategies::UPSTREAM;

@@ -11,25 +11,25 @@ use super::pipe::{Ending, Pipe};
 use super::{PULLER, Seen, Stream, display};
 use crate::violation::violates;
 
-/// What both sides have: what arrived, and how far they are.
+/// One side's frame reader and progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Line {
     pub(super) reader: Reader,
     pub(super) stage: Stage,
 }
 
-/// How far a side is (6, stream endings).
+/// A side's progress in the exchange (spec 6, stream endings).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Stage {
-    /// It has not begun.
+    /// The side has not begun.
     Idle,
-    /// It reads and writes.
+    /// The side reads and writes.
     Running,
-    /// It did all it had to, closed its direction, and waits for the end of the other.
+    /// The side has closed its direction and waits for the other to end.
     Closing,
-    /// It succeeded, and that is over.
+    /// Both directions ended after a successful exchange.
     Succeeded,
-    /// It failed, and reset the stream.
+    /// The side failed and reset the stream.
     Failed,
 }
 
@@ -44,17 +44,17 @@ impl Line {
     }
 }
 
-/// One side, as its reader drives it. A step that gives none fails the side.
+/// A side of the stream, driven by its frame reader. The side fails if a step returns `None`.
 pub(super) trait Side {
     fn line(&mut self) -> &mut Line;
-    /// Which message is read next; none if no more are.
+    /// Returns the kind of message to read next, or `None` if the side reads no more.
     fn expects(&self) -> Option<Kind>;
-    /// Takes a message and writes what follows from it.
+    /// Handles a message and writes the response.
     fn take(&mut self, message: Message<Real>, output: &mut Pipe, model: &Stream) -> Option<()>;
-    /// Ends what the stream was for, which failed.
+    /// Cleans up the failed exchange.
     fn broken(&mut self);
 
-    /// Takes in a piece of bytes, and every message that is whole with it.
+    /// Receives a piece of bytes, and handles every message that it completes.
     fn receive(
         &mut self,
         piece: &[u8],
@@ -94,7 +94,7 @@ pub(super) trait Side {
         }
     }
 
-    /// Sees the end of what the other side writes.
+    /// Handles the end of the input.
     fn end(
         &mut self,
         ending: Ending,
@@ -120,7 +120,7 @@ pub(super) trait Side {
         }
     }
 
-    /// Closes the own direction.
+    /// Closes this side's output.
     fn succeed(&mut self, output: &mut Pipe) {
         self.line().stage = Stage::Closing;
         output.end(Ending::Closed);
@@ -141,9 +141,9 @@ pub(super) struct Client {
     pub(super) line: Line,
     exchange: Option<Exchange<Real>>,
     pub(super) disk: Disk<Real>,
-    /// Whether its want went out with the request.
+    /// Whether the want was sent with the request.
     pub(super) early: bool,
-    /// What it succeeded with.
+    /// The topmost of the exchange, once it has succeeded.
     pub(super) topmost: Option<u64>,
 }
 
@@ -158,7 +158,7 @@ impl Client {
         }
     }
 
-    /// Asks for all that the server will have; `early` for every bit of it at once.
+    /// Requests all chunks that the server will have. With `early`, also sends a want with all bits set.
     pub(super) fn request(&mut self, early: bool, up: &mut Pipe, model: &Stream) -> Option<()> {
         if self.line.stage != Stage::Idle {
             return None;
@@ -239,7 +239,7 @@ impl Side for Client {
         Some(())
     }
 
-    /// 7, rule 8.
+    /// Stores the chunks that arrived before the failure (spec 7, rule 8).
     fn broken(&mut self) {
         let kept = self
             .exchange
@@ -250,7 +250,7 @@ impl Side for Client {
     }
 }
 
-/// Under which the server knows the stream.
+/// The stream's id at the server.
 const STREAM: u64 = 1;
 
 /// The server.
@@ -270,7 +270,7 @@ impl Serving {
         }
     }
 
-    /// Puts a chunk; a handler that waits looks again.
+    /// Puts a chunk, and polls a waiting handler.
     pub(super) fn upload(
         &mut self,
         chunk: Chunk<Real>,
@@ -292,7 +292,7 @@ impl Serving {
         }
     }
 
-    /// Whether a want is kept for the offer.
+    /// Returns whether the server holds a want that arrived before its offer.
     pub(super) fn keeps_early_want(&self) -> bool {
         let handler = self.server.handler(&STREAM);
         handler.is_some_and(|handler| handler.early.is_some())
