@@ -110,3 +110,23 @@ pub(crate) fn braced(items: impl IntoIterator<Item: ToString>) -> String {
     let items = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
     format!("{{{}}}", items.join(", "))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn descriptions_are_formatted_only_on_demand() {
+        let unexpected = || -> &str { panic!("formatted during a search") };
+        assert!(!holds!(false, "{}", unexpected()));
+        let step = || {
+            [
+                violates!("other", true, "a"),
+                violates!("wanted", false, "b"),
+                violates!("wanted", true, "c"),
+            ]
+        };
+        assert_eq!(collect(Some("wanted"), step).as_deref(), Some("c"));
+        assert!(violates!("wanted", true, "{}", unexpected()));
+    }
+}

@@ -177,6 +177,7 @@ impl World {
             &right.start,
         ))?;
         compare!(
+            "the result of a split",
             plan.apply(store, engine, settings),
             Ok(Split {
                 commit_ts,
@@ -398,6 +399,23 @@ impl Pair for LargeStore {
             .try_for_each(|action| world.apply(*action))?;
         self.summarized = world.splits.as_ref().map_or(0, Vec::len);
         world.observe()
+    }
+
+    fn describe(action: &Action) -> String {
+        match action {
+            Action::Split => "split the first route".to_owned(),
+            Action::RemoteSplits(count) => {
+                format!("another node splits the first route {count} times")
+            }
+            Action::Imitate(how) => format!("a foreign writer imitates a split ({how:?})"),
+            Action::Move => "a foreign writer moves the first route to group 2".to_owned(),
+            Action::Access => "record an access".to_owned(),
+            Action::Register => "register a route".to_owned(),
+        }
+    }
+
+    fn displayed(&self) -> serde_json::Value {
+        serde_json::json!({"operations": self.history.len(), "summarized splits": self.summarized})
     }
 
     fn is_witness(&self) -> bool {

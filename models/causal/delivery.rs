@@ -11,7 +11,10 @@ use concord_systems::causal::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::letter;
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::readable;
+use crate::violation::braced;
 
 /// The clock entries of the three members that send.
 type Stamp = [u64; 3];
@@ -125,7 +128,11 @@ impl Delivery {
                 Found::Apply { id, .. } => (*id, Deliverability::Apply),
                 Found::Duplicate { id, .. } => (*id, Deliverability::Duplicate),
             });
-            compare!(verdict, next.map(|(_, verdict)| verdict));
+            compare!(
+                "the next message to deliver or purge",
+                verdict,
+                next.map(|(_, verdict)| verdict)
+            );
             let Some((at, _)) = next else { return Ok(()) };
             if let Some(Found::Apply { id, item }) = found {
                 deliveries += 1;
@@ -234,6 +241,31 @@ impl Pair for Delivery {
         compare!(Vec::from_iter(self.pending.iter().map(|(id, _)| id)), ids);
         compare!(self.pending.is_empty(), ids.is_empty());
         Ok(())
+    }
+
+    fn describe(transfer: &Transfer) -> String {
+        let Transfer {
+            sender,
+            first,
+            count,
+        } = *transfer;
+        let (messages, sender) = (
+            readable::counted(count as usize, "message"),
+            letter(sender as u8),
+        );
+        format!("receive {messages} of {sender}, stamped from {first:?}")
+    }
+
+    fn displayed(&self) -> serde_json::Value {
+        let waiting = self
+            .log
+            .iter()
+            .map(|(id, _, stamp)| format!("{id}: {stamp:?}"));
+        serde_json::json!({
+            "delivered": format!("{:?}", self.delivered),
+            "log": braced(waiting),
+            "indexed": braced(self.pending.iter().map(|(id, _)| id)),
+        })
     }
 
     fn is_witness(&self) -> bool {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use concord_systems::causal::text::{Action, Operation as Text, parse_op};
 use concord_systems::causal::{
-    Clock, Disk, Log, Message, Name, Operation, Record, Sets, Settings, framed,
+    Clock, Disk, Log, Message, Name, Node, Operation, Record, Sets, Settings, framed,
 };
 use serde_json::Value;
 
@@ -16,15 +16,23 @@ use crate::violation::braced;
 
 /// Formats a message's sender and sequence number as `a1`.
 pub(super) fn id((sender, seq): Id) -> String {
-    format!("{}{seq}", text::name(sender))
+    format!("{}{}", text::name(sender), number(seq))
 }
 
 pub(super) fn ids<'a>(all: impl IntoIterator<Item = &'a Id>) -> String {
     braced(all.into_iter().copied().map(id))
 }
 
+/// Formats a number. Some variants start their clocks just below 2^63.
+fn number(number: u64) -> String {
+    match i128::from(number) - (1 << 63) {
+        offset @ -99..=99 => format!("(2^63{offset:+})"),
+        _ => number.to_string(),
+    }
+}
+
 pub(super) fn clock(clock: &Clock) -> String {
-    let entries = Vec::from_iter(clock.entries().iter().map(u64::to_string));
+    let entries = Vec::from_iter(clock.entries().iter().copied().map(number));
     format!("[{}]", entries.join(" "))
 }
 
@@ -45,14 +53,16 @@ pub(super) fn elements(elements: &Elements) -> Vec<String> {
         };
         let contents = element.contents.as_ref();
         let contents = contents.map(|it| format!("={:?}", String::from_utf8_lossy(it)));
-        let dots = element.dots.iter();
-        let dots = dots.map(|(node, seq)| format!("{}{seq}", crate::cluster::letter(*node as u8)));
+        // Sets that identify pairs by their tags give every add the sequence number 0.
+        let dots = element.dots.iter().filter(|(_, seq)| *seq > 0);
+        let dots = Vec::from_iter(dots.map(|(node, seq)| id((Node(*node as u16), *seq))));
+        let from = if dots.is_empty() { "" } else { " from " };
         format!(
-            "{}#{}{} from {}",
+            "{}#{}{}{from}{}",
             mailbox(&place.user, &path),
             place.pair.tag,
             contents.unwrap_or_default(),
-            Vec::from_iter(dots).join("+")
+            dots.join("+")
         )
     });
     texts.collect()
@@ -136,6 +146,9 @@ pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
     if let Some(decoded) = records::decoded(settings, record) {
         return message(&decoded);
     }
+    if let Some(foreign) = foreign(record) {
+        return foreign;
+    }
     let parsed = parse_op(record).ok();
     match parsed.and_then(|(word, rest)| Text::parse(word, rest.as_bytes())) {
         Some(Ok(operation)) => format!("unstamped {}", text_operation(&operation)),
@@ -144,6 +157,22 @@ pub(super) fn record(settings: &Settings, record: &Bytes) -> String {
             readable::counted(record.len(), "byte")
         ),
     }
+}
+
+/// Formats a framed message by its own names, which need not be those of members.
+pub(super) fn foreign(body: &Bytes) -> Option<String> {
+    let message = framed::Msg::decode(body)
+        .ok()
+        .filter(|it| !it.vclock.is_empty())?;
+    let clock = message
+        .vclock
+        .iter()
+        .map(|(name, seq)| format!("{name}: {seq}"));
+    Some(format!(
+        "a message of {} with clock {}",
+        message.replica,
+        braced(clock)
+    ))
 }
 
 pub(super) fn log(settings: &Settings, log: &Log) -> Vec<String> {

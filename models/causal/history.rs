@@ -237,7 +237,7 @@ impl History {
                         self.broken,
                         codec_round_trip,
                         true,
-                        "{} sends an {} instead of a message",
+                        "{} sends `{}` instead of a valid message",
                         letter(seen.node as u8),
                         display::record(settings, &record)
                     ),

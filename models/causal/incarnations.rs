@@ -620,8 +620,28 @@ impl Protocol for Lives {
 
     fn displayed_disk(&self, kept: &Kept) -> Value {
         let mut disk = display::disk(&self.settings[0], &kept.image);
-        disk["incarnations"] = changing(&kept.incarnations);
+        disk["incarnations"] = with_whole_lists(changing(&kept.incarnations));
         disk
+    }
+
+    fn displayed_memory(&self, running: &Running) -> Value {
+        with_whole_lists(self.readable_memory(running))
+    }
+
+    fn displayed_message(&self, packet: &Packet) -> String {
+        let text = self.message_text(packet);
+        let Packet::Greeting(Wire(wire)) = packet else {
+            return text;
+        };
+        let all = Greeting::from_bytes(wire).unwrap_or_default().incarnations;
+        let [first, _, _, .., last] = all[..] else {
+            return text;
+        };
+        let listed = Vec::from_iter(all.iter().map(u64::to_string)).join(" ");
+        text.replace(
+            &listed,
+            &format!("{first} … {last} ({} incarnations)", all.len()),
+        )
     }
 
     fn displayed_history(&self, history: &History) -> Value {
@@ -636,4 +656,16 @@ impl Protocol for Lives {
         let member = changing(&running.member);
         readable::without(member, &["state", "incarnations"])
     }
+}
+
+/// Turns each list field into one text, so that a change shows its entries in their positions.
+fn with_whole_lists(mut value: Value) -> Value {
+    let fields = value
+        .as_object_mut()
+        .into_iter()
+        .flat_map(|it| it.values_mut());
+    for list in fields.filter(|field| field.is_array()) {
+        *list = readable::compact(list).into();
+    }
+    value
 }

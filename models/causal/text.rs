@@ -10,7 +10,7 @@ use crate::cluster::letter;
 
 use super::calls::USER;
 use super::protocol::{Call, Causal, Packet};
-use super::records;
+use super::{display, records};
 
 /// Returns a node's letter.
 pub(super) fn name(node: Node) -> char {
@@ -103,7 +103,13 @@ fn operation(operation: Option<&Operation>) -> &'static str {
 /// Describes a call in the terms of spec 7.3.
 pub(super) fn call(call: &Call) -> String {
     match call {
-        Call::Stranger(wire) => format!("stranger sends {:?}", String::from_utf8_lossy(&wire.0)),
+        Call::Stranger(wire) => {
+            let bodies = framed::unframe(&wire.0).unwrap_or_default();
+            match bodies.first().and_then(display::foreign) {
+                Some(message) => format!("stranger sends {message}"),
+                None => format!("stranger sends {:?}", String::from_utf8_lossy(&wire.0)),
+            }
+        }
         Call::Submit(request) => {
             let user = match request {
                 Request::Text(request) => request.user(),

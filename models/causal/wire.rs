@@ -221,6 +221,7 @@ impl Pair for Wire {
         let body = Bytes::from(protobuf::encode(&self.fields));
         let message = message(&self.fields);
         compare!(
+            "the decoded message",
             Msg::decode(&body),
             self.error.clone().map_or(Ok(message.clone()), Err)
         );
@@ -236,7 +237,11 @@ impl Pair for Wire {
             expected: body.len() as u64,
             left: body.len() - 1,
         };
-        compare!(framed::unframe(&bulk), Ok(vec![earlier, body]));
+        compare!(
+            "the frames of the bulk",
+            framed::unframe(&bulk),
+            Ok(vec![earlier, body])
+        );
         let truncated = Error {
             reason,
             field: None,
@@ -253,6 +258,10 @@ impl Pair for Wire {
         expected.dedup();
         compare!(senders, expected);
         compare_transport(&bulk)
+    }
+
+    fn describe(field: &Field) -> String {
+        format!("append field {}: {:?}", field.0, field.1)
     }
 
     fn is_witness(&self) -> bool {

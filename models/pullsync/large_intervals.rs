@@ -8,6 +8,7 @@ use concord_systems::pullsync::{IntervalSet, Strategies};
 use serde::{Deserialize, Serialize};
 
 use crate::lockstep::{Comparison, Pair, compare};
+use crate::pullsync::display::range;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -77,6 +78,7 @@ impl LargeSet {
         let Self { set, reference, .. } = self;
         // The limit turns an endless iterator into a mismatch.
         compare!(
+            "the set's ranges",
             Vec::from_iter(set.ranges().take(reference.len() + 1)),
             *reference
         );
@@ -180,6 +182,38 @@ impl Pair for LargeSet {
         self.history.1.push(action);
         self.normalize();
         self.observe()
+    }
+
+    fn describe(action: &Action) -> String {
+        match action {
+            Action::Add(from, to) => format!("add {}", range((*from, *to))),
+            Action::Scatter(from) => format!("add 40 separate numbers from {from} on"),
+            Action::Merge(setup) => format!("merge the set {setup}"),
+        }
+    }
+
+    fn displayed(&self) -> serde_json::Value {
+        // The limit guards against an endless iterator.
+        let ranges = Vec::from_iter(self.set.ranges().take(2 * self.reference.len()));
+        let difference = |all: &[(u64, u64)], others: &[(u64, u64)]| {
+            Vec::from_iter(
+                all.iter()
+                    .filter(|it| !others.contains(it))
+                    .copied()
+                    .map(range),
+            )
+        };
+        crate::readable::parts([
+            ("ranges", ranges.len().into()),
+            (
+                "only in the set",
+                difference(&ranges, &self.reference).into(),
+            ),
+            (
+                "only in the reference",
+                difference(&self.reference, &ranges).into(),
+            ),
+        ])
     }
 
     fn is_witness(&self) -> bool {

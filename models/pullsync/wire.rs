@@ -239,6 +239,7 @@ impl Pair for Wire {
         let mut reader = Reader::default();
         reader.push(&frame[..held]);
         compare!(
+            "the result of reading a frame without its last byte",
             faulty::next(&mut reader, self.kind, &self.strategies),
             Ok(None)
         );
@@ -261,6 +262,10 @@ impl Pair for Wire {
         }
         compare!(reader.end(), FrameError::Eof);
         Ok(())
+    }
+
+    fn describe(field: &Field) -> String {
+        format!("append field {}: {:?}", field.0, field.1)
     }
 
     fn is_witness(&self) -> bool {

@@ -209,9 +209,9 @@ impl Commits {
                     "history_matches",
                     remembered != Some(group) || answer != Some(remembered),
                     "key {} belonged to group {group} at version {version}, but {name} \
-                     remembers {} and answers {}",
+                     remembers that version as {} and answers {}",
                     display::key(key),
-                    display::group(remembered),
+                    display::engine_table(entry.routes.iter()),
                     display::group(answer.flatten())
                 );
                 process.note.recalled |= group != process.moves.group(engine.version(), place);

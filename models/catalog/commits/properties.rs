@@ -173,7 +173,11 @@ impl Checkable for Commits {
             "version {version} {}",
             display::table(&table(&process.moves, version))
         );
+        let is_wrong = process.note.history_wrong
+            || process.note.routed_elsewhere
+            || process.note.delta_refused;
         let others = [
+            ("last result", is_wrong.then_some("wrong").into()),
             ("catalog", durable.into()),
             ("transactions", transactions.collect()),
         ];

@@ -20,13 +20,16 @@ pub(super) fn cluster(model: &Nodes, state: &Cluster) -> Value {
     let settings = state.core.settings();
     let nodes = (0..model.defaults.len() as u8).map(|node| {
         let value = state.core.node(node).map(|running| {
-            let tasks = running.tasks.iter().map(|(id, at)| {
+            let tasks = running.tasks.iter().flat_map(|(id, at)| {
                 let name = match *id {
                     BOOTSTRAP => "bootstrap".to_owned(),
                     SYNC => "sync".to_owned(),
                     _ => format!("client {}", id - CLIENTS),
                 };
-                (name, task(at).into())
+                [
+                    (format!("{name} commit"), commit_stage(at).into()),
+                    (name, task(at).into()),
+                ]
             });
             let engine = ("engine".to_owned(), display::engine(&running.engine));
             readable::parts(tasks.chain([engine]))
@@ -64,9 +67,9 @@ fn task(task: &Task) -> String {
         Task::Splitting(plan) => {
             let (left, right) = plan.children();
             format!(
-                "splits into {} and {} for version {}",
-                route(left),
-                route(right),
+                "splits #{} at {} for version {}",
+                left.parent,
+                display::key(&right.start),
                 plan.next_version()
             )
         }
@@ -93,6 +96,19 @@ fn stage(task: &impl Debug) -> String {
         .replace("LateR", "late, r")
         .replace("UpToDate", "up to date at");
     spaced.replace("TakingO", "taking o").to_lowercase()
+}
+
+/// Returns the progress of a commit that a variant splits into several steps.
+fn commit_stage(task: &Task) -> Option<&'static str> {
+    let text = format!("{task:?}");
+    let stages = [
+        ("stage: Timed", "timestamp chosen"),
+        ("stage: Checked", "conflicts checked"),
+        ("stage: Announced", "timestamp announced"),
+    ];
+    stages
+        .into_iter()
+        .find_map(|(stage, words)| text.contains(stage).then_some(words))
 }
 
 /// Returns the newest value of each of the catalog's records.

@@ -97,10 +97,13 @@ pub(super) fn process(process: &Process) -> Value {
         ])
     };
     let begun = CLIENT_NAMES.into_iter().zip(process.begun.map(Value::from));
+    let seen = process.seen;
+    let is_wrong = seen.wrong || seen.unguarded || seen.beyond || seen.misjudged;
     let checkpoint = process.checkpoint.as_ref().map(|(saved, _)| summary(saved));
     readable::parts([
         ("store", store(&process.store)),
         ("checkpoint", checkpoint.into()),
+        ("last result", is_wrong.then_some("wrong").into()),
         ("batch begun at", readable::parts(begun)),
     ])
 }

@@ -436,8 +436,8 @@ impl Checkable for Stores {
             Action::Retain(ts) => format!("retain from {ts}"),
             Action::Checkpoint => String::from("checkpoint"),
             Action::Rollback => String::from("roll back"),
-            Action::Scan(ts) => format!("scan from a to b at {ts}"),
-            Action::Read(ts) => format!("read all at {ts}"),
+            Action::Scan(ts) => format!("scan from a to b at {}", ts.text()),
+            Action::Read(ts) => format!("read all at {}", ts.text()),
         }
     }
 

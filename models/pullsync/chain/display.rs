@@ -3,10 +3,10 @@
 use concord_systems::pullsync::{Disk, Handler, HandlerState, Server, Storage as _, Worker};
 use serde_json::Value;
 
-use super::history::{is_indexed, worker};
+use super::history::{is_indexed, is_stamped, worker};
 use super::protocol::{BIN, Ids, Member, Stream};
 use super::text;
-use crate::cluster::letter;
+use crate::cluster::{changing, letter};
 use crate::pullsync::display::{range, ranges};
 use crate::readable;
 use crate::violation::braced;
@@ -30,12 +30,20 @@ pub(super) fn view(disk: &Disk<Ids>) -> String {
 
 pub(super) fn disk(disk: &Disk<Ids>) -> Value {
     let cached = disk.held().filter(|address| !is_indexed(disk, **address));
+    let is_restamped = |address: &&u8| {
+        !is_stamped(**address)
+            && disk
+                .chunk(address)
+                .is_ok_and(|it| it.is_some_and(|it| it.stamp))
+    };
+    let restamped = disk.held().filter(is_restamped);
     let epochs = disk.epochs().unwrap_or_default();
     let source = disk.overlay().checked_sub(1);
     let met = source.and_then(|peer| disk.epoch_met(&peer).ok()?);
     readable::parts([
         ("index", index(disk).into()),
         ("unindexed", cached.map(|it| text::name(*it)).collect()),
+        ("restamped", restamped.map(|it| text::name(*it)).collect()),
         ("sealed", source.map(|_| sealed(disk)).into()),
         ("epochs", epochs.iter().map(|epoch| epoch.id).collect()),
         ("peer's epoch", met.into()),
@@ -84,9 +92,27 @@ pub(super) fn memory(member: &Member, nodes: usize) -> Value {
         let ruids = server.pending(&peer).iter();
         ruids.map(move |ruid| format!("{}/{}", letter(peer), text::ruid(*ruid)))
     });
+    // The messages of a step show the progress of its exchanges.
+    let state = |which| worker(member, which).map(|it| format!("{it:?}").to_lowercase());
+    let workers = state(Worker::Hist).zip(state(Worker::Live));
+    let failing = changing(&member.core)["failing"]
+        .as_str()
+        .map(str::to_lowercase);
     readable::parts([
-        ("hist", activity(member, Worker::Hist).into()),
-        ("live", activity(member, Worker::Live).into()),
+        (
+            "workers",
+            workers
+                .map(|(hist, live)| format!("hist {hist}, live {live}"))
+                .into(),
+        ),
+        (
+            "next failure",
+            member
+                .unreachable
+                .then(|| "open".to_owned())
+                .or(failing)
+                .into(),
+        ),
         ("serves", server.handlers().map(handler).collect()),
         ("pending cancels", pending.collect()),
         ("peer dropped", (!member.listed).then_some(true).into()),

@@ -65,7 +65,7 @@ pub struct Member {
     /// Whether the node that it pulls from is among its neighbours.
     pub listed: bool,
     /// Whether the next stream cannot be opened.
-    unreachable: bool,
+    pub(super) unreachable: bool,
     /// The latest known incarnation of each node.
     lives: Vec<Option<u8>>,
 }

@@ -7,6 +7,7 @@ use concord_systems::pullsync::{Message, Mode, Worker};
 use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
 use crate::cluster::letter;
+use crate::pullsync::display::number;
 
 /// Names a stream by its opener and purpose, with a `'` for each earlier failed exchange.
 pub(super) fn stream((opener, number): Stream) -> String {
@@ -117,9 +118,10 @@ pub(super) fn call(call: &Call) -> String {
             until,
             ..
         } => format!(
-            "ask {} ruid {} for {bin}:{from}..={until}",
+            "ask {} ruid {} for {bin}:{from}..={}",
             letter(*to),
-            self::ruid(*ruid)
+            self::ruid(*ruid),
+            number(*until)
         ),
     }
 }

@@ -361,7 +361,12 @@ impl Checkable for Sets {
         let span = |span: &u8| self.spans[usize::from(*span)];
         match action {
             Action::Add(set, from, to) => {
-                format!("add {}..={} to {}", span(from).0, span(to).1, name(set))
+                format!(
+                    "add {}..={} to {}",
+                    number(span(from).0),
+                    number(span(to).1),
+                    name(set)
+                )
             }
             Action::Merge(set, other) => format!("merge {} into {}", name(other), name(set)),
             Action::Parse(set, Text::Own) => format!("parse the text of {0} into {0}", name(set)),
@@ -372,7 +377,7 @@ impl Checkable for Sets {
             }
             Action::Next(set, None) => format!("next of {}", name(set)),
             Action::Next(set, Some(ceiling)) => {
-                format!("next of {} up to {}", name(set), span(ceiling).1)
+                format!("next of {} up to {}", name(set), number(span(ceiling).1))
             }
         }
     }
@@ -381,7 +386,9 @@ impl Checkable for Sets {
         let sets = process.sets.iter().zip(process.held).map(|(set, held)| {
 serde_json::json!({"ranges": ranges(set.ranges()), "expected": self.expected(held)})
 });
-        NAMES.into_iter().zip(sets).collect()
+        let is_wrong = process.seen.wrong || process.seen.reported;
+        let result = ("last result", is_wrong.then_some("wrong").into());
+        crate::readable::parts(NAMES.into_iter().zip(sets).chain([result]))
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {
