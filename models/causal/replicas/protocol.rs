@@ -515,6 +515,13 @@ impl Protocol for Replicas {
             .collect()
     }
 
+    fn displayed_message(&self, packet: &Packet) -> String {
+        match packet {
+            Packet::Handshake(packet) => self.handshake.displayed_message(packet),
+            Packet::Update(_) => self.message_text(packet),
+        }
+    }
+
     fn displayed_disk(&self, disk: &Disk) -> Value {
         let mut value = crate::readable::without(self.readable_disk(disk), &["mailboxes"]);
         value["mailboxes"] = disk.elements().into();
