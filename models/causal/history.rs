@@ -1,4 +1,4 @@
-//! What the properties of causal remember: which messages each node delivered, across crashes.
+//! History variables of causal: the messages that each node delivered, across crashes.
 
 use std::sync::Arc;
 
@@ -8,35 +8,35 @@ use concord_systems::causal::{Change, Clock, Disk, Log, Message, Node, Settings,
 use concord_systems::map::{SortedMap, SortedSet};
 use serde::Serialize;
 
-use crate::cluster::{Cause, Effect, Event, Host, Seen};
+use crate::cluster::{Cause, Effect, Event, Host, Seen, letter};
+use crate::violation::{braced, flag, violates};
 
-use super::oracle;
 use super::protocol::{Applies, Call, Causal, Packet, Tick};
 use super::records::{self, decoded};
+use super::{display, oracle, text};
 
-/// A message: who sent it, and which of the sender's it is.
+/// A message's sender and sequence number.
 pub(super) type Id = (Node, u64);
 
-/// What properties must remember.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// What each node delivered or submitted, as far as it is durable.
+    /// The messages that each node has durably delivered or submitted.
     pub delivered: Vec<SortedSet<Id>>,
     /// Every message that any node delivered or submitted.
     pub messages: SortedMap<Id, Arc<Message>>,
-    /// What the sender of each message had delivered or submitted before.
+    /// The causal past of each message: those that its sender had delivered or submitted before.
     past: SortedMap<Id, SortedSet<Id>>,
-    /// Each message as it first travelled.
+    /// The bytes of each message when it was first sent.
     wires: SortedMap<Id, Bytes>,
-    /// Messages whose submit answered, or whose record is complete in the send log.
+    /// Messages whose submit was acknowledged, or whose record is complete in the send log.
     pub promised: SortedSet<Id>,
     /// The clock of each node when it last ran and was not crashing.
     clocks: Vec<Option<Clock>>,
-    /// What was broken.
     pub(super) broken: Broken,
 }
 
-/// What was broken, once and for all.
+/// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
     /// A message was delivered before one that its sender had delivered first.
@@ -47,17 +47,17 @@ pub(super) struct Broken {
     pub no_gap: bool,
     /// A clock entry fell.
     pub clock_monotone: bool,
-    /// Two messages travelled under one number, or a number was left out.
+    /// Two messages were sent with one sequence number, or a number was skipped.
     pub stamp_unique: bool,
-    /// A run of apply left an entry that does not wait.
+    /// A run of apply left a deliverable or duplicate entry in the receive log.
     pub log_drains: bool,
-    /// A flush left out what the peer had not confirmed.
+    /// A flush sent nothing to a peer with unconfirmed messages.
     pub flush_offers_all: bool,
-    /// A message that travels does not say what was submitted.
+    /// A sent message differs from the submitted one.
     pub codec_round_trip: bool,
-    /// A promised message was in no log that it must be in.
+    /// A promised message left the send log before every peer had stored it.
     pub no_loss: bool,
-    /// A cursor stood above what its peer has durably stored.
+    /// An ack cursor exceeded the messages that its peer has durably stored.
     pub ack_honest: bool,
 }
 
@@ -75,7 +75,7 @@ impl History {
             }
         }
         let strategies = &settings.strategies;
-        // Where tags are the only identity, elements do not say who added them.
+        // If tags are the only identity, elements do not record the message that added them.
         if delivers && strategies.identity == Identity::Dot {
             self.note_effects(seen);
         }
@@ -89,14 +89,14 @@ impl History {
         }
     }
 
-    /// `no_loss`, `ack_honest`.
+    /// Checks `no_loss` and `ack_honest` on the disks of all nodes.
     pub(super) fn survey(&mut self, protocol: &Causal, hosts: &[Arc<Host<Causal>>]) {
         let held = Held::of(protocol, hosts, &self.delivered);
         self.broken.no_loss |= !held.keeps(&self.promised);
         self.broken.ack_honest |= !held.is_acked_honestly(protocol, hosts);
     }
 
-    /// `causal_order`, `exactly_once`, `no_gap`.
+    /// Records a delivery, and checks `causal_order`, `exactly_once` and `no_gap`.
     fn note_delivery(&mut self, node: usize, message: &Arc<Message>, settings: &Settings) {
         let id = (message.sender, message.seq());
         let before = &self.delivered[node];
@@ -105,22 +105,55 @@ impl History {
         }
         let is_known = |earlier: &Id| before.contains(earlier);
         let first = settings.initial.get(id.0) + 1;
-        self.broken.exactly_once |= before.contains(&id);
-        self.broken.no_gap |= id.1 > first && !is_known(&(id.0, id.1 - 1));
+        let (name, shown) = (letter(node as u8), || display::id(id));
+        flag!(
+            self.broken,
+            exactly_once,
+            before.contains(&id),
+            "{name} delivers {} a second time",
+            shown()
+        );
+        flag!(
+            self.broken,
+            no_gap,
+            id.1 > first && !is_known(&(id.0, id.1 - 1)),
+            "{name} delivers {} without {}; it had delivered {}",
+            shown(),
+            display::id((id.0, id.1 - 1)),
+            display::ids(before.keys())
+        );
         if let Some(past) = self.past.get(&id) {
-            self.broken.causal_order |= !past.keys().all(is_known);
+            flag!(
+                self.broken,
+                causal_order,
+                !past.keys().all(is_known),
+                "{name} delivers {}, which depends on {}, after delivering only {}",
+                shown(),
+                display::ids(past.keys()),
+                display::ids(before.keys())
+            );
         }
         self.delivered[node].insert(id, ());
         self.messages.insert(id, Arc::clone(message));
     }
 
-    /// The rest of `exactly_once`.
+    /// Checks for `exactly_once` that a node's sets follow from its delivered messages.
     fn note_effects(&mut self, seen: &Seen<'_, Causal>) {
         let delivered = self.delivered[seen.node].keys();
         let messages = delivered.filter_map(|id| self.messages.get(id));
         let messages: Vec<&Message> = messages.map(|message| &**message).collect();
         let payload = &seen.disk.record.payload;
-        self.broken.exactly_once |= oracle::expected(&messages) != oracle::observed(payload);
+        let (expected, actual) = (oracle::expected(&messages), oracle::observed(payload));
+        flag!(
+            self.broken,
+            exactly_once,
+            expected != actual,
+            "{} has {}, but its delivered messages {} yield {}",
+            letter(seen.node as u8),
+            braced(display::elements(&actual)),
+            display::ids(self.delivered[seen.node].keys()),
+            braced(display::elements(&expected))
+        );
     }
 
     fn note_clock(&mut self, seen: &Seen<'_, Causal>) {
@@ -135,7 +168,17 @@ impl History {
                 .zip(clock.entries())
                 .any(|(l, c)| c < l)
         };
-        self.broken.clock_monotone |= last.as_ref().is_some_and(fell);
+        if let Some(last) = &last {
+            flag!(
+                self.broken,
+                clock_monotone,
+                fell(last),
+                "the clock of {} fell from {} to {}",
+                letter(seen.node as u8),
+                display::clock(last),
+                display::clock(clock)
+            );
+        }
     }
 
     fn note_promises(&mut self, seen: &Seen<'_, Causal>, settings: &Settings) {
@@ -163,7 +206,7 @@ impl History {
         }
     }
 
-    /// `stamp_unique`.
+    /// Checks `stamp_unique` and `codec_round_trip` on the transfers that a step sends.
     fn note_sends(&mut self, seen: &Seen<'_, Causal>, protocol: &Causal) {
         for effect in seen.effects {
             let Effect::Send {
@@ -178,11 +221,26 @@ impl History {
                 match decoded(settings, &record) {
                     Some(message) => {
                         let id = (message.sender, message.seq());
-                        let said = self.messages.get(&id);
-                        self.broken.codec_round_trip |= said.is_some_and(|said| **said != message);
+                        if let Some(said) = self.messages.get(&id) {
+                            flag!(
+                                self.broken,
+                                codec_round_trip,
+                                **said != message,
+                                "`{}` was submitted, but is sent as `{}`",
+                                display::message(said),
+                                display::message(&message)
+                            );
+                        }
                         self.note_wire(id, record, settings);
                     }
-                    None => self.broken.codec_round_trip = true,
+                    None => flag!(
+                        self.broken,
+                        codec_round_trip,
+                        true,
+                        "{} sends `{}` instead of a valid message",
+                        letter(seen.node as u8),
+                        display::record(settings, &record)
+                    ),
                 }
             }
         }
@@ -191,29 +249,59 @@ impl History {
     fn note_wire(&mut self, id: Id, record: Bytes, settings: &Settings) {
         let first = settings.initial.get(id.0) + 1;
         let is_skipped = id.1 > first && !self.wires.contains(&(id.0, id.1 - 1));
-        self.broken.stamp_unique |= is_skipped;
+        flag!(
+            self.broken,
+            stamp_unique,
+            is_skipped,
+            "{} is sent, but {} never was",
+            display::id(id),
+            display::id((id.0, id.1 - 1))
+        );
         match self.wires.get(&id) {
-            Some(earlier) => self.broken.stamp_unique |= *earlier != record,
+            Some(earlier) => flag!(
+                self.broken,
+                stamp_unique,
+                *earlier != record,
+                "two different records are sent as {}: first `{}`, then `{}`",
+                display::id(id),
+                display::record(settings, earlier),
+                display::record(settings, &record)
+            ),
             None => {
                 self.wires.insert(id, record);
             }
         }
     }
 
-    /// `log_drains`.
+    /// Checks `log_drains` after a run of apply.
     fn note_run(&mut self, seen: &Seen<'_, Causal>) {
         if let Some(machine) = seen.after {
-            self.broken.log_drains |= is_actionable(machine) && machine.halted().is_none();
+            flag!(
+                self.broken,
+                log_drains,
+                is_actionable(machine) && machine.halted().is_none(),
+                "after applying, {}",
+                backlog(machine)
+            );
         }
     }
 
     fn note_flush(&mut self, seen: &Seen<'_, Causal>, peer: Node) {
         let sends = |effect: &Effect<Causal>| matches!(effect, Effect::Send { to, .. } if *to == peer.index());
-        self.broken.flush_offers_all |= !seen.crashed && !seen.effects.iter().any(sends);
+        flag!(
+            self.broken,
+            flush_offers_all,
+            !seen.crashed && !seen.effects.iter().any(sends),
+            "{} sends nothing to {}, which has confirmed {} of its {} messages",
+            letter(seen.node as u8),
+            text::name(peer),
+            seen.disk.record.cursors.get(peer),
+            seen.disk.record.clock.get(Node(seen.node as u16))
+        );
     }
 }
 
-/// Whether the node applies when this happens.
+/// Returns whether the event makes the node apply its receive log.
 fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
     match event {
         Event::Tick(Tick::Apply) => true,
@@ -225,8 +313,8 @@ fn runs(protocol: &Causal, event: &Event<Causal>) -> bool {
     }
 }
 
-/// Whether a step may have taken something from a log or raised a cursor: an append does neither.
-/// Where messages are stamped late, the send log does not say which they are.
+/// Returns whether a step may have removed a log entry or raised a cursor, which an append never does. Returns `false`
+/// if messages are stamped late, because the send log then does not identify them.
 pub(super) fn may_lose(
     protocol: &Causal,
     cause: &Cause<Causal>,
@@ -241,7 +329,7 @@ pub(super) fn may_lose(
         && (crashed || matches!(cause, Cause::Start) || effects.iter().any(takes))
 }
 
-/// What each node durably holds: its send log, and what it has in its receive log or has delivered.
+/// The messages that each node durably holds: those in its send log, and those that it has received or delivered.
 struct Held {
     sent: Vec<Vec<Id>>,
     stored: Vec<Vec<Id>>,
@@ -273,8 +361,17 @@ impl Held {
     fn keeps(&self, promised: &SortedSet<Id>) -> bool {
         promised.keys().all(|id| {
             let sender = id.0.index();
-            let mut peers = (0..self.stored.len()).filter(|node| *node != sender);
-            self.sent[sender].contains(id) || peers.all(|peer| self.stored[peer].contains(id))
+            let lacks = |peer: &usize| *peer != sender && !self.stored[*peer].contains(id);
+            let lacking = || (0..self.stored.len()).filter(lacks);
+            !violates!(
+                "no_loss",
+                !self.sent[sender].contains(id) && lacking().next().is_some(),
+                "{} is missing from the send log of {}, which holds {}, but {} never stored it",
+                display::id(*id),
+                text::name(id.0),
+                display::ids(&self.sent[sender]),
+                braced(lacking().map(|peer| letter(peer as u8)))
+            )
         })
     }
 
@@ -284,14 +381,21 @@ impl Held {
             settings.group.peers(me).all(|peer| {
                 let stored = &self.stored[peer.index()];
                 let mut acked = settings.initial.get(me) + 1..=cursors.get(peer);
-                acked.all(|seq| stored.contains(&(me, seq)))
+                !violates!(
+                    "ack_honest",
+                    !acked.all(|seq| stored.contains(&(me, seq))),
+                    "{0} records that {1} confirmed up to {2}, but {1} has stored only {3}",
+                    text::name(me),
+                    text::name(peer),
+                    display::id((me, cursors.get(peer))),
+                    display::ids(stored)
+                )
             })
         })
     }
 }
 
-/// Whether the receive log holds an entry that is to be delivered or purged (rule 4), said once more
-/// from the rule.
+/// Returns whether the receive log holds an entry to deliver or purge. Implements rule 4 independently of the core.
 pub(super) fn is_actionable(machine: &State) -> bool {
     let clock = machine.record().clock.entries();
     machine.received().any(|entry| {
@@ -304,8 +408,8 @@ pub(super) fn is_actionable(machine: &State) -> bool {
     })
 }
 
-/// The writes of a step that are durable. After a crash only a prefix is: the longest that leads from
-/// the image before to the image now.
+/// Returns the durable writes of a step. After a crash, that is the longest prefix that turns the old disk into the new
+/// one.
 fn durable_writes<'a>(settings: &Settings, seen: &'a Seen<'_, Causal>) -> Vec<&'a Write> {
     let writes = seen.effects.iter().filter_map(|effect| match effect {
         Effect::Write(durable) => Some(&durable.write),
@@ -324,4 +428,15 @@ fn durable_writes<'a>(settings: &Settings, seen: &'a Seen<'_, Causal>) -> Vec<&'
         writes.truncate(kept);
     }
     writes
+}
+
+/// Describes a receive log that holds a deliverable or duplicate message.
+pub(super) fn backlog(machine: &State) -> String {
+    let received = machine.received();
+    format!(
+        "{} at clock {} leaves a deliverable or duplicate message in its receive log {}",
+        text::name(machine.settings().me),
+        display::clock(&machine.record().clock),
+        braced(received.map(|entry| display::message(&entry.message)))
+    )
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::calls::framed::create;
 use super::protocol::{Call, Wire};
-use super::{calls, group, text};
+use super::{calls, display, group, text};
 use crate::check::Check;
 use crate::checker::{Claim, Fairness, Stated, claims};
 use crate::cluster::{
@@ -22,6 +22,7 @@ use crate::cluster::{
 };
 use crate::readable;
 use crate::registry::{Budget, VariantOf};
+use crate::violation::{braced, cause, holds};
 
 pub(super) type Cluster = cluster::Cluster<Lives>;
 type GlobalState = cluster::State<Lives>;
@@ -33,46 +34,48 @@ pub(super) struct Lives {
     pub(super) settings: Vec<Arc<Settings>>,
     /// The number of starts in a row that one restart stands for.
     pub(super) starts: u64,
-    /// Whether nodes greet each other; else each takes its peers for ones of an older release.
+    /// Whether nodes greet each other. Otherwise each treats its peers as nodes of an older release.
     greets: bool,
-    /// Whether all have met each other when the first lives begin.
+    /// Whether all nodes have met in the initial state.
     acquainted: bool,
     fair: bool,
 }
 
-/// What a node keeps.
+/// A node's durable state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Kept {
     pub(super) image: Disk,
     pub(super) incarnations: Incarnations,
 }
 
-/// A running node, with what its disk holds.
+/// A running node and its disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Running {
     member: Member,
     kept: Kept,
 }
 
-/// What is made durable in one.
+/// An atomic write to a node's disk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Write {
-    /// One of the writes of a node that loses nothing.
+    /// An ordinary write of the core.
     Step(causal::Write),
-    /// The state, replaced by what others hold.
+    /// Replaces the node's state by the one taken over from its peers.
     Disk(Box<Disk>),
     Incarnations(Incarnations),
 }
 
-/// What two nodes send each other. A connection ends with either of the incarnations that it joins, so what
-/// comes later is not heard. Nodes that do not greet know of none: then both are 0.
+/// A message between two nodes. A connection ends with either of its incarnations, so later packets are ignored. Nodes
+/// that do not greet use 0 for both incarnations.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Packet {
-    /// A greeting.
     Greeting(Wire),
     /// The answer to a greeting of the incarnation `to`.
-    Welcome { to: u64, wire: Wire },
+    Welcome {
+        to: u64,
+        wire: Wire,
+    },
     /// A transfer with the messages up to `upto`.
     Transfer {
         from: u64,
@@ -80,13 +83,18 @@ pub(super) enum Packet {
         upto: u64,
         wire: Wire,
     },
-    /// Its confirmation.
-    Stored { to: u64, upto: u64 },
-    /// Nobody listens on the connection of a transfer.
-    Closed { to: u64 },
+    /// The confirmation of a transfer.
+    Stored {
+        to: u64,
+        upto: u64,
+    },
+    /// The transfer's connection has ended.
+    Closed {
+        to: u64,
+    },
 }
 
-/// What a node does of itself.
+/// A step that a node takes without input.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Tick {
@@ -94,20 +102,20 @@ pub(super) enum Tick {
     Flush(Node),
 }
 
-/// What properties ask about the past.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// Calls whose messages were acknowledged by a directory that is not lost since.
+    /// The calls that were acknowledged by a directory that has not been lost since.
     acknowledged: Vec<u32>,
-    /// A node took over what others hold.
+    /// A node took over its peers' state.
     took_over: bool,
     /// A node that took over submitted messages again.
     resubmitted: bool,
 }
 
-/// Node `a` submits before and after it loses its directory, or as much of it as came after its last start.
-/// Within full bounds a third member may miss messages that only the lost directory had; a node whose peers
-/// never met its former life could not tell, so all have met there.
+/// Node `a` submits before and after it loses its directory, or the part written since its last start. In the full
+/// budget, a third member may miss messages that only the lost directory had. All nodes have met there, because peers
+/// that never met an earlier incarnation cannot detect its loss.
 pub(super) fn check(budget: Budget) -> Check<Cluster> {
     let (replicas, crashes) = match budget {
         Budget::Quick => (2, 2),
@@ -133,7 +141,6 @@ pub(super) fn check(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster).documented(properties)
 }
 
-/// What such nodes claim.
 fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     let fairness = match cluster.protocol.fair {
         true => Fairness {
@@ -149,7 +156,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
                  have equal sets. Assumes one lost directory, which is empty or a copy from before a start, and \
                  that all members have met if there are more than two.",
             )
-            .witness("took_over"),
+            .witness("took_over")
+        .explains_path(cause!("convergence")),
         Claim::leads_to(
             "acknowledged_reaches_all",
             Cluster::clients_done,
@@ -160,7 +168,8 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             "Every message acknowledged by a directory that was not lost reaches all nodes. Has the \
              assumptions of `convergence`, and assumes that no member dies.",
         )
-        .witness("resubmitted"),
+        .witness("resubmitted")
+        .explains_path(cause!("acknowledged_reaches_all")),
         Claim::sometimes("took_over", |_: &Cluster, state: &GlobalState| state.ghost().took_over)
             .stated("A node learns that it lost messages, and takes over what its peer holds."),
         Claim::sometimes("resubmitted", |_: &Cluster, state: &GlobalState| state.ghost().resubmitted).stated(
@@ -169,7 +178,6 @@ fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     ]
 }
 
-/// The remedy taken out, and parts of it.
 pub(super) fn variants() -> Vec<VariantOf<Cluster>> {
     vec![
         VariantOf::mutant(
@@ -194,30 +202,60 @@ fn convergence(_: &Cluster, state: &GlobalState) -> bool {
     let welcomed: Vec<&Member> = welcomed.map(|machine| &machine.member).collect();
     welcomed.windows(2).all(|two| {
         let [one, other] = [two[0], two[1]].map(|member| member.state().record());
-        one.clock != other.clock || one.payload == other.payload
+        let node = |at: usize| two[at].state().settings().me.index();
+        holds!(
+            one.clock != other.clock || one.payload == other.payload,
+            "{}",
+            display::divergence([(node(0), one), (node(1), other)])
+        )
     })
 }
 
 fn acknowledged_is_everywhere(cluster: &Cluster, state: &GlobalState) -> bool {
-    cluster.all_running(state)
+    all_run(cluster, state)
         && state.machines().all(|(_, machine)| {
-            let payload = &machine.member.state().record().payload;
+            let record = machine.member.state().record();
             state.ghost().acknowledged.iter().all(|token| {
                 let (client, index) = call_of(*token);
-                let mailbox = text::mailbox_of(&cluster.bounds.clients[client].calls[index]);
-                mailbox.is_some_and(|(user, name)| {
-                    payload.user(user).is_some_and(|it| it.is_visible(name))
-                })
+                let call = &cluster.bounds.clients[client].calls[index];
+                let is_visible = text::mailbox_of(call).is_some_and(|(user, name)| {
+                    record
+                        .payload
+                        .user(user)
+                        .is_some_and(|it| it.is_visible(name))
+                });
+                holds!(
+                    is_visible,
+                    "`{}` was acknowledged, but {} has {}",
+                    text::call(call),
+                    text::name(machine.node()),
+                    display::sets(record)
+                )
             })
         })
 }
 
-/// The number of a life.
+/// Returns whether every live node runs, as part of a liveness goal.
+pub(super) fn all_run<P: Protocol>(
+    cluster: &cluster::Cluster<P>,
+    state: &cluster::State<P>,
+) -> bool {
+    let is_stopped =
+        |node: &usize| state.machine(*node).is_none() && !cluster.is_dead(state, *node);
+    let stopped = (0..state.hosts.len()).filter(is_stopped);
+    holds!(
+        cluster.all_running(state),
+        "the stopped nodes {} have not restarted",
+        braced(stopped.clone().map(|node| cluster::letter(node as u8)))
+    )
+}
+
+/// Returns the incarnation number for a node's start number `life`.
 fn incarnation(node: usize, life: u8) -> u64 {
     16 * (node as u64 + 1) + u64::from(life)
 }
 
-/// The incarnation that a node is.
+/// Returns a member's current incarnation.
 fn present(member: &Member) -> u64 {
     let own = &member.incarnations().own;
     *own.last().expect("a running node has begun a life")
@@ -301,7 +339,7 @@ impl Lives {
         Ok(())
     }
 
-    /// Steps the core and carries out what it asks for.
+    /// Steps the core, turns its writes into effects, and returns its answer.
     fn drive(&self, running: &mut Running, input: Input, effects: &mut Effects) -> Output {
         let mut outputs = Vec::new();
         running.member.step(input, &mut outputs);
@@ -496,7 +534,7 @@ impl Protocol for Lives {
 
     fn observe(&self, history: &mut History, seen: &Seen<'_, Self>) {
         if let Cause::DataLoss = seen.cause {
-            // Which client calls which node is in its number: client and node are the same.
+            // Each client has the number of its node.
             history
                 .acknowledged
                 .retain(|token| call_of(*token).0 != seen.node);
@@ -576,13 +614,58 @@ impl Protocol for Lives {
         }
     }
 
-    /// What a node knows beside what it keeps.
     fn logged(&self, kept: &Kept) -> Option<Value> {
         Some(causal::trace::held(&self.settings[0], &kept.image))
+    }
+
+    fn displayed_disk(&self, kept: &Kept) -> Value {
+        let mut disk = display::disk(&self.settings[0], &kept.image);
+        disk["incarnations"] = with_whole_lists(changing(&kept.incarnations));
+        disk
+    }
+
+    fn displayed_memory(&self, running: &Running) -> Value {
+        with_whole_lists(self.readable_memory(running))
+    }
+
+    fn displayed_message(&self, packet: &Packet) -> String {
+        let text = self.message_text(packet);
+        let Packet::Greeting(Wire(wire)) = packet else {
+            return text;
+        };
+        let all = Greeting::from_bytes(wire).unwrap_or_default().incarnations;
+        let [first, _, _, .., last] = all[..] else {
+            return text;
+        };
+        let listed = Vec::from_iter(all.iter().map(u64::to_string)).join(" ");
+        text.replace(
+            &listed,
+            &format!("{first} … {last} ({} incarnations)", all.len()),
+        )
+    }
+
+    fn displayed_history(&self, history: &History) -> Value {
+        readable::parts([("acknowledged calls", history.acknowledged.len().into())])
+    }
+
+    fn view(&self, kept: &Kept, _: Option<&Running>) -> Option<String> {
+        Some(display::sets(&kept.image.record))
     }
 
     fn readable_memory(&self, running: &Running) -> Value {
         let member = changing(&running.member);
         readable::without(member, &["state", "incarnations"])
     }
+}
+
+/// Turns each list field into one text, so that a change shows its entries in their positions.
+fn with_whole_lists(mut value: Value) -> Value {
+    let fields = value
+        .as_object_mut()
+        .into_iter()
+        .flat_map(|it| it.values_mut());
+    for list in fields.filter(|field| field.is_array()) {
+        *list = readable::compact(list).into();
+    }
+    value
 }

@@ -1,5 +1,5 @@
-//! Transactions that are judged by the commit guard while keys move between two groups (level 2). Each node
-//! takes the deltas of the moves in its own time.
+//! The commit guard (level 2) checks transactions while keys move between two groups. Each node applies the deltas of
+//! the moves at its own pace.
 
 mod oracle;
 mod properties;
@@ -9,12 +9,13 @@ use concord_systems::catalog::{Delta, Engine, Error, Route, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use crate::catalog::display;
 use crate::check::{Check, Named, model_with};
+use crate::violation::{braced, violates};
 
 use oracle::{KEYS, Moves, group_in};
 use properties::{correct, properties, variants};
 
-/// The models.
 pub(super) fn models() -> Vec<Named> {
     vec![model_with(
         "catalog/commits",
@@ -23,10 +24,10 @@ pub(super) fn models() -> Vec<Named> {
     )]
 }
 
-/// Nodes that judge, each by its own engine.
+/// The names of the nodes. Each checks commits against its own engine.
 const NODES: [&str; 2] = ["n", "m"];
 
-/// Who may begin: a group, and whether it pins what it observes.
+/// The kinds of transaction: its group, and whether it pins the version that it observes.
 const KINDS: [(u64, bool); 4] = [(1, true), (2, true), (1, false), (0, true)];
 
 /// Two nodes and their clients.
@@ -39,70 +40,69 @@ struct Commits {
     registrations: u8,
 }
 
-/// The durable moves, what each node knows of them, and who is at work.
+/// The model's state: the durable moves, the nodes and the open transactions.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     moves: Moves,
     nodes: [Node; NODES.len()],
-    /// Ascending: clients are alike.
+    /// Sorted, because clients are interchangeable.
     transactions: Vec<Transaction>,
     restarts: u8,
     registrations: u8,
     note: Note,
 }
 
-/// A node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Node {
     engine: Engine,
-    /// Versions that it had since it started, by bit; none for a table without routes.
+    /// A bit for each version that the node has had since it started, except for a table without routes.
     had: u8,
 }
 
-/// A transaction under way.
+/// An open transaction.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 struct Transaction {
     group: u64,
     observed: Option<u64>,
-    /// Keys that it writes, by bit.
+    /// A bit for each key that the transaction writes.
     keys: u8,
 }
 
-/// What the last step was seen to do.
+/// Observations about the last step.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Note {
-    /// It committed a key that was another group's at the observed version.
+    /// A committed key belonged to another group at the observed version.
     foreign_at_observed: bool,
-    /// It committed a key that is another group's at the version of the node.
+    /// A committed key belongs to another group at the node's version.
     foreign_at_current: bool,
-    /// It committed at a later version than the observed one.
+    /// A transaction committed at a later version than it observed.
     committed_later: bool,
-    /// It committed what the guard does not look at.
+    /// A transaction without a pinned version committed, which the guard does not check.
     unpinned_committed: bool,
     ungrouped_committed: bool,
-    /// It refused a key that was another group's when observed.
+    /// The guard refused a key that belonged to another group at the observed version.
     refused_at_observed: bool,
-    /// It refused a key that was the group's when observed.
+    /// The guard refused a key that left the group after the observed version.
     refused_at_current: bool,
-    /// It refused a version that the node does not remember.
+    /// The guard refused a version that the node does not remember.
     refused_forgotten: bool,
-    /// It refused for no reason.
+    /// The guard refused a commit without a valid reason.
     refused_wrongly: bool,
-    /// It refused a delta that follows the version of the node.
+    /// A node refused the delta that follows its version.
     delta_refused: bool,
-    /// A node took a delta that another had taken before.
+    /// A node applied a delta that was not the newest.
     caught_up: bool,
-    /// A node remembers what was not, or forgot what was.
+    /// A node's history ring has a wrong or missing table.
     history_wrong: bool,
     /// A node remembers that a key belonged to another group.
     recalled: bool,
-    /// A node routes a key to another group than that by which it judges.
+    /// A node's lookup and its commit guard disagree on a key's group.
     routed_elsewhere: bool,
-    /// A node routes a key to where it moved.
+    /// A node routes a key to the group that it moved to.
     routed_to_new: bool,
 }
 
-/// What can happen. Nodes, transactions and keys are named by their places.
+/// An action. Nodes, transactions and keys are indices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
@@ -116,11 +116,11 @@ enum Action {
     Move(u8, u8),
     /// A node is given the delta of a version.
     Deliver(u8, u8),
-    /// A node starts anew, by a snapshot.
+    /// A node restarts from a snapshot.
     Restart(u8),
     /// A route is registered on a node by hand.
     Register(u8),
-    /// A node is asked for all that it remembers, and for the owner of each key.
+    /// Queries a node's history ring and the owner of each key.
     Ask(u8),
 }
 
@@ -186,22 +186,48 @@ impl Commits {
 
     fn ask(&self, process: &mut Process, node: u8) {
         let Node { engine, had } = &process.nodes[usize::from(node)];
+        let name = NODES[usize::from(node)];
         for version in 0..=self.moves as u64 {
             let entry = engine.history_at(version);
-            process.note.history_wrong |= entry.is_some() != (had & 1 << version != 0);
+            process.note.history_wrong |= violates!(
+                "history_matches",
+                entry.is_some() != (had & 1 << version != 0),
+                "{name} had the versions {}, but {} version {version}",
+                braced((0..8).filter(|it| had >> it & 1 == 1)),
+                if entry.is_some() {
+                    "remembers"
+                } else {
+                    "has forgotten"
+                }
+            );
             let Some(entry) = entry else { continue };
             for (place, key) in KEYS.iter().enumerate() {
                 let group = process.moves.group(version, place);
                 let remembered = group_in(&entry.routes, key);
-                process.note.history_wrong |=
-                    remembered != Some(group) || engine.owner_at(version, key) != Some(remembered);
+                let answer = engine.owner_at(version, key);
+                process.note.history_wrong |= violates!(
+                    "history_matches",
+                    remembered != Some(group) || answer != Some(remembered),
+                    "key {} belonged to group {group} at version {version}, but {name} \
+                     remembers that version as {} and answers {}",
+                    display::key(key),
+                    display::engine_table(entry.routes.iter()),
+                    display::group(answer.flatten())
+                );
                 process.note.recalled |= group != process.moves.group(engine.version(), place);
             }
         }
         for key in KEYS {
             let routed = engine.lookup(key).map(|route| route.group);
             let judged = engine.owner_at(engine.version(), key);
-            process.note.routed_elsewhere |= judged.is_some_and(|judged| judged != routed);
+            process.note.routed_elsewhere |= violates!(
+                "judged_as_routed",
+                judged.is_some_and(|judged| judged != routed),
+                "{name} routes key {} to {}, but its commit guard assigns it to {}",
+                display::key(key),
+                display::group(routed),
+                display::group(judged.flatten())
+            );
             process.note.routed_to_new |= routed == Some(2);
         }
     }
@@ -243,11 +269,35 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
     let at_observed = judged.is_some_and(is_foreign);
     let at_current = judged.is_some() && is_foreign(engine.version());
     let is_known = judged.is_some_and(|version| had & 1 << version != 0);
+    let outcome = || {
+        let owners = |version| {
+            braced(places.clone().map(|place| {
+                format!(
+                    "{}: group {}",
+                    display::key(KEYS[place]),
+                    moves.group(version, place)
+                )
+            }))
+        };
+        let (seen, current) = (observed.unwrap_or(0), engine.version());
+        let (verb, reason) = match &verdict {
+            Ok(()) => ("commits", String::new()),
+            Err(error) => ("refuses", format!(" ({})", error.code())),
+        };
+        format!(
+            "{} {verb} a transaction of group {group}{reason}; the owners are {} at the \
+             observed version {seen} and {} at its own version {current}",
+            NODES[usize::from(node)],
+            owners(seen),
+            owners(current)
+        )
+    };
+    let refused_wrongly = |is_wrong| violates!("refusals_justified", is_wrong, "{}", outcome());
     let note = &mut process.note;
     match verdict {
         Ok(()) => {
-            note.foreign_at_observed = at_observed;
-            note.foreign_at_current = at_current;
+            note.foreign_at_observed = violates!("composed_1", at_observed, "{}", outcome());
+            note.foreign_at_current = violates!("composed_1a", at_current, "{}", outcome());
             note.committed_later = judged.is_some_and(|observed| observed < engine.version());
             note.unpinned_committed = observed.is_none();
             note.ungrouped_committed = group == 0;
@@ -255,13 +305,13 @@ fn commit(process: &mut Process, transaction: u8, node: u8) -> Option<()> {
         Err(Error::Composed1Violation { .. }) => {
             note.refused_at_observed = at_observed;
             note.refused_at_current = at_current && !at_observed;
-            note.refused_wrongly = !at_observed && !at_current;
+            note.refused_wrongly = refused_wrongly(!at_observed && !at_current);
         }
         Err(Error::Composed1VersionGcd { .. }) => {
             note.refused_forgotten = true;
-            note.refused_wrongly = is_known;
+            note.refused_wrongly = refused_wrongly(is_known);
         }
-        Err(_) => note.refused_wrongly = true,
+        Err(_) => note.refused_wrongly = refused_wrongly(true),
     }
     Some(())
 }
@@ -276,13 +326,22 @@ fn deliver(process: &mut Process, node: u8, version: u64) -> Option<()> {
     let Node { engine, had } = &mut process.nodes[usize::from(node)];
     let follows = engine.version() == previous;
     let applied = engine.apply_delta(&delta);
-    process.note.delta_refused = follows && applied.is_err();
+    if let Err(error) = &applied {
+        process.note.delta_refused = violates!(
+            "deltas_accepted",
+            follows,
+            "{} at {} refuses {}: {error}",
+            NODES[usize::from(node)],
+            display::view(engine),
+            display::delta(&delta)
+        );
+    }
     process.note.caught_up = follows && applied.is_ok() && version < process.moves.version();
     *had |= if applied.is_ok() { 1 << version } else { 0 };
     Some(())
 }
 
-/// The durable table of a version: a route for each key.
+/// Returns the durable table of a version, with one route per key.
 fn table(moves: &Moves, version: u64) -> Vec<Route> {
     if version == 0 {
         return Vec::new();
@@ -316,7 +375,7 @@ impl Model for Commits {
         }]
     }
 
-    /// Some of them are not enabled.
+    /// `next_state` rejects the actions that are not enabled.
     fn actions(&self, process: &Process, actions: &mut Vec<Action>) {
         let nodes = 0..NODES.len() as u8;
         let keys = 0..KEYS.len() as u8;

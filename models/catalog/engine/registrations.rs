@@ -1,4 +1,4 @@
-//! One engine of level 1 that nobody but update route fills, and its timestamps.
+//! One engine of level 1 that issues timestamps and gets its routes only from `update_route`.
 
 use bytes::Bytes;
 use concord_systems::catalog::strategy::EqualStarts;
@@ -6,11 +6,14 @@ use concord_systems::catalog::{Engine, Level, Settings};
 use serde::{Deserialize, Serialize};
 use stateright::Model;
 
+use crate::catalog::display;
 use crate::check::{Check, Named, model_with};
 use crate::checker::{self, Bound, Bounds, Checkable, Stated};
+use crate::readable;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{braced, cause, holds};
 
-/// What may be registered, again and again.
+/// The ranges that can be registered, each any number of times.
 const RANGES: [(&[u8], Option<&[u8]>); 4] = [
     (b"a", None),
     (b"a", Some(b"c")),
@@ -18,10 +21,10 @@ const RANGES: [(&[u8], Option<&[u8]>); 4] = [
     (b"c", Some(b"b")),
 ];
 
-/// Keys at and beside every bound.
+/// Keys at and next to every range boundary.
 const PROBES: [&[u8]; 6] = [b"", b"a", b"b", b"b\0", b"c", b"d"];
 
-/// An engine.
+/// The settings and bounds of the model.
 #[derive(Debug)]
 struct Registry {
     settings: Settings,
@@ -30,31 +33,31 @@ struct Registry {
     restarts: u8,
 }
 
-/// The engine, and what it was told and told itself.
+/// The model's state: the engine, its registrations and the timestamps that it issued.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Process {
     engine: Engine,
-    /// Ranges in the order in which they were registered; the group of each is its place, from 1.
+    /// Indices into [`RANGES`] in registration order. The n-th registration is for group n.
     registered: Vec<u8>,
-    /// Timestamps in the order in which they were given.
+    /// The issued timestamps, in order.
     given: Vec<u64>,
     restarts: u8,
 }
 
-/// What can happen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Action {
     /// This range is registered.
     Register(u8),
-    /// A timestamp is given.
+    /// The engine issues a timestamp.
     NextTimestamp,
-    /// The node starts anew.
+    /// The node restarts with an empty engine.
     Restart,
 }
 
 impl Process {
-    /// What has the key, in the order of starts and then of registration: where it starts, and its group.
+    /// Returns the start and group of each registered range that contains the key, by start and then registration
+    /// order.
     fn covering(&self, key: &[u8]) -> Vec<(&'static [u8], u64)> {
         let mut covering = self.ranges(|(start, end)| {
             let has_ended = end.is_some_and(|end| end <= key);
@@ -64,7 +67,7 @@ impl Process {
         covering
     }
 
-    /// The group of the range that was registered last of those that start last at or before the key.
+    /// Returns the expected lookup result: the group of the newest range with the greatest start at or before the key.
     fn newest(&self, key: &[u8]) -> Option<u64> {
         let started = self.ranges(|(start, _)| start <= key);
         let newest = started.into_iter().max()?;
@@ -183,6 +186,13 @@ impl Checkable for Registry {
         }
     }
 
+    fn displayed(&self, process: &Process) -> serde_json::Value {
+        readable::parts([
+            ("engine", display::engine(&process.engine)),
+            ("timestamps", process.given.clone().into()),
+        ])
+    }
+
     fn changeable(&mut self) -> Vec<(&'static str, Bound<'_>)> {
         vec![
             ("registrations", Bound::number(&mut self.registrations)),
@@ -196,7 +206,7 @@ impl Checkable for Registry {
     }
 }
 
-/// The correct model.
+/// Returns the model without seeded bugs.
 fn correct(budget: Budget) -> Registry {
     let registrations = match budget {
         Budget::Quick => 4,
@@ -210,38 +220,64 @@ fn correct(budget: Budget) -> Registry {
     }
 }
 
-/// What is claimed.
 fn properties(_: &Registry) -> Vec<Stated<Registry>> {
     vec![
         Claim::always("lookup_is_newest_registered", |_, process| {
             let mut keys = PROBES.iter();
-            keys.all(|key| process.looked_up(key) == process.newest(key))
+            keys.all(|key| {
+                holds!(
+                    process.looked_up(key) == process.newest(key),
+                    "a lookup of key {} returns {}, but the newest registration is for {}",
+                    display::key(key),
+                    display::group(process.looked_up(key)),
+                    display::group(process.newest(key))
+                )
+            })
         })
         .stated(
             "A lookup gives the route that was registered last of those that start last at or \
              before the key, if it reaches past it, else nobody.",
         )
-        .witness("registered_again"),
+        .witness("registered_again")
+        .explains_path(cause!("lookup_is_newest_registered")),
         Claim::always("listed_as_registered", |_, process| {
             PROBES.iter().all(|key| {
                 let next = [key, &[0][..]].concat();
                 let listed = process.engine.intersecting(key, Some(&next));
                 let listed = listed.map(|route| (&route.start[..], route.group));
-                listed.eq(process.covering(key))
+                holds!(
+                    listed.eq(process.covering(key)),
+                    "a range query for key {} lists the groups {}, expected {} in this order",
+                    display::key(key),
+                    braced(
+                        process
+                            .engine
+                            .intersecting(key, Some(&next))
+                            .map(|it| it.group)
+                    ),
+                    braced(process.covering(key).iter().map(|(_, group)| group))
+                )
             })
         })
         .stated(
             "Intersecting routes are all that have a key of the range, by start, and by time \
              among equal starts.",
         )
-        .witness("cover_not_found"),
+        .witness("cover_not_found")
+        .explains_path(cause!("listed_as_registered")),
         Claim::always("timestamps_unique", |_, process| {
             let given = &process.given;
             let mut places = given.iter().enumerate();
-            places.all(|(at, timestamp)| !given[..at].contains(timestamp))
+            places.all(|(at, timestamp)| {
+                holds!(
+                    !given[..at].contains(timestamp),
+                    "timestamp {timestamp} is issued twice: {given:?}"
+                )
+            })
         })
         .stated("A node gives no timestamp twice between restarts.")
-        .witness("two_timestamps"),
+        .witness("two_timestamps")
+        .explains_path(cause!("timestamps_unique")),
         Claim::sometimes("registered_again", |_, process| {
             let mut keys = PROBES.iter();
             keys.any(|key| {
@@ -262,7 +298,6 @@ fn properties(_: &Registry) -> Vec<Stated<Registry>> {
 
 type Variant = VariantOf<Registry>;
 
-/// The variants.
 fn variants() -> Vec<Variant> {
     use Status::Present;
     vec![
@@ -285,7 +320,7 @@ fn variants() -> Vec<Variant> {
     ]
 }
 
-/// `catalog/registrations`.
+/// Returns the model `catalog/registrations`.
 pub(super) fn model() -> Named {
     model_with(
         "catalog/registrations",

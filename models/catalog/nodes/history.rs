@@ -1,4 +1,4 @@
-//! What happened, as far as properties have to know it.
+//! History variables for the properties of nodes on one store.
 
 use std::sync::Arc;
 
@@ -9,7 +9,10 @@ use concord_systems::catalog::{
 use serde::Serialize;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester};
 
+use crate::catalog::display;
+use crate::cluster::letter;
 use crate::processes::{Part, Parts};
+use crate::violation::{braced, describe};
 
 use super::oracle::{self, Op, Raw, Ret, Sequential};
 use super::state::State;
@@ -17,49 +20,84 @@ use super::state::State;
 /// Keys whose owners are compared.
 pub(super) const PROBES: [&[u8]; 3] = [b"", b"a", b"b"];
 
-/// What must never happen.
+/// A kind of safety violation.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Wrong {
-    /// A commit that raised the version by something else than 1.
+    /// A commit changed the version by an amount other than 1.
     VersionStep,
-    /// A table that was not built from the one before it, or a save that was refused though nobody was faster.
+    /// A table was not built from its predecessor, or a save was refused without a competing commit.
     LostSave,
-    /// A commit at or below what was committed before.
+    /// A commit's timestamp was not above all earlier ones.
     CommitTs,
-    /// A snapshot with the table of another version.
+    /// A snapshot returned the table of another version.
     TornSnapshot,
-    /// An id that came back.
+    /// A retired route id was used again.
     ReusedId,
-    /// A counter that fell, or is not above all ids.
+    /// The next-id counter fell, or is not above all ids.
     Counter,
-    /// A table with overlaps.
+    /// A committed table has overlapping routes.
     Overlap,
-    /// A split that changed who owns a key.
+    /// A split changed the owner of a key.
     Coverage,
-    /// An engine's version that fell.
+    /// An engine's version fell.
     EngineVersion,
-    /// A catalog that could not be read, or was not the last one committed.
+    /// The catalog could not be read, or a read missed the last commit.
     Unreadable,
-    /// A bootstrap that failed because another node was faster, or ended with another table.
+    /// A bootstrap failed because another node was faster.
     Bootstrap,
-    /// A split that is durable and was reported as failed though the engine is only newer.
+    /// A durable split was reported as failed only because the engine had a newer version.
     DurableSplit,
-    /// A delta that does not make a table from the one before.
+    /// A delta does not turn the previous table into the next.
     Delta,
-    /// A version of the log without delta.
+    /// A version in the delta log has no delta.
     DeltaGap,
 }
 
-/// Interesting cases.
+impl Wrong {
+    /// Returns the name of the violated property.
+    pub(super) const fn property(self) -> &'static str {
+        match self {
+            Self::VersionStep => "version_steps_by_one",
+            Self::LostSave => "no_lost_save",
+            Self::CommitTs => "commit_ts_increases",
+            Self::TornSnapshot => "snapshot_is_atomic",
+            Self::ReusedId => "ids_never_reused",
+            Self::Counter => "counter_above_ids",
+            Self::EngineVersion => "engine_version_monotone",
+            Self::Unreadable => "crash_leaves_readable_catalog",
+            Self::Coverage => "split_preserves_coverage",
+            Self::Bootstrap => "bootstrap_agrees",
+            Self::DurableSplit => "durable_split_succeeds",
+            Self::Delta => "deltas_compose",
+            Self::DeltaGap => "delta_log_contiguous",
+            Self::Overlap => "table_disjoint_ordered",
+        }
+    }
+}
+
+/// Records a violation in a history if the condition is true. The format arguments describe it.
+macro_rules! wrong {
+    ($history:expr, $wrong:ident, $($rest:tt)+) => {{
+        let wrong = $crate::catalog::nodes::history::Wrong::$wrong;
+        let is_wrong = $crate::violation::violates!(wrong.property(), $($rest)+);
+        $history.note_wrong(wrong, is_wrong);
+    }};
+}
+pub(super) use wrong;
+
+/// The property whose cause lists the clients' calls and results.
+pub(super) const LINEARIZABLE: &str = "saves_linearizable";
+
+/// A situation that a `sometimes` property looks for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Met {
     /// A foreign write came between preparing a save and applying it.
     WriteWithin,
-    /// A save or split lost against another.
+    /// A save or split was refused because of a competing commit.
     Refused,
-    /// A split found its engine ahead.
+    /// A split found a newer version in its engine.
     NewerEngine,
-    /// A sync found something newer already in the engine.
+    /// A sync found a newer version in the engine than it had read.
     StaleSync,
     /// A save was refused for an overlap.
     OverlapRefused,
@@ -77,21 +115,21 @@ pub(super) enum Met {
     SyncFails,
     /// A bootstrap found routes of version 0 (H6).
     RoutesWithoutVersion,
-    /// An operation failed on a record that somebody else wrote (H11).
+    /// An operation failed on a foreign writer's record (H11).
     BadRecord,
     /// A read was refused after a compaction past the newest commit (H12).
     Compacted,
 }
 
-/// What properties remember. Sets are bits.
+/// The history variables. Sets are bit masks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
     wrong: Part<u32>,
-    /// By the last step.
+    /// The [`Met`] situations of the last step.
     met: Part<u32>,
-    /// The tables committed, by version - 1.
+    /// The committed tables, indexed by version minus 1.
     pub(super) tables: Part<Arc<Vec<Arc<Vec<Route>>>>>,
-    /// Ids ever stored.
+    /// The route ids that were ever stored.
     ids: Part<u64>,
     /// The newest commit.
     pub(super) last: Part<Arc<Raw>>,
@@ -101,13 +139,13 @@ pub(super) struct History {
     tester: Part<Option<Arc<LinearizabilityTester<u8, Sequential>>>>,
 }
 
-/// What a client meant a commit to be.
+/// The commit that a client intended.
 pub(super) struct Intent<'a> {
-    /// The version it expects.
+    /// The version that the client expects to replace.
     pub(super) expected: u64,
-    /// The table that it builds upon.
+    /// The table that the client read.
     pub(super) base: &'a [Route],
-    /// Whether it only splits.
+    /// Whether the commit is a split.
     pub(super) splits: bool,
 }
 
@@ -126,7 +164,7 @@ impl History {
         parts.add(&mut self.engines).add(&mut self.tester);
     }
 
-    /// Keeps calls and returns from now on, for the consistency tester.
+    /// Starts recording calls and results for the linearizability tester.
     pub(super) fn record(&mut self) {
         let now = Sequential {
             version: self.last.version,
@@ -135,7 +173,7 @@ impl History {
         *self.tester = Some(Arc::new(LinearizabilityTester::new(now)));
     }
 
-    /// What is met is kept for one step, as all that is kept makes more states.
+    /// Clears the last step's situations, because keeping them would multiply the states.
     pub(super) fn begin_step(&mut self) {
         self.met.set(0);
     }
@@ -160,8 +198,8 @@ impl History {
         }
     }
 
-    /// Notes what a step of a node made of the store. Of a step that committed, `intent` says what was
-    /// meant; none for a bootstrap, which builds on nothing.
+    /// Checks the change that a node's step made to the store. `intent` is `None` for a bootstrap, which expects an
+    /// empty catalog.
     pub(super) fn wrote(&mut self, last: &State, next: &State, intent: Option<&Intent<'_>>) {
         if std::ptr::eq(last.store(), next.store()) {
             return;
@@ -173,8 +211,23 @@ impl History {
         }
         let (before, after) = (Arc::clone(&self.last), raw(store));
         let ts = ts.unwrap_or(0);
-        self.note_wrong(Wrong::VersionStep, after.version != before.version + 1);
-        self.note_wrong(Wrong::CommitTs, ts <= *self.last_ts);
+        wrong!(
+            self,
+            VersionStep,
+            after.version != before.version + 1,
+            "a commit takes the catalog from version {} to {}, expected {}",
+            before.version,
+            after.version,
+            before.version + 1
+        );
+        wrong!(
+            self,
+            CommitTs,
+            ts <= *self.last_ts,
+            "version {} commits at timestamp {ts}, but timestamp {} was already committed",
+            after.version,
+            *self.last_ts
+        );
         *self.last_ts = ts.max(*self.last_ts);
         let none = Vec::new();
         let (old, new) = (
@@ -182,19 +235,39 @@ impl History {
             after.routes.as_ref(),
         );
         let new = new.unwrap_or(&none);
-        self.note_wrong(
-            Wrong::LostSave,
-            match intent {
-                Some(intent) => intent.expected != before.version || intent.base != old,
-                None => before.version != 0 || !old.is_empty(),
-            },
+        let (expected, base) = intent.map_or((0, &[][..]), |it| (it.expected, it.base));
+        wrong!(
+            self,
+            LostSave,
+            expected != before.version || base != old,
+            "a table built from version {expected} {} overwrites version {} {}",
+            display::table(base),
+            before.version,
+            display::table(old)
         );
         if intent.is_some_and(|intent| intent.splits) {
-            let differs = |key: &&[u8]| owner_of(old, key) != owner_of(new, key);
-            self.note_wrong(Wrong::Coverage, PROBES.iter().any(differs));
+            for key in PROBES {
+                let [was, is] = [old, new].map(|table| owner_of(table, key));
+                wrong!(
+                    self,
+                    Coverage,
+                    was != is,
+                    "a split moves key {} from {} to {}",
+                    display::key(key),
+                    display::owner(was),
+                    display::owner(is)
+                );
+            }
         }
         self.note_ids(&before, &after, old, new);
-        self.note_wrong(Wrong::Overlap, !oracle::is_disjoint(new));
+        wrong!(
+            self,
+            Overlap,
+            !oracle::is_disjoint(new),
+            "version {} is committed with overlapping routes: {}",
+            after.version,
+            display::table(new)
+        );
         if next.settings().level == Level::Two {
             self.note_deltas(next, old, &after, new);
         }
@@ -211,12 +284,27 @@ impl History {
             .iter()
             .filter(|route| old.iter().all(|known| known.id != route.id));
         let came = came.fold(0, |ids, route| ids | bit(route));
-        self.note_wrong(Wrong::ReusedId, came & *self.ids != 0);
+        wrong!(
+            self,
+            ReusedId,
+            came & *self.ids != 0,
+            "version {} brings back the retired ids {} in {}",
+            after.version,
+            braced((0..64).filter(|id| (came & *self.ids) >> id & 1 == 1)),
+            display::table(new)
+        );
         *self.ids |= came;
         let largest = 64 - u64::from(self.ids.leading_zeros());
         let counter = after.next_id.unwrap_or(0);
         let fell = counter < before.next_id.unwrap_or(0);
-        self.note_wrong(Wrong::Counter, fell || counter < largest);
+        wrong!(
+            self,
+            Counter,
+            fell || counter < largest,
+            "the next id is {counter} after version {}, expected at least {}",
+            after.version,
+            largest.max(before.next_id.unwrap_or(0))
+        );
     }
 
     fn note_deltas(&mut self, next: &State, old: &[Route], after: &Raw, new: &[Route]) {
@@ -225,9 +313,23 @@ impl History {
         let floor = floor
             .and_then(|raw| codec::decode_delta_floor(&raw).ok())
             .unwrap_or(0);
-        let mut versions = floor.max(1)..=after.version;
+        let versions = || floor.max(1)..=after.version;
         let is_missing = |version| get(store, &keys::delta(version)).is_none();
-        self.note_wrong(Wrong::DeltaGap, floor == 0 || versions.any(is_missing));
+        wrong!(
+            self,
+            DeltaGap,
+            floor == 0,
+            "the catalog is at version {}, but its delta log has no floor",
+            after.version
+        );
+        wrong!(
+            self,
+            DeltaGap,
+            versions().any(is_missing),
+            "the delta log must cover versions {:?}, but lacks {}",
+            versions(),
+            braced(versions().filter(|version| is_missing(*version)))
+        );
         let Some(record) = get(store, &keys::delta(after.version)) else {
             return;
         };
@@ -237,23 +339,43 @@ impl History {
                 .changes
                 .iter()
                 .for_each(|change| replay(&mut table, change)),
-            Err(_) => self.note_wrong(Wrong::Delta, true),
+            Err(error) => wrong!(
+                self,
+                Delta,
+                true,
+                "the delta of version {} cannot be decoded: {error}",
+                after.version
+            ),
         }
         let mut new = new.to_vec();
         table.sort();
         new.sort();
-        self.note_wrong(Wrong::Delta, table != new);
+        wrong!(
+            self,
+            Delta,
+            table != new,
+            "the delta of version {} yields {}, but that version is {}",
+            after.version,
+            display::table(&table),
+            display::table(&new)
+        );
     }
 
-    /// Checks a snapshot that somebody read.
+    /// Checks a snapshot against the table that was committed as its version.
     pub(super) fn read(&mut self, version: u64, routes: &[Route]) {
         let none = Vec::new();
         let table = self.table(version).map_or(&none, |table| table);
-        let is_torn = *table != routes;
-        self.note_wrong(Wrong::TornSnapshot, is_torn);
+        wrong!(
+            self,
+            TornSnapshot,
+            *table != routes,
+            "a snapshot returns version {version} with {}, but that version is {}",
+            display::table(routes),
+            display::table(table)
+        );
     }
 
-    /// The table committed as `version`, none for 0 and for what was never committed.
+    /// Returns the table committed as `version`, or `None` if there is none.
     pub(super) fn table(&self, version: u64) -> Option<&Vec<Route>> {
         let at = version.checked_sub(1)? as usize;
         self.tables.get(at).map(|table| &**table)
@@ -263,17 +385,24 @@ impl History {
     pub(super) fn engine(&mut self, node: u8, version: Option<u64>) {
         let engines = Arc::make_mut(&mut self.engines);
         let was = std::mem::replace(&mut engines[usize::from(node)], version.unwrap_or(0));
-        self.note_wrong(Wrong::EngineVersion, version.is_some_and(|is| is < was));
+        wrong!(
+            self,
+            EngineVersion,
+            version.is_some_and(|is| is < was),
+            "the engine of {} falls from version {was} to {}",
+            letter(node),
+            version.unwrap_or(0)
+        );
     }
 
-    /// Takes in what somebody else wrote, whose timestamp counts as committed.
+    /// Records a foreign write, whose timestamp counts as committed.
     pub(super) fn foreign(&mut self, next: &State) {
         let ts = next.store().last_commit_ts().unwrap_or(0);
         *self.last_ts = ts.max(*self.last_ts);
         *self.last = Arc::new(raw(next.store()));
     }
 
-    /// The store went back; what was committed since never was.
+    /// Forgets the commits that a rollback of the store undid.
     pub(super) fn rolled_back(&mut self, next: &State) {
         *self.last = Arc::new(raw(next.store()));
         Arc::make_mut(&mut self.tables).truncate(self.last.version as usize);
@@ -282,6 +411,11 @@ impl History {
 
     pub(super) fn invoked(&mut self, client: u8, op: Op) {
         if let Some(tester) = &mut *self.tester {
+            if let Op::Save { expected, .. } = &op {
+                describe(Some(LINEARIZABLE), &|| {
+                    format!("client {client} begins a save on version {expected}")
+                });
+            }
             // A client makes one call at a time, so this cannot fail.
             let _ = Arc::make_mut(tester).on_invoke(client, op);
         }
@@ -289,6 +423,14 @@ impl History {
 
     pub(super) fn returned(&mut self, client: u8, ret: Ret) {
         if let Some(tester) = &mut *self.tester {
+            describe(Some(LINEARIZABLE), &|| match &ret {
+                Ret::Saved(version) => format!("client {client} saves version {version}"),
+                Ret::Refused => format!("client {client} is refused"),
+                Ret::Snapshot(version, routes) => format!(
+                    "client {client} reads version {version} {}",
+                    display::table(routes)
+                ),
+            });
             let _ = Arc::make_mut(tester).on_return(client, ret);
         }
     }
@@ -300,19 +442,19 @@ impl History {
     }
 }
 
-/// Group and state of the first owner.
+/// Returns the group and state of the first route that contains the key.
 fn owner_of(routes: &[Route], key: &[u8]) -> Option<(u64, u8)> {
     let owner = oracle::owners(routes, key).next()?;
     Some((owner.group, owner.state))
 }
 
-/// Applies one change to a list of routes, as slowly as can be.
+/// Applies one change of a delta to a list of routes.
 fn replay(table: &mut Vec<Route>, change: &Change) {
     table.retain(|route| route.id != change.route_id);
     table.extend(change.route.clone());
 }
 
-/// The newest records of the catalog.
+/// Returns the newest records of the catalog.
 pub(super) fn raw(store: &Memory) -> Raw {
     let range = KeyRange::new(keys::ROUTE_PREFIX, Some(b"!dist|route}"));
     let pairs = store
@@ -324,11 +466,11 @@ pub(super) fn raw(store: &Memory) -> Raw {
     Raw::read(version.as_deref(), next_id.as_deref(), pairs)
 }
 
-fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
+pub(super) fn get(store: &Memory, key: &[u8]) -> Option<Bytes> {
     store.get_at(key, u64::MAX).ok()
 }
 
-/// Whether each probe has in the engine the owner that it has in `table`.
+/// Returns whether each of [`PROBES`] has the same owner in the engine and in `table`.
 pub(super) fn mirrors(engine: &Engine, table: &[Route]) -> bool {
     PROBES.iter().all(|key| {
         let ours = engine.lookup(key).map(|route| (route.group, route.state));

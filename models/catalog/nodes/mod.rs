@@ -1,6 +1,7 @@
-//! Nodes on one store. Everything that is atomic in reality is an action of its own: the steps of saves,
-//! splits, bootstraps, syncs and snapshots, starts, crashes, and what others write.
+//! Nodes on one store. Each atomic operation is an action: a step of a save, split, bootstrap, sync or snapshot, a
+//! start, a crash, or a foreign write.
 
+mod display;
 mod families;
 mod history;
 mod oracle;
@@ -20,17 +21,19 @@ use concord_systems::catalog::{
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property as Peer};
 
+use crate::catalog::display::{table as table_text, view};
 use crate::checker::{self, Bound, Bounds, Checkable, Claim, Mark};
+use crate::cluster::letter;
 use crate::processes::{Part, Parts, Processes};
 
-use history::{History, Intent, Met, Wrong};
+use history::{History, Intent, Met, wrong};
 use oracle::{Op, Ret};
 use state::State;
 use workload::{Client, Edit, Write};
 
 pub(super) use families::models;
 
-/// Nodes, their clients, and what else may happen.
+/// A model of nodes on one store, with their clients and fault budgets.
 #[derive(Clone, Debug)]
 pub struct Nodes {
     settings: Settings,
@@ -38,27 +41,27 @@ pub struct Nodes {
     defaults: Vec<bool>,
     /// Whether each node has a watcher.
     watchers: Vec<bool>,
-    /// Deltas that a watcher takes at once.
+    /// The maximum number of deltas that a watcher applies at once.
     batch: i64,
     clients: Vec<Client>,
     writes: Vec<Write>,
     crashes: u8,
-    /// Checkpoints are taken at any time, and gone back to so often.
+    /// The maximum number of rollbacks to a checkpoint, which can be taken at any time.
     rollbacks: u8,
-    /// Registrations of a route on the first node.
+    /// The maximum number of route registrations on the first node.
     registrations: u8,
     /// Whether nodes bootstrap again, at any time.
     rebootstraps: bool,
-    /// Whether all nodes have bootstrapped before.
+    /// Whether all nodes have bootstrapped in the initial state.
     seeded: bool,
     /// Whether the history of calls is kept for the consistency tester.
     linear: bool,
     fair: bool,
-    /// Names of what is claimed.
+    /// The names of the properties to check.
     claimed: &'static [&'static str],
 }
 
-/// The store with its nodes, and where their clients are.
+/// The model's state: the store, its nodes and their clients' progress.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Cluster {
     core: State,
@@ -74,16 +77,16 @@ pub struct Cluster {
     history: History,
 }
 
-/// Where a client is.
+/// A client's position in its list of edits.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Progress {
-    /// Index of its edit.
+    /// The index of the current edit.
     at: u8,
-    /// What it builds on.
+    /// The snapshot that the client read for the current edit.
     seen: Option<Arc<Snapshot>>,
 }
 
-/// What can happen. Nodes, tasks and clients are named by index.
+/// An action. Nodes, tasks and clients are indices.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
@@ -101,33 +104,33 @@ pub enum Action {
     Edit(u8, u8),
     /// A task of a node takes its next step, which is of this kind.
     Step(u8, u8, Stage),
-    /// Somebody else writes.
+    /// A foreign writer makes its write of this index.
     Write(u8),
     /// The state of the store is saved.
     Checkpoint,
-    /// The store goes back to it.
+    /// The store is rolled back to the checkpoint.
     Rollback,
     /// A route is registered on the first node.
     Register,
 }
 
-/// What a step does.
+/// The kind of a task's next step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// It reads the routes of a snapshot.
+    /// Reads the routes of a snapshot.
     Routes,
-    /// It writes; variants take several steps.
+    /// Commits a save or split. Variants take several steps.
     Commit,
-    /// It brings the engine to the split that was committed.
+    /// Applies a committed split to the engine.
     Adopt,
-    /// One of a bootstrap.
+    /// Advances a bootstrap.
     Bootstrap,
-    /// One of a sync.
+    /// Advances a sync.
     Sync,
 }
 
-/// Tasks of a node. Those of clients follow.
+/// The ids of a node's tasks. Client `n` has the id `CLIENTS + n`.
 const BOOTSTRAP: u8 = 0;
 const SYNC: u8 = 1;
 const CLIENTS: u8 = 2;
@@ -144,7 +147,7 @@ impl Nodes {
         edits.get(usize::from(at)).copied()
     }
 
-    /// The edit that a client makes of what it read.
+    /// Returns the call that applies a client's current edit to the snapshot that it read.
     fn edit_call(&self, state: &Cluster, client: u8) -> Option<Call> {
         let edit = self.edit(state, client)?;
         edit.call(state.clients[usize::from(client)].seen.as_ref()?)
@@ -226,7 +229,7 @@ impl Nodes {
         Some(())
     }
 
-    /// Takes an action and every step that is due then.
+    /// Takes an action, then runs all tasks to completion.
     fn settle(&self, state: &mut Cluster, action: Action) {
         let mut due = Some(action);
         while let Some(action) = due {
@@ -275,7 +278,7 @@ impl Nodes {
         }
         *next.failing &= !(1 << node);
         for (spec, client) in self.clients.iter().zip(&mut next.clients) {
-            // Whoever called gives the call up.
+            // The node's clients abandon their calls.
             if spec.node == node
                 && usize::from(client.at) < spec.edits.len()
                 && client.seen.take().is_some()
@@ -333,7 +336,7 @@ impl Nodes {
         Some(())
     }
 
-    /// A call of a client returned.
+    /// Records the result of a client's call.
     fn called(
         &self,
         next: &mut Cluster,
@@ -377,11 +380,23 @@ impl Nodes {
 
     fn failed(&self, history: &mut History, before: &Task, error: &Error, seen: Option<&Snapshot>) {
         match error {
-            Error::SnapshotVersionStale { .. } => history.note_wrong(Wrong::DurableSplit, true),
+            Error::SnapshotVersionStale { .. } => wrong!(
+                history,
+                DurableSplit,
+                true,
+                "the split is durable (the catalog is at version {}), but the call fails: {error}",
+                history.last.version
+            ),
             _ if matches!(before, Task::Adopting(..)) => history.note_met(Met::SplitFailed, true),
             Error::VersionMismatch { .. } | Error::CatalogConflict { .. } => {
                 let alone = seen.is_some_and(|seen| seen.version == history.last.version);
-                history.note_wrong(Wrong::LostSave, alone);
+                wrong!(
+                    history,
+                    LostSave,
+                    alone,
+                    "an edit of version {0} is refused although the catalog is still at version {0}: {error}",
+                    history.last.version
+                );
                 history.note_met(Met::Refused, true);
             }
             Error::RouteOverlap { .. } => history.note_met(Met::OverlapRefused, true),
@@ -391,7 +406,7 @@ impl Nodes {
     }
 }
 
-/// Whether a save or split is prepared and not applied.
+/// Returns whether the task is a save or split that is prepared but not applied.
 fn is_prepared(task: &Task) -> bool {
     matches!(task, Task::Saving(_) | Task::Splitting(_))
 }
@@ -416,20 +431,26 @@ fn operation(call: &Call) -> Op {
     }
 }
 
-/// Hands an input to the core; each has one output at most.
+/// Applies an input to the core and returns its only output, if any.
 fn feed(next: &mut Cluster, input: Input) -> Option<Output> {
     let mut outputs = Vec::new();
     next.core.apply(input, &mut outputs);
     outputs.pop()
 }
 
-/// The catalog could not be read.
+/// Records that the catalog could not be read.
 fn unreadable(history: &mut History, error: &Error) {
     match error {
         Error::ReadTsCompacted { .. } => history.note_met(Met::Compacted, true),
         _ => history.note_met(Met::BadRecord, true),
     }
-    history.note_wrong(Wrong::Unreadable, true);
+    wrong!(
+        history,
+        Unreadable,
+        true,
+        "the catalog at version {} cannot be read: {error}",
+        history.last.version
+    );
 }
 
 fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Returned, Error>) {
@@ -444,14 +465,35 @@ fn booted(next: &mut Cluster, history: &mut History, node: u8, result: Result<Re
                 version == 0 && !routes.is_empty(),
             );
             let is_old = Some(version) < began;
-            history.note_wrong(Wrong::Unreadable, is_old);
+            wrong!(
+                history,
+                Unreadable,
+                is_old,
+                "{} bootstraps to version {version}, but version {} was committed before it began",
+                letter(node),
+                began.unwrap_or(0)
+            );
             let none = Vec::new();
             let table = history.table(version).unwrap_or(&none);
-            let differs = *table != routes;
-            history.note_wrong(Wrong::Unreadable, differs);
+            wrong!(
+                history,
+                Unreadable,
+                *table != routes,
+                "{} bootstraps to version {version} with {}, but that version is {}",
+                letter(node),
+                table_text(&routes),
+                table_text(table)
+            );
         }
         Ok(_) => {}
-        Err(Error::VersionMismatch { .. }) => history.note_wrong(Wrong::Bootstrap, true),
+        Err(error @ Error::VersionMismatch { .. }) => wrong!(
+            history,
+            Bootstrap,
+            true,
+            "the bootstrap of {} fails instead of adopting version {}: {error}",
+            letter(node),
+            history.last.version
+        ),
         Err(Error::SnapshotVersionStale { .. }) => {
             history.note_met(Met::SavedThenStale, history.last.version > 0);
         }
@@ -632,6 +674,21 @@ impl Checkable for Nodes {
 
     fn describe(&self, action: &Action) -> String {
         self.text(action)
+    }
+
+    fn displayed(&self, state: &Cluster) -> serde_json::Value {
+        display::cluster(self, state)
+    }
+
+    fn views(&self, state: &Cluster) -> Vec<(String, String)> {
+        let views = (0..self.defaults.len() as u8).map(|node| {
+            let running = state.core.node(node).map(|it| view(&it.engine));
+            (
+                letter(node).to_string(),
+                running.unwrap_or_else(|| "stopped".to_owned()),
+            )
+        });
+        views.collect()
     }
 
     fn mark(&self, action: &Action) -> Option<Mark> {

@@ -1,4 +1,4 @@
-//! What is claimed of records, and what breaks it.
+//! Properties and variants of the record codec.
 
 use concord_systems::catalog::strategy::{
     Level, OpenEnd, Settings, Surplus, Truncation, Validation,
@@ -6,13 +6,13 @@ use concord_systems::catalog::strategy::{
 use concord_systems::catalog::{Delta, Error};
 
 use super::writing::Fields;
-use super::{Number, Outcome, Record, Records, Value, Writing, oracle};
+use super::{Number, Outcome, Record, Records, Value, Writing, display, oracle};
 use crate::checker::Stated;
 use crate::registry::{Budget, Status, VariantOf};
+use crate::violation::{cause, holds};
 
 type Claim = crate::checker::Claim<Records>;
 
-/// What is claimed of records of a level.
 pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
     let level = model.settings.level;
     vec![
@@ -24,13 +24,15 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "A route or number that was written is read as it was, by the layout of its codec \
              version, and what is read is what the bytes stand for.",
         )
-        .witness("endless_read_back"),
+        .witness("endless_read_back")
+        .explains_path(cause!("codec_round_trip")),
         Claim::always("cut_is_a_record_error", |model, writing| {
             let record = record(writing).filter(|record| record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
         })
         .stated("A record that ends too early is refused as an invalid record of its kind.")
-        .witness("cut_refused"),
+        .witness("cut_refused")
+        .explains_path(cause!("cut_is_a_record_error")),
         Claim::always("damage_is_an_error", |model, writing| {
             let record = record(writing).filter(|record| is_damaged(record) && !record.damage.cut);
             record.is_none_or(|record| model.is_refused_rightly(record))
@@ -39,17 +41,30 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
             "A record that was altered or extended is refused with the code of its flaw, unless \
              its bytes still stand for a valid value.",
         )
-        .witness("extended_refused"),
+        .witness("extended_refused")
+        .explains_path(cause!("damage_is_an_error")),
         Claim::always("invalid_is_refused", |_, writing| match &writing.outcome {
             Outcome::Nothing => true,
-            Outcome::Refused(value, error) => flaw(value) == Some(error.code()),
-            Outcome::Written(record) => flaw(&record.value).is_none(),
+            Outcome::Refused(value, error) => holds!(
+                flaw(value) == Some(error.code()),
+                "writing {} fails with {}, expected {}",
+                display::value(value),
+                error.code(),
+                flaw(value).unwrap_or("success")
+            ),
+            Outcome::Written(record) => holds!(
+                flaw(&record.value).is_none(),
+                "{} is written, expected the error {}",
+                display::value(&record.value),
+                flaw(&record.value).unwrap_or_default()
+            ),
         })
         .stated(
             "A route or delta that is not valid is not written, and the error is the first rule \
              that it breaks.",
         )
-        .witness("range_refused"),
+        .witness("range_refused")
+        .explains_path(cause!("invalid_is_refused")),
         Claim::sometimes("endless_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));
             record.is_some_and(|record| match &record.read {
@@ -84,6 +99,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
              is what the bytes stand for.",
         )
         .witness("delta_read_back")
+        .explains_path(cause!("delta_round_trip"))
         .when(level == Level::Two),
         Claim::sometimes("delta_read_back", |_, writing| {
             let record = record(writing).filter(|record| !is_damaged(record));
@@ -105,7 +121,7 @@ pub(super) fn properties(model: &Records) -> Vec<Stated<Records>> {
 
 type Variant = VariantOf<Records>;
 
-/// What breaks the claims of level 2.
+/// Returns the variants of level 2.
 pub(super) fn variants() -> Vec<Variant> {
     vec![
         Variant::upstream(
@@ -138,7 +154,7 @@ pub(super) fn variants() -> Vec<Variant> {
     ]
 }
 
-/// What breaks the claims of level 1, which has no deltas.
+/// Returns the variants of level 1, which has no deltas.
 pub(super) fn variants_of_level_one() -> Vec<Variant> {
     let but_deltas = |variant: Variant| match variant.variant().name {
         "endless_read_as_empty" => variant.violating(&["codec_round_trip"]),
@@ -148,7 +164,7 @@ pub(super) fn variants_of_level_one() -> Vec<Variant> {
     variants().into_iter().map(but_deltas).collect()
 }
 
-/// The correct model of a level.
+/// Returns a level's model without seeded bugs.
 pub(super) fn correct(level: Level, budget: Budget) -> Records {
     let few = Fields {
         ids: &[1, 0],
@@ -195,7 +211,7 @@ pub(super) fn correct(level: Level, budget: Budget) -> Records {
 }
 
 impl Records {
-    /// Whether a record is written as it must be, and whether what is read is what it stands for.
+    /// Returns whether a record has the specified layout and is decoded as the value that its bytes encode.
     fn is_faithful(&self, record: &Record) -> bool {
         let is_whole = is_damaged(record) || record.raw == self.bytes(&record.value);
         let is_read = match &record.read {
@@ -207,15 +223,40 @@ impl Records {
             }
             Some(Err(_)) => is_damaged(record),
         };
-        is_whole && is_read
+        holds!(
+            is_whole,
+            "{} does not have the specified layout of {} bytes",
+            display::record(record),
+            self.bytes(&record.value).len()
+        ) && holds!(
+            is_read,
+            "{}, expected {}",
+            display::record(record),
+            self.expected(record)
+        )
     }
 
-    /// Whether a damaged record is refused with the right code, or read since it is still sound.
+    /// Returns whether a damaged record is refused with the right code, or is decoded because it is still valid.
     fn is_refused_rightly(&self, record: &Record) -> bool {
-        match &record.read {
+        let is_right = match &record.read {
             None => true,
             Some(Ok(value)) => self.stands_for(&record.raw, value),
             Some(Err(error)) => self.code(record) == Some(error.code()),
+        };
+        holds!(
+            is_right,
+            "{}, expected {}",
+            display::record(record),
+            self.expected(record)
+        )
+    }
+
+    /// Describes the correct result of reading a record.
+    fn expected(&self, record: &Record) -> String {
+        match self.code(record) {
+            Some(code) => format!("the error {code}"),
+            None if is_damaged(record) => "the valid value that its bytes encode".to_owned(),
+            None => "the written value".to_owned(),
         }
     }
 
@@ -234,7 +275,7 @@ impl Records {
         }
     }
 
-    /// What must come of a damaged record, unless it stands for a valid value.
+    /// Returns the expected error code for reading a record, or `None` if it encodes a valid value.
     fn code(&self, record: &Record) -> Option<&'static str> {
         let raw = &record.raw;
         match &record.value {
@@ -267,7 +308,7 @@ impl Records {
     }
 }
 
-/// The first rule that a value breaks.
+/// Returns the error code of the first rule that a value breaks.
 fn flaw(value: &Value) -> Option<&'static str> {
     match value {
         Value::Route(route) => oracle::route_flaw(route),

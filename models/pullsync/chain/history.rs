@@ -1,4 +1,4 @@
-//! What the properties of a chain remember, and what they see of a single step.
+//! History variables of a chain, and the checks of single steps.
 
 use concord_systems::map::SortedMap;
 use concord_systems::pullsync::{
@@ -7,10 +7,12 @@ use concord_systems::pullsync::{
 };
 use serde::Serialize;
 
-use crate::cluster::{Cause, Effect, Event, Seen};
+use crate::cluster::{Cause, Effect, Event, Seen, letter};
+use crate::pullsync::display::{number as number_text, range};
+use crate::violation::{braced, flag};
 
-use super::Ids;
 use super::protocol::{BIN, Body, Call, Chain, End, Member, Part, Stream};
+use super::{Ids, display, text};
 
 /// The history looks for at least this many numbers in a set, whose ranges a variant may leave unsorted.
 const MIN_NUMBERS: u64 = 8;
@@ -20,42 +22,39 @@ const MAX_NUMBERS: u64 = 256;
 /// The address of the only chunk whose first stamp is not verifiable.
 pub(super) const UNSTAMPED: u8 = 0x19;
 
-/// What properties must remember.
+/// The history variables.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// The entries between from and topmost of each offer that was made, as they were then, and whether each
-    /// was admissible.
+    /// The server's entries in the range of each offer when it was made, and whether each was admissible.
     pages: SortedMap<Stream, Vec<(u64, u8, bool)>>,
-    /// What was uploaded again with a stamp that is verifiable.
+    /// The chunks that were uploaded again with a verifiable stamp.
     pub(super) restamped: SortedMap<u8, ()>,
-    /// For each node: of the numbers it sealed, those that stood for a chunk that it must have.
+    /// For each node: the sealed numbers whose chunks it must have, with their addresses.
     pub(super) owed: Vec<SortedMap<u64, u8>>,
     /// For each node: the numbers it sealed since its set was last deleted or it was started.
     pub(super) sealed: Vec<SortedMap<u64, ()>>,
-    /// For each node: what was deleted there on purpose.
+    /// For each node: the chunks that a client deleted there.
     pub(super) deleted: Vec<SortedMap<u8, ()>>,
     /// For each node: the highest number that was durably assigned, and the highest cursor.
     assigned: Vec<(u64, u64)>,
-    /// What has happened.
     pub(super) happened: Happened,
-    /// What was broken.
     pub(super) broken: Broken,
 }
 
-/// What has happened, for `sometimes`.
+/// Flags for the `sometimes` properties.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Happened {
     /// A part of a page was stored and nothing sealed.
     pub partial: bool,
     /// A pending cancel was consumed by the registration that it overtook.
     pub overtook: bool,
-    /// A chunk was left out for its stamp, and its page sealed.
+    /// A chunk was rejected for its stamp, and its page was sealed.
     pub rejected: bool,
     /// A handler was ended by a cancel.
     pub canceled: bool,
     /// A wanted chunk was gone, and the others were delivered.
     pub vanished: bool,
-    /// A request outside its domain came.
+    /// A request had an invalid bin or range.
     pub absurd: bool,
     /// An offer was refused.
     pub refused: bool,
@@ -63,7 +62,7 @@ pub(super) struct Happened {
     pub full: bool,
 }
 
-/// What was broken, once and for all.
+/// One flag per property, which stays set once the property is violated.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Broken {
     pub topmost_backed: bool,
@@ -86,13 +85,13 @@ pub(super) struct Broken {
     pub cursors_asked_anew: bool,
 }
 
-/// Whether the first stamp of a chunk is verifiable, which its address says in these models.
+/// Returns whether a chunk's first stamp is verifiable. In these models, the address determines that.
 pub(super) const fn is_stamped(address: u8) -> bool {
     address != UNSTAMPED
 }
 
 impl History {
-    /// Whether the stamp is verifiable with which a chunk was last uploaded.
+    /// Returns whether a chunk was last uploaded with a verifiable stamp.
     pub(super) fn is_admissible(&self, address: u8) -> bool {
         is_stamped(address) || self.restamped.contains(&address)
     }
@@ -126,7 +125,7 @@ impl History {
         }
     }
 
-    /// A node has another disk than it had.
+    /// Resets a node's history after its disk was lost or restored.
     fn forget(&mut self, node: usize, disk: &Disk<Ids>) {
         self.owed[node] = SortedMap::new();
         self.sealed[node] = SortedMap::new();
@@ -141,7 +140,7 @@ impl History {
         }
     }
 
-    /// `stored_once`, `binid_monotone`, `cursors_monotone`, of what is durable.
+    /// Checks `stored_once`, `binid_monotone` and `cursors_monotone` on a node's disk.
     fn note_disk(&mut self, seen: &Seen<'_, Chain>) {
         if matches!(seen.cause, Cause::DataLoss) {
             return;
@@ -149,24 +148,43 @@ impl History {
         let (assigned, cursor) = &mut self.assigned[seen.node];
         let entries: Vec<(u64, u8)> = seen.disk.entries(BIN).collect();
         let old: Vec<(u64, u8)> = seen.disk_before.entries(BIN).collect();
-        // What it was first given.
+        // Initial chunks count as assigned.
         let given = old.last().map_or(0, |(number, _)| *number);
         *assigned = (*assigned).max(given);
         let once = entries
             .iter()
             .enumerate()
             .all(|(at, (_, address))| entries[..at].iter().all(|(_, other)| other != address));
-        self.broken.stored_once |= !once;
-        for (number, _) in entries.iter().filter(|entry| !old.contains(entry)) {
-            self.broken.binid_monotone |= *number != *assigned + 1;
+        let name = letter(seen.node as u8);
+        flag!(
+            self.broken,
+            stored_once,
+            !once,
+            "{name} has a chunk twice in its pull index {}",
+            display::index(seen.disk)
+        );
+        for (number, address) in entries.iter().filter(|entry| !old.contains(entry)) {
+            flag!(
+                self.broken,
+                binid_monotone,
+                *number != *assigned + 1,
+                "{name} gives chunk {} the number {number}, expected {}",
+                text::name(*address),
+                *assigned + 1
+            );
             *assigned = (*assigned).max(*number);
         }
         let now = cursor_of(seen.disk);
-        self.broken.cursors_monotone |= now < *cursor || now > *assigned;
+        flag!(
+            self.broken,
+            cursors_monotone,
+            now < *cursor || now > *assigned,
+            "the cursor of {name} goes from {cursor} to {now}; it has assigned up to {assigned}"
+        );
         *cursor = now;
     }
 
-    /// `requests_missing_only`.
+    /// Checks `requests_missing_only` on the requests that a step sends.
     fn note_requests(&mut self, seen: &Seen<'_, Chain>) {
         let Some(after) = seen.after else {
             return;
@@ -178,8 +196,15 @@ impl History {
                 && part.stream.1 & super::protocol::FOREIGN == 0
             {
                 let mut sealed = set.keys();
-                self.broken.requests_missing_only |=
-                    sealed.any(|number| (from..=to).contains(&number));
+                flag!(
+                    self.broken,
+                    requests_missing_only,
+                    sealed.any(|number| (from..=to).contains(&number)),
+                    "{} requests {}, but has already sealed {}",
+                    letter(seen.node as u8),
+                    range((*from, *to)),
+                    display::sealed(after.core.disk())
+                );
             }
         }
     }
@@ -211,6 +236,10 @@ impl<'a, 'b> Step<'a, 'b> {
             .retain(|stream, _| is_running(self.seen, stream));
     }
 
+    fn name(&self) -> char {
+        letter(self.seen.node as u8)
+    }
+
     fn writes(&self) -> impl Iterator<Item = &'a Write<Ids>> + use<'a, 'b> {
         self.seen.effects.iter().filter_map(|effect| match effect {
             Effect::Write(write) => Some(write),
@@ -218,7 +247,7 @@ impl<'a, 'b> Step<'a, 'b> {
         })
     }
 
-    /// The chunks that the step stored by syncing.
+    /// Returns the chunks that the step stored by syncing.
     fn synced_chunks(&self) -> impl Iterator<Item = &'a Chunk<Ids>> + use<'a, 'b> {
         self.writes().flat_map(|write| match write {
             Write::Put { mode, chunks } if *mode == Mode::Sync => chunks.as_slice(),
@@ -226,7 +255,7 @@ impl<'a, 'b> Step<'a, 'b> {
         })
     }
 
-    /// The client's call, if that is what happened.
+    /// Returns the client's call, if one caused the step.
     fn call(&self) -> Option<&'a Call> {
         match self.event {
             Event::Call { call, .. } => Some(call),
@@ -234,7 +263,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// What arrived on a stream, if that is what happened.
+    /// Returns the part of a stream whose arrival caused the step, if any.
     fn part(&self) -> Option<&'a Part> {
         match self.event {
             Event::Deliver { message, .. } => message.part(),
@@ -269,8 +298,8 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `intervals_grow`, `topmost_backed` of what is reported, and what `sealed_implies_present` and
-    /// `no_lost_seal` need.
+    /// Checks `intervals_grow` and `topmost_backed` on seals, and records them for `sealed_implies_present` and
+    /// `no_lost_seal`.
     fn note_sets(&mut self) {
         let node = self.seen.node;
         let mut set = set_of(self.before.core.disk(), node);
@@ -280,7 +309,15 @@ impl<'a, 'b> Step<'a, 'b> {
                 Write::SetIntervals { set: next, .. } => {
                     let next = numbers(next);
                     let lost = set.keys().any(|number| !next.contains(number));
-                    self.history.broken.intervals_grow |= lost;
+                    flag!(
+                        self.history.broken,
+                        intervals_grow,
+                        lost,
+                        "{} replaces its sealed numbers {} by {}",
+                        self.name(),
+                        braced(set.keys()),
+                        braced(next.keys())
+                    );
                     for number in next.keys().filter(|number| !set.contains(number)) {
                         self.note_seal(*number);
                     }
@@ -304,7 +341,14 @@ impl<'a, 'b> Step<'a, 'b> {
         let running = exchanges.find(|(stream, _)| **stream == part.stream);
         if let Some((_, running)) = running {
             let (from, to) = running.exchange.range();
-            self.history.broken.topmost_backed |= !(from..=to).contains(&number);
+            flag!(
+                self.history.broken,
+                topmost_backed,
+                !(from..=to).contains(&number),
+                "{} seals {number}, but requested only {}",
+                self.name(),
+                range((from, to))
+            );
         }
         let page = self.history.pages.get(&part.stream);
         let entry = page.and_then(|page| page.iter().find(|entry| entry.0 == number));
@@ -317,7 +361,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `failed_exchange_seals_nothing`, `deliveries_subset_wanted`.
+    /// Checks `failed_exchange_seals_nothing` and `deliveries_subset_wanted`.
     fn note_exchanges(&mut self) {
         let node = self.before.core.node();
         let seals = |write: &Write<Ids>| matches!(write, Write::SetIntervals { .. });
@@ -345,9 +389,28 @@ impl<'a, 'b> Step<'a, 'b> {
                 && self.deliveries().any(|(address, data, stamp)| {
                     address.is_none() || stamp && data == SmallData::Invalid
                 });
-            let broken = &mut self.history.broken;
-            broken.failed_exchange_seals_nothing |= (short || failed || fatal) && sealed;
-            broken.failed_exchange_seals_nothing |= fatal && stored;
+            flag!(
+                self.history.broken,
+                failed_exchange_seals_nothing,
+                (short || failed || fatal) && sealed,
+                "exchange {} failed after {deliveries} of {} wanted chunks, but the sealed \
+                 numbers of {} go from {} to {}",
+                text::stream(*stream),
+                outstanding.len(),
+                self.name(),
+                display::sealed(self.before.core.disk()),
+                display::sealed(self.after.core.disk())
+            );
+            flag!(
+                self.history.broken,
+                failed_exchange_seals_nothing,
+                fatal && stored,
+                "exchange {} delivered an invalid chunk, but the index of {} goes from {} to {}",
+                text::stream(*stream),
+                self.name(),
+                display::index(self.before.core.disk()),
+                display::index(self.after.core.disk())
+            );
             self.history.happened.partial |= short && stored && !sealed;
             self.history.happened.full |= failed && !short && !fatal && deliveries > 0;
             let offered = |message: &Message<Ids>| matches!(message, Message::Offer { .. });
@@ -357,20 +420,36 @@ impl<'a, 'b> Step<'a, 'b> {
             }
             for chunk in self.synced_chunks() {
                 let wanted = outstanding.contains(&chunk.address);
-                self.history.broken.deliveries_subset_wanted |= !wanted;
+                flag!(
+                    self.history.broken,
+                    deliveries_subset_wanted,
+                    !wanted,
+                    "{} stores chunk {}, but wanted only {}",
+                    self.name(),
+                    text::name(chunk.address),
+                    text::names(outstanding)
+                );
             }
         }
     }
 
-    /// `only_valid_stored`.
+    /// Checks `only_valid_stored`.
     fn note_puts(&mut self) {
         for chunk in self.synced_chunks() {
             let valid = chunk.stamp && chunk.data == SmallData::Valid;
-            self.history.broken.only_valid_stored |= !valid;
+            flag!(
+                self.history.broken,
+                only_valid_stored,
+                !valid,
+                "{} stores chunk {}, whose {} is invalid",
+                self.name(),
+                text::name(chunk.address),
+                if chunk.stamp { "content" } else { "stamp" }
+            );
         }
     }
 
-    /// `topmost_backed`, `page_limit`, `requests_checked`.
+    /// Checks `topmost_backed`, `page_limit` and `requests_checked` at the server.
     fn note_offers(&mut self, chain: &Chain) {
         let limit = chain.settings[self.seen.node].max_page;
         let entries: Vec<(u64, u8)> = self.after.core.disk().entries(BIN).collect();
@@ -385,7 +464,14 @@ impl<'a, 'b> Step<'a, 'b> {
                         part.stream == stream && matches!(message, Message::Offer { .. })
                     }) || runs(self.after.core.node().server(), &stream)
                 });
-                self.history.broken.requests_checked |= served;
+                flag!(
+                    self.history.broken,
+                    requests_checked,
+                    served,
+                    "{} serves the invalid request for {} of bin {bin} instead of refusing it",
+                    self.name(),
+                    range((*from, *to))
+                );
             }
         }
         for (part, message) in sent(self.seen) {
@@ -408,13 +494,32 @@ impl<'a, 'b> Step<'a, 'b> {
             let place = |hash: &u8| entries.iter().position(|(_, address)| address == hash);
             let places: Vec<_> = hashes.iter().map(place).collect();
             let ascending = places.windows(2).all(|pair| pair[0] < pair[1]);
-            self.history.broken.topmost_backed |= !backed;
-            self.history.broken.page_limit |= hashes.len() > limit || !ascending;
+            let index = || display::index(self.after.core.disk());
+            flag!(
+                self.history.broken,
+                topmost_backed,
+                !backed,
+                "{} answers a request for {} with {} up to {}, but its pull index is {}",
+                self.name(),
+                range((from, to)),
+                text::names(hashes),
+                number_text(*topmost),
+                index()
+            );
+            flag!(
+                self.history.broken,
+                page_limit,
+                hashes.len() > limit || !ascending,
+                "{} offers {}, expected at most {limit} in the order of its pull index {}",
+                self.name(),
+                text::names(hashes),
+                index()
+            );
             self.history.pages.insert(part.stream, page);
         }
     }
 
-    /// The range that a stream asks for.
+    /// Returns the range that a stream requested.
     fn asked(&self, stream: Stream) -> Option<(u64, u64)> {
         if let Some(part) = self.part().filter(|part| part.stream == stream) {
             for message in &part.messages {
@@ -429,7 +534,7 @@ impl<'a, 'b> Step<'a, 'b> {
         }
     }
 
-    /// `fetched_once`, `wanted_subset_offered`.
+    /// Checks `fetched_once` and `wanted_subset_offered`.
     fn note_wants(&mut self) {
         let mut offers = self.messages().iter();
         let hashes = offers.find_map(|message| match message {
@@ -445,18 +550,45 @@ impl<'a, 'b> Step<'a, 'b> {
             let mut asked = Vec::new();
             for index in wanted {
                 let Some(hash) = hashes.get(index) else {
-                    self.history.broken.wanted_subset_offered = true;
+                    flag!(
+                        self.history.broken,
+                        wanted_subset_offered,
+                        true,
+                        "{} wants position {index} of the shorter offer {}",
+                        self.name(),
+                        text::names(hashes)
+                    );
                     continue;
                 };
                 let has = is_indexed(self.before.core.disk(), *hash);
-                self.history.broken.wanted_subset_offered |= *hash == 0;
-                self.history.broken.fetched_once |= has || asked.contains(hash);
+                flag!(
+                    self.history.broken,
+                    wanted_subset_offered,
+                    *hash == 0,
+                    "{} wants the zero hash at position {index} of the offer {}",
+                    self.name(),
+                    text::names(hashes)
+                );
+                flag!(
+                    self.history.broken,
+                    fetched_once,
+                    has || asked.contains(hash),
+                    "{} wants chunk {} of the offer {}, although it {}",
+                    self.name(),
+                    text::name(*hash),
+                    text::names(hashes),
+                    if has {
+                        "already has it"
+                    } else {
+                        "already wants it"
+                    }
+                );
                 asked.push(*hash);
             }
         }
     }
 
-    /// `delivers_the_rest`.
+    /// Checks `delivers_the_rest`.
     fn note_deliveries(&mut self) {
         let Some(part) = self.part() else {
             return;
@@ -483,13 +615,22 @@ impl<'a, 'b> Step<'a, 'b> {
                 .collect();
             let rest = wanted.iter().filter(|address| held(address));
             let lacking = rest.clone().any(|address| !sent.contains(address));
-            self.history.broken.delivers_the_rest |= lacking;
+            flag!(
+                self.history.broken,
+                delivers_the_rest,
+                lacking,
+                "{} is asked for {} and still has {}, but delivers {}",
+                self.name(),
+                text::names(&wanted),
+                text::names(&Vec::from_iter(rest.clone().copied())),
+                text::names(&sent)
+            );
             let gone = rest.count() < wanted.len();
             self.history.happened.vanished |= gone && !sent.is_empty();
         }
     }
 
-    /// `cancel_scoped`, `no_leaked_handler`, `cancels_own_failures`.
+    /// Checks `cancel_scoped`, `no_leaked_handler` and `cancels_own_failures`.
     fn note_cancels(&mut self) {
         let (before, after) = (self.before.core.node(), self.after.core.node());
         if let (Event::Deliver { from, .. }, Some(part)) = (self.event, self.part())
@@ -499,12 +640,29 @@ impl<'a, 'b> Step<'a, 'b> {
                 let ended = runs(before.server(), stream) && !runs(after.server(), stream);
                 let own = usize::from(handler.peer) == *from;
                 self.history.happened.canceled |= ended;
-                self.history.broken.cancel_scoped |= ended && !own;
+                flag!(
+                    self.history.broken,
+                    cancel_scoped,
+                    ended && !own,
+                    "a cancel from {} ends the handler {} at {}, which serves {}",
+                    letter(*from as u8),
+                    text::stream(*stream),
+                    self.name(),
+                    letter(handler.peer)
+                );
                 let meant = part.messages.iter().any(
                     |message| matches!(message, Message::Cancel { ruid } if *ruid == handler.ruid),
                 );
                 let leaked = own && meant && runs(after.server(), stream);
-                self.history.broken.no_leaked_handler |= leaked;
+                flag!(
+                    self.history.broken,
+                    no_leaked_handler,
+                    leaked,
+                    "{} canceled {}, but its handler at {} still runs",
+                    letter(handler.peer),
+                    text::stream(*stream),
+                    self.name()
+                );
             }
         }
         let gone = match self.event {
@@ -518,7 +676,19 @@ impl<'a, 'b> Step<'a, 'b> {
         for (stream, handler) in after.server().handlers() {
             let ends = closed || gone == Some(handler.peer) && !stale;
             let leaked = ends && runs(after.server(), stream);
-            self.history.broken.no_leaked_handler |= leaked;
+            flag!(
+                self.history.broken,
+                no_leaked_handler,
+                leaked,
+                "the handler {} at {} still runs after {}",
+                text::stream(*stream),
+                self.name(),
+                if closed {
+                    "the shutdown"
+                } else {
+                    "its peer's connection ended"
+                }
+            );
         }
         for message in self.messages() {
             if let (Message::Ruid { ruid }, Event::Deliver { from, .. }) = (message, self.event) {
@@ -535,12 +705,24 @@ impl<'a, 'b> Step<'a, 'b> {
                 let has = after
                     .exchanges()
                     .any(|(_, own)| own.exchange.ruid() == *ruid);
-                self.history.broken.cancels_own_failures |= !had || has;
+                flag!(
+                    self.history.broken,
+                    cancels_own_failures,
+                    !had || has,
+                    "{} cancels the exchange {}, which {}",
+                    self.name(),
+                    text::ruid(*ruid),
+                    if has {
+                        "has not failed"
+                    } else {
+                        "was not running"
+                    }
+                );
             }
         }
     }
 
-    /// `cursors_asked_anew`, and what was uploaded again.
+    /// Checks `cursors_asked_anew`, and records restamped chunks.
     fn note_calls(&mut self) {
         if let Some(Call::Put(Mode::Upload, chunk)) = self.call()
             && chunk.stamp
@@ -551,12 +733,19 @@ impl<'a, 'b> Step<'a, 'b> {
         if let Some(Call::Return) = self.call() {
             let asked = sent(self.seen).any(|(_, message)| *message == Message::Syn);
             let open = !self.after.core.node().server().is_closed();
-            self.history.broken.cursors_asked_anew |= open && !asked;
+            flag!(
+                self.history.broken,
+                cursors_asked_anew,
+                open && !asked,
+                "the peer of {} returns and must be asked for its cursors, but is sent {}",
+                self.name(),
+                braced(sent(self.seen).map(|(_, message)| text::message_text(message)))
+            );
         }
     }
 }
 
-/// What was sent in a step, with the part it belongs to.
+/// Returns the messages that a step sent, each with its part.
 fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Message<Ids>)> {
     let parts = seen.effects.iter().filter_map(|effect| match effect {
         Effect::Send { message, .. } => message.part(),
@@ -565,7 +754,7 @@ fn sent<'a>(seen: &'a Seen<'_, Chain>) -> impl Iterator<Item = (&'a Part, &'a Me
     parts.flat_map(|part| part.messages.iter().map(move |message| (part, message)))
 }
 
-/// Whether an exchange of this stream runs somewhere.
+/// Returns whether any node has an exchange on this stream.
 fn is_running(seen: &Seen<'_, Chain>, stream: &Stream) -> bool {
     let mut machines = seen.hosts.iter().filter_map(|host| host.machine.as_ref());
     machines.any(|member| {
@@ -574,7 +763,7 @@ fn is_running(seen: &Seen<'_, Chain>, stream: &Stream) -> bool {
     })
 }
 
-/// Whether a handler neither ended nor is cancelled.
+/// Returns whether the stream has a handler that has not ended or been canceled.
 pub(super) fn runs(server: &Server<Ids>, stream: &Stream) -> bool {
     server.handler(stream).is_some_and(Handler::is_running)
 }
@@ -584,7 +773,7 @@ fn cursor_of(disk: &Disk<Ids>) -> u64 {
     cursors.get(usize::from(BIN)).copied().unwrap_or(0)
 }
 
-/// Whether a chunk is in the pull index.
+/// Returns whether a chunk is in the pull index.
 pub(super) fn is_indexed(disk: &Disk<Ids>, address: u8) -> bool {
     disk.entries(BIN).any(|(_, indexed)| indexed == address)
 }
@@ -598,14 +787,14 @@ fn numbers(set: &IntervalSet) -> SortedMap<u64, ()> {
     found
 }
 
-/// The small numbers in the set of a node for the node before it.
+/// Returns the numbers up to [`MAX_NUMBERS`] that a node has sealed for the node it pulls from.
 pub(super) fn set_of(disk: &Disk<Ids>, node: usize) -> SortedMap<u64, ()> {
     let peer = node.checked_sub(1);
     let set = peer.and_then(|peer| disk.intervals(&(peer as u8), BIN).ok().flatten());
     set.map_or_else(SortedMap::new, |set| numbers(&set))
 }
 
-/// The worker of a member, none if its bin is not active.
+/// Returns the state of a member's worker, or `None` if its bin is inactive.
 pub(super) fn worker(member: &Member, worker: Worker) -> Option<WorkerState> {
     let node = member.core.node();
     let source = node.settings().overlay.checked_sub(1)?;

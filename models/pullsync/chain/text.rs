@@ -1,4 +1,4 @@
-//! Streams, packets and calls for people.
+//! Descriptions of streams, packets and calls.
 
 use std::fmt::Write as _;
 
@@ -7,8 +7,9 @@ use concord_systems::pullsync::{Message, Mode, Worker};
 use super::Ids;
 use super::protocol::{Body, CANCEL, Call, End, FETCH, FOREIGN, LIVE, Packet, Stream};
 use crate::cluster::letter;
+use crate::pullsync::display::number;
 
-/// Who opened a stream, and for what; a stroke for each exchange that failed before.
+/// Names a stream by its opener and purpose, with a `'` for each earlier failed exchange.
 pub(super) fn stream((opener, number): Stream) -> String {
     let purpose = match number {
         _ if number & FETCH != 0 => format!("fetch{}", number & 0xf),
@@ -19,8 +20,8 @@ pub(super) fn stream((opener, number): Stream) -> String {
     format!("{}.{purpose}", letter(opener))
 }
 
-/// Exchanges have the number of their stream for a ruid.
-fn ruid(number: u32) -> String {
+/// Names a ruid, which is the number of its exchange's stream.
+pub(super) fn ruid(number: u32) -> String {
     let worker = match number & LIVE {
         0 => "hist",
         _ => "live",
@@ -49,7 +50,7 @@ pub(super) fn packet(packet: &Packet) -> String {
     text
 }
 
-fn message_text(message: &Message<Ids>) -> String {
+pub(super) fn message_text(message: &Message<Ids>) -> String {
     match message {
         Message::Syn => "syn".to_owned(),
         Message::Ack { cursors } => format!("cursors {cursors:?}"),
@@ -70,7 +71,7 @@ fn message_text(message: &Message<Ids>) -> String {
     }
 }
 
-/// A chunk is a letter from the end of the alphabet; one whose stamp is not verifiable a capital.
+/// Names a chunk by a letter. The chunk with an unverifiable stamp has a capital.
 pub(super) fn name(address: u8) -> String {
     match address {
         0 => "zero".to_owned(),
@@ -84,7 +85,7 @@ pub(super) fn name(address: u8) -> String {
     }
 }
 
-fn names(addresses: &[u8]) -> String {
+pub(super) fn names(addresses: &[u8]) -> String {
     let names: Vec<String> = addresses.iter().map(|address| name(*address)).collect();
     format!("[{}]", names.join(" "))
 }
@@ -117,9 +118,10 @@ pub(super) fn call(call: &Call) -> String {
             until,
             ..
         } => format!(
-            "ask {} ruid {} for {bin}:{from}..={until}",
+            "ask {} ruid {} for {bin}:{from}..={}",
             letter(*to),
-            self::ruid(*ruid)
+            self::ruid(*ruid),
+            number(*until)
         ),
     }
 }
