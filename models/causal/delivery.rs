@@ -1,7 +1,7 @@
 //! The index of waiting messages against the plain scan of the receive log (spec 6.4).
 //!
 //! The group sizes select each implementation of the clock comparison, and a burst of messages outgrows the first
-//! word of the index's agenda.
+//! word of the index's queue.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

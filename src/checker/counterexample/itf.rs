@@ -42,11 +42,15 @@ impl Counterexample {
                 .map(|name| (name.as_str(), expression(&state[name])));
             values.chain([("#meta", meta)]).collect()
         };
+        let description = match &*self.property {
+            "" => "a walk".to_owned(),
+            property => format!("violates {property}"),
+        };
         let mut trace = json!({
             "#meta": {
                 "format": "ITF",
                 "source": format!("{}@{}", self.model, self.variant),
-                "description": format!("violates {}", self.property),
+                "description": description,
             },
             "vars": variables,
             "states": states.iter().enumerate().map(encode).collect::<Value>(),

@@ -230,8 +230,10 @@ pub(crate) fn reproduce(
     }
     let property = recorded.property_in(model);
     if property.is_none() && (recorded.property != EXPLAINED || explains.is_none()) {
-        let property = readable::visible(&recorded.property);
-        return Reproduction::unusable(format!("the model has no property `{property}`"));
+        return Reproduction::unusable(match &*readable::visible(&recorded.property) {
+            "" => "it is a walk that violates no property; `graph` can draw it".to_owned(),
+            property => format!("the model has no property `{property}`"),
+        });
     }
     if property.is_none() && recorded.steps.iter().any(|step| step.action == CONSTRUCTED) {
         return Reproduction::unusable(

@@ -193,6 +193,16 @@ pub(super) fn heal(model: &ConvergenceModel, last: &State) -> Option<Healing> {
     let reads = |r| format!("{} reads {}", letter(r), synced.text(r));
     let text = match heals {
         true => format!("{method} heals it: all read {}", synced.text(0)),
+        false
+            if synced
+                .replicas()
+                .all(|r| synced.history(r).value == first.value) =>
+        {
+            let value = synced.text(0);
+            format!(
+                "{method} does not heal it: all read {value}, but a call fails or a specification is violated"
+            )
+        }
         false => {
             let values = Vec::from_iter(synced.replicas().map(reads)).join(", ");
             format!("{method} does not heal it: {values}")
