@@ -52,9 +52,19 @@ pub(crate) enum Phase {
     Idle,
     /// The call with this id will be one of the node's `ops`.
     Offering(u32),
-    /// The handler of this input needs one of this many options.
-    Choosing(Input, u8),
+    /// The handler of this input needs one of this many options. The flag is set if it handles a repeated message.
+    Choosing(Input, u8, bool),
     Failed(Failure),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Message {
+    body: Json,
+    /// Whether a timer sent it.
+    by_timer: bool,
+    /// Whether it can be sent any number of times: by a timer, or in response to a repeated message, in a step that
+    /// leaves the sender unchanged.
+    is_repeated: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -88,7 +98,13 @@ type Effects = Vec<Effect<Nodes>>;
 
 impl Nodes {
     /// Gives an input to a machine. Its state is saved before anything is sent.
-    fn handle(&self, machine: &mut Machine, input: Input, effects: &mut Effects) {
+    fn handle(
+        &self,
+        machine: &mut Machine,
+        input: Input,
+        is_repeated: bool,
+        effects: &mut Effects,
+    ) {
         let before = match (&input.event, &machine.disk) {
             (Event::Restart { .. }, Disk::Whole(state)) => Some(*state),
             _ => machine.state,
@@ -104,11 +120,13 @@ impl Nodes {
         let Some(state) = reaction.after else {
             machine.phase = match &answer.failure {
                 Some(failure) => Phase::Failed(failure.clone()),
-                None => Phase::Choosing(step.input, answer.choose.unwrap_or_default()),
+                None => Phase::Choosing(step.input, answer.choose.unwrap_or_default(), is_repeated),
             };
             return;
         };
-        if !state.is_identified() && matches!(step.input.event, Event::Timer { .. }) {
+        let by_timer = matches!(step.input.event, Event::Timer { .. });
+        let is_repeated = (by_timer || is_repeated) && before == Some(state);
+        if by_timer && !state.is_identified() {
             self.check_timer_ends(state, &step.input.event);
         }
         (machine.state, machine.phase) = (Some(state), Phase::Idle);
@@ -119,7 +137,11 @@ impl Nodes {
         }
         effects.extend(answer.sends.iter().map(|(to, body)| Effect::Send {
             to: usize::from(*to),
-            message: body.clone(),
+            message: Message {
+                body: body.clone(),
+                by_timer,
+                is_repeated,
+            },
         }));
         let replies = match (&answer.replies, &step.input.event) {
             (None, Event::Call { id, .. }) => vec![(*id, Json::new(()))],
@@ -169,7 +191,7 @@ impl Protocol for Nodes {
     type Machine = Machine;
     type Disk = Disk;
     type Write = Disk;
-    type Message = Json;
+    type Message = Message;
     type Call = Call;
     type Reply = Json;
     type Query = ();
@@ -195,7 +217,7 @@ impl Protocol for Nodes {
             disk: disk.clone(),
             phase: Phase::Idle,
         };
-        self.handle(&mut machine, event.into(), effects);
+        self.handle(&mut machine, event.into(), false, effects);
         machine
     }
 
@@ -208,6 +230,10 @@ impl Protocol for Nodes {
     }
 
     fn step(&self, machine: &mut Machine, event: cluster::Event<Self>, effects: &mut Effects) {
+        let is_repeated = match &event {
+            cluster::Event::Deliver { message, .. } => message.is_repeated,
+            _ => matches!(machine.phase, Phase::Choosing(_, _, true)),
+        };
         let input = match event {
             cluster::Event::Call {
                 token,
@@ -232,7 +258,7 @@ impl Protocol for Nodes {
             }
             cluster::Event::Deliver { from, message } => Event::Receive {
                 from: from as u8,
-                body: message,
+                body: message.body,
             }
             .into(),
             cluster::Event::Tick(Tick::Timer(name)) => Event::Timer { name }.into(),
@@ -240,12 +266,12 @@ impl Protocol for Nodes {
             cluster::Event::Tick(Tick::Choice(input)) => input,
             _ => return,
         };
-        self.handle(machine, input, effects);
+        self.handle(machine, input, is_repeated, effects);
     }
 
     /// `Order::Unordered` would merge equal messages in flight, and so lose one of two increments. Instead, each distinct
     /// message gets an ordered stream of its own.
-    fn stream(&self, message: &Json) -> u64 {
+    fn stream(&self, message: &Message) -> u64 {
         if self.is_fifo {
             0
         } else {
@@ -253,11 +279,19 @@ impl Protocol for Nodes {
         }
     }
 
+    fn coalesces(&self, message: &Message) -> bool {
+        message.is_repeated
+    }
+
+    fn delays_timers(&self, message: &Message) -> bool {
+        message.by_timer
+    }
+
     fn bounds(&self) -> Vec<(&'static str, Value)> {
         vec![("order", if self.is_fifo { "fifo" } else { "any" }.into())]
     }
 
-    fn ready(&self, machine: &Machine, _: &Json) -> bool {
+    fn ready(&self, machine: &Machine, _: &Message) -> bool {
         machine.phase == Phase::Idle
     }
 
@@ -272,7 +306,7 @@ impl Protocol for Nodes {
                 let bodies = state.ops.iter().map(|body| with_fresh(body, id));
                 bodies.map(|body| Tick::Operation { id, body }).collect()
             }
-            (Phase::Choosing(input, options), _) => {
+            (Phase::Choosing(input, options, _), _) => {
                 let extended = |choice| {
                     let mut input = input.clone();
                     input.choices.push(choice);
@@ -402,8 +436,8 @@ impl Protocol for Nodes {
         Some(machine?.state?.view.as_ref()?.to_string())
     }
 
-    fn message_text(&self, message: &Json) -> String {
-        message.to_string()
+    fn message_text(&self, message: &Message) -> String {
+        message.body.to_string()
     }
 
     fn call_text(&self, call: &Call) -> String {

@@ -30,6 +30,7 @@ pub(crate) fn check(
     // The constructor gets only an index, but requests carry the number of nodes, which `--bound` can change.
     let nodes = Arc::new(AtomicU8::new(scenario.nodes()));
     let (for_new, for_get) = (Arc::clone(&nodes), Arc::clone(&nodes));
+    let syncs = options.merges.or(options.requests).is_some();
     let new = move |node: usize| {
         let start = Step::start(node as u8, for_new.load(Ordering::Relaxed));
         let (state, fixed_ops) = (react(table, &start).0, fixed_ops.clone());
@@ -37,9 +38,9 @@ pub(crate) fn check(
             table,
             state,
             fixed_ops,
+            syncs,
         }
     };
-    let syncs = options.merges.or(options.requests).is_some();
     let mut check = Convergence::new(new)
         .replicas(scenario.nodes().into())
         .operations(options.operations.unwrap_or(3))
@@ -82,6 +83,8 @@ struct Replica {
     state: NodeState,
     /// The operations of a node that offers none.
     fixed_ops: Option<Arc<[Json]>>,
+    /// Whether the check fires timers.
+    syncs: bool,
 }
 
 /// The messages of one call, of one round of timers, or of one reply.
@@ -170,11 +173,15 @@ impl Replicated for Replica {
     }
 
     fn apply(&mut self, op: &Json) -> Option<Batch> {
+        let before = self.state;
         let batch = self.handle([Event::Call {
             id: 0,
             body: op.clone(),
         }]);
         if batch.sends.is_empty() {
+            if !self.syncs && !self.state.timers.is_empty() && self.state.view != before.view {
+                self.table.abort("a call sends nothing and a timer is set, so the scenario's table `crdt` needs `merges` or `requests`");
+            }
             return None;
         }
         self.check_broadcast(&batch, "a call");

@@ -216,7 +216,9 @@ impl<P: Protocol> Cluster<P> {
         }
         match self.bounds.timers {
             Timers::Anytime => true,
-            Timers::AfterOwnDelivery => state.network.senders() & 1 << node == 0,
+            Timers::AfterOwnDelivery => {
+                state.network.senders(|it| self.protocol.delays_timers(it)) & 1 << node == 0
+            }
             Timers::AfterDelivery => state.network.is_empty(),
         }
     }

@@ -84,6 +84,7 @@ impl<M: Clone + Ord> Traffic<M> {
         order: Order,
         stream: impl Fn(&M) -> u64 + Copy,
         is_dropped: impl Fn(&Packet<M>) -> bool,
+        coalesces: impl Fn(&M) -> bool,
     ) {
         if let Some((to, senders)) = self.silenced {
             Arc::make_mut(network).silence(to, senders);
@@ -94,7 +95,8 @@ impl<M: Clone + Ord> Traffic<M> {
             Arc::make_mut(network).remove(place);
         }
         for packet in self.sent.iter().filter(|packet| !is_dropped(packet)) {
-            if let Some(place) = network.place(order, stream, packet) {
+            let is_absorbed = coalesces(&packet.message) && network.to(packet.to).contains(packet);
+            if !is_absorbed && let Some(place) = network.place(order, stream, packet) {
                 Arc::make_mut(network).insert(place, packet.clone());
             }
         }

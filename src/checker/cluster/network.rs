@@ -88,16 +88,19 @@ impl<M> Network<M> {
     /// Returns whether no message is in flight.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.senders() == 0
+        self.senders(|_| false) == 0
     }
 
-    /// Returns the bit mask of the nodes that have sent a message in flight.
-    pub(super) fn senders(&self) -> u8 {
+    /// Returns the bit mask of the nodes with a message in flight that delays their timers. Bit 8 is set if any message is
+    /// in flight.
+    pub(super) fn senders(&self, delays_timers: impl Fn(&M) -> bool) -> u16 {
         if self.watched > 0 {
             note(View::SENDERS);
         }
-        let packets = self.packets.iter();
-        packets.fold(0, |senders, packet| senders | 1 << packet.from)
+        let bits = |it: &Packet<M>| 1 << 8 | u16::from(delays_timers(&it.message)) << it.from;
+        self.packets
+            .iter()
+            .fold(0, |all, packet| all | bits(packet))
     }
 
     /// Renumbers each node `n` to `numbers[n]`.

@@ -240,6 +240,19 @@ pub trait Protocol: Debug + Send + Sync + Sized + 'static {
         0
     }
 
+    /// Returns whether sending `message` adds nothing while an equal one is in flight on its link, even under
+    /// [`Order::Fifo`](super::Order::Fifo). That keeps the state space of retransmissions finite.
+    fn coalesces(&self, _message: &Self::Message) -> bool {
+        false
+    }
+
+    /// Returns whether the sender's timers wait for `message` under
+    /// [`Timers::AfterOwnDelivery`](super::Timers::AfterOwnDelivery). If they wait for replies, a steady stream of requests
+    /// can starve them.
+    fn delays_timers(&self, _message: &Self::Message) -> bool {
+        true
+    }
+
     /// Returns whether `message` may be lost, given a budget for losses.
     fn may_lose(&self, _message: &Self::Message) -> bool {
         true

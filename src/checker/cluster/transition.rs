@@ -451,7 +451,8 @@ impl<P: Protocol> Cluster<P> {
     ) {
         let stream = |message: &P::Message| self.protocol.stream(message);
         let is_dropped = |it: &Packet<P::Message>| self.drops(last, it.from, it.to);
-        traffic.apply(network, self.bounds.order, stream, is_dropped);
+        let coalesces = |message: &P::Message| self.protocol.coalesces(message);
+        traffic.apply(network, self.bounds.order, stream, is_dropped, coalesces);
     }
 
     /// Returns the history variables after `node` changed from `before` to its state in `hosts`.

@@ -124,7 +124,10 @@ fn properties_hold_or_state_their_values() {
         ("once", "calls = [[1], []]\nlosses = 1\ncrashes = 1", "", 1, &["converges is violated", "a reads 1, b reads 0"]),
         ("operations-once", "calls = [[1, 1], [1]]\nexpect = 3", "", 0, &[]),
         ("operations-once", "calls = [[1, 1], []]\nduplicates = 1", "", 1, &["a reads 2, b reads 3"]),
-        ("snapshot", "calls = [[1], []]\nfast_timers = true", "--max-states 500", 3, &[]),
+        ("snapshot", "calls = [[1], []]\nfast_timers = true", "", 0, &["1 holds"]),
+        // Acknowledgements neither pile up, nor keep their sender's timer from firing.
+        ("acknowledges", three, "--max-states 500000", 0, &[]),
+        ("offers", "[crdt]", "", 2, &["needs `merges` or `requests`"]),
         ("chooses", three, "", 0, &[]),
         ("chooses_first", "calls = [[1], []]", "", 0, &[]),
         ("chooses_first", "calls = [[1], []]", "--bound replicas=3", 1, &["b reads 1, c reads 0", "choose 0 at a"]),

@@ -89,6 +89,7 @@ fn counter(request: &Value, variant: &str) -> Value {
                 totals[node][usize::from(amount < 0)] += amount.abs();
                 sends = variant == "once";
             }
+            "receive" if input["body"] == "ack" => {}
             "receive" => {
                 has_heard = true;
                 for (own, theirs) in totals.iter_mut().zip(parse(&input["body"]).unwrap()) {
@@ -127,6 +128,11 @@ fn counter(request: &Value, variant: &str) -> Value {
         _ => answer["state"] = json!(totals),
     }
     match variant {
+        "acknowledges" => {
+            if let Some(input) = inputs(request).last().filter(|it| it["body"].is_array()) {
+                answer["sends"] = json!([[input["from"], "ack"]]);
+            }
+        }
         "durable" => answer["durable"] = json!(totals),
         "forgets" => answer["durable"] = totals.iter().map(|[up, _]| json!([up, 0])).collect(),
         "invariant" => answer["invariants"] = json!(["at_most_two"]),

@@ -528,7 +528,11 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
                     note(View::inbox(node));
                     cluster.carry(state, traffic, &mut inbox);
                 });
-                (self.parts.number_inbox(node, inbox, machine), reads)
+                (
+                    self.parts
+                        .number_inbox(&cluster.protocol, node, inbox, machine),
+                    reads,
+                )
             }
             Computation::Counts(tally) => {
                 let number = row[usize::from(self.parts.count())];
@@ -550,7 +554,8 @@ impl<P: Protocol> Learner for Memoized<'_, P> {
             Computation::Senders => {
                 let inboxes = (0..nodes).map(|node| {
                     let number = row[usize::from(self.parts.inbox(node))];
-                    self.parts.inboxes[node][number].senders()
+                    self.parts.inboxes[node][number]
+                        .senders(|it| cluster.protocol.delays_timers(it))
                 });
                 let senders = inboxes.fold(0, |all, senders| all | senders);
                 let reads = (0..nodes).map(|node| View::senders(node).number());

@@ -134,13 +134,14 @@ impl<P: Protocol> Parts<P> {
 
     pub(super) fn number_inbox(
         &mut self,
+        protocol: &P,
         node: usize,
         inbox: Arc<Network<P::Message>>,
         machine: &mut Machine,
     ) -> u32 {
         let (number, is_new) = self.inboxes[node].insert(inbox);
         if is_new {
-            let senders = self.inboxes[node][number].senders();
+            let senders = self.inboxes[node][number].senders(|it| protocol.delays_timers(it));
             machine.tables.classes[SENDERS + node].push(senders.into());
         }
         number
@@ -179,7 +180,7 @@ impl<P: Protocol> Parts<P> {
         }
         for node in 0..self.nodes {
             let inbox = Arc::new(state.network.inbox(node as u8));
-            row.push(self.number_inbox(node, inbox, machine));
+            row.push(self.number_inbox(protocol, node, inbox, machine));
         }
         row.push(self.number_ghost(Arc::clone(&state.ghost)));
         row.push(self.number_counts(state.counts(), machine));
