@@ -18,6 +18,8 @@ use crate::search::limits::Stop;
 const MAX_SIZE: u64 = 1 << 16;
 /// The maximum number of values that are tried for one bound, after the next higher one.
 const MAX_TRIES: usize = 8;
+/// The number of states that a guess may step from, beyond twice as many as the refusal did.
+const EXTRA_WORK: usize = 200;
 /// The maximum number of initial states and of actions of one, beyond which a bound is not raised.
 const MAX_CHOICES: usize = 10_000;
 /// The maximum length of the `Debug` text of an initial state, beyond which a bound is not raised.
@@ -195,15 +197,13 @@ impl Trials<'_> {
         self.with_model(bounds, |model| model.is_small()) == Some(true)
     }
 
-    /// Returns whether the model explains more lines with these bounds, or `None` if it does not work with them. A
-    /// guess gets limits only slightly above those that the refusal needed.
+    /// Returns `None` if the model does not work with these bounds. A guess gets about twice the work of the refusal,
+    /// because larger bounds multiply the orders of hidden steps.
     fn passes(&mut self, bounds: &[Bound], is_guess: bool) -> Result<Option<bool>, Stop> {
         let (log, refused) = (self.log, self.refused);
         let passes = self.with_model(bounds, |mut model| {
             if is_guess {
-                let most = model.limits.max_states;
-                let most = most.unwrap_or(Specification::DEFAULT_WIDTH);
-                model.limits.max_states = Some(most.min(2 * refused.width + MAX_CHOICES));
+                model.max_work = 2 * refused.work + EXTRA_WORK;
             }
             model.passes(log, refused)
         });

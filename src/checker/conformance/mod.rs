@@ -47,6 +47,8 @@ pub struct Specification {
     name: String,
     variant: String,
     limits: Limits,
+    /// The maximum number of states that one search steps from.
+    max_work: usize,
     /// The settings that the registry applied to the model.
     pub(crate) settings: Settings,
 }
@@ -75,6 +77,7 @@ impl Specification {
             name: name.to_owned(),
             variant: variant.unwrap_or(CORRECT).to_owned(),
             limits: Limits::default(),
+            max_work: usize::MAX,
             settings: Settings::default(),
         }
     }

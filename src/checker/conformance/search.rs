@@ -118,6 +118,7 @@ impl<'a> Search<'a> {
     ) -> Result<Self, LogError> {
         let (model, hidden) = (&specification.model, &partition.reading.log.rules.hidden);
         let mut stepper = Stepper::new(model, hidden, clock, specification.limits.max_states, goal);
+        stepper.max_work = specification.max_work;
         let order = Order::of(partition, model)?;
         let (furthest, is_symmetric) = (vec![0; order.nodes()], partition.reading.log.is_symmetric);
         if is_symmetric

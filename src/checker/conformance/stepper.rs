@@ -105,6 +105,8 @@ pub(super) struct Stepper<'a> {
     /// The number of states that were stepped from, and its maximum.
     pub(super) visits: usize,
     pub(super) max_visits: usize,
+    /// The number of visits that ends the search, unlike `max_visits`.
+    pub(super) max_work: usize,
     /// Whether a step was left out because it crosses the boundary.
     pub(super) is_cut: bool,
     /// For each label, the number of the last constraint that it was compared with, and the result.
@@ -139,6 +141,7 @@ impl<'a> Stepper<'a> {
             width: 0,
             visits: 0,
             max_visits: usize::MAX,
+            max_work: usize::MAX,
             is_cut: false,
             answers: Vec::new(),
             constraints: 0,
@@ -318,6 +321,9 @@ impl<'a> Stepper<'a> {
             return Err(Interruption::Limit(stop));
         }
         self.visits += 1;
+        if self.visits > self.max_work {
+            return Err(Interruption::Limit(Stop::States));
+        }
         (self.visits <= self.max_visits)
             .then_some(())
             .ok_or(Interruption::Budget)

@@ -61,6 +61,9 @@ pub struct Validated {
     /// The number of lines before the refusal, ignored ones included.
     #[serde(skip)]
     pub(super) depth: usize,
+    /// The number of states that the search stepped from before the refusal.
+    #[serde(skip)]
+    pub(super) work: usize,
     /// The bounds for which a refusal holds.
     #[serde(skip)]
     pub(super) bounds: Vec<Bound>,
@@ -98,6 +101,7 @@ impl Specification {
             warnings: Vec::new(),
             stop: None,
             depth: 0,
+            work: 0,
             bounds: Vec::new(),
             sizes: BTreeSet::new(),
             sufficient: Vec::new(),
@@ -177,7 +181,7 @@ impl Specification {
             || stop.is_some_and(|stop| stop != Stop::States)
         {
             (all.verdict, all.stop, all.bound) = (verdict, stop, bound.map(str::to_owned));
-            all.depth = search.depth;
+            (all.depth, all.work) = (search.depth, search.stepper.visits);
             let lines = search.order.next(search.end().0);
             let lines = lines.filter_map(|(_, line, _)| line.constraint());
             all.sizes = lines.flat_map(|line| bounds::sizes(&line)).collect();
