@@ -17,7 +17,10 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     for entry in fs::read_dir(folder).expect("the folder exists") {
         let path = entry.expect("it can be read").path();
         if path.is_dir() {
-            found.extend(sources(&path));
+            // The starters are templates, mostly in other languages.
+            if !path.ends_with("starters") {
+                found.extend(sources(&path));
+            }
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = fs::read_to_string(&path).expect("sources are text");
             found.push((path, text));

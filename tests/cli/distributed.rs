@@ -134,7 +134,7 @@ fn hosts_that_cannot_be_used_are_refused() {
             0,
             "line 2 is `127.0.0.1`, expected HOST:PORT",
         ),
-        (format!("{taken}\n{taken}"), 0, "again"),
+        (format!("{taken}\n{taken}"), 0, "line 2 repeats"),
         (taken.to_string(), 1, "has the processes 0 to 0"),
         (taken.to_string(), 0, "cannot listen"),
     ] {

@@ -117,7 +117,7 @@ fn symmetry_reduces_states_and_keeps_the_verdict() {
 #[test]
 fn wrong_settings_are_refused_with_the_reason() {
     for (arguments, why) in [
-        ("--bound lamps=3", "these are: switches, pairs"),
+        ("--bound lamps=3", "one of: switches, pairs"),
         ("--bound switches=256", "out of range"),
         ("--bound pairs=4", "1 to 3"),
         ("--symmetry", "--safety-only"),

@@ -240,7 +240,7 @@ fn a_bound_is_changed_and_recorded() {
     let unknown = concord(&["check", torn, "--bound", "crashes=1"], b"");
     assert_eq!(unknown.code, 2);
     assert!(
-        unknown.errors.contains("these are: bumps, reads"),
+        unknown.errors.contains("one of: bumps, reads"),
         "{unknown:?}"
     );
 }

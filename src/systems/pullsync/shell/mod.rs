@@ -5,7 +5,7 @@
 //! unless a reset discards it. No wake-up is lost. Cancelling a handler ends both its tasks (spec 8.1). Once shutdown
 //! completes, no task is left or can join, and the core and its storage no longer change (spec 8.4). Assumptions: tasks
 //! exit when told to, and transports unblock the tasks that wait on them. See spec 8 and 9.4, and defects D24 to D26,
-//! D33 and D35. The loom tests compile these files directly.
+//! D33 and D35. The tests of interleavings compile these files directly.
 //!
 //! One lock guards the core and its storage. A step and the queueing of its outputs form one critical section, so seals
 //! and resets of interval sets are atomic. Each stream's outputs wait in an outbox with its own lock, so that writers
