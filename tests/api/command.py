@@ -5,6 +5,7 @@ import re
 import socket
 import subprocess
 import tempfile
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -69,6 +70,14 @@ def help_facts(programs: Programs, command: str) -> Iterator[str]:
                 for flag in re.findall(r"(?<!\S)-[\w-]+", syntax + aliases):
                     yield f"{command} {flag}: {'takes a value' if '<' in syntax else 'accepted'}"
                     yield from (f"{command} {flag}={value}: accepted" for value in values)
+
+
+def is_relaxed(facts: set[str], fact: str) -> bool:
+    """Returns whether `fact` lists required arguments, of which the command now needs only some."""
+    command, separator, before = fact.partition(": requires ")
+    prefix = command + separator
+    now = [it.removeprefix(prefix) for it in facts if separator and it.startswith(prefix)]
+    return any(it == "nothing" or Counter(it.split()) <= Counter(before.split()) for it in now)
 
 
 def is_hidden_argument(programs: Programs, fact: str) -> bool:

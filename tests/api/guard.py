@@ -37,7 +37,8 @@ def build_programs() -> Programs:
 
 def check_command(programs: Programs) -> None:
     baseline = set((BASELINE / "command.txt").read_text().splitlines())
-    missing = sorted(baseline - command.facts(programs))
+    facts = command.facts(programs)
+    missing = sorted(fact for fact in baseline - facts if not command.is_relaxed(facts, fact))
     if broken := [fact for fact in missing if not command.is_hidden_argument(programs, fact)]:
         sys.exit("\n  ".join(["error: true of the last release, but not of this build:", *broken]))
     print(f"The command is compatible with the last release ({len(baseline)} checks).")
