@@ -95,7 +95,28 @@ impl Init {
         let manifest = include_str!("starters/rust/Cargo.toml.in").replace("@NAME@", "counter");
         // A JSON string is also a TOML string.
         let manifest = manifest.replace("@CONCORD@", &serde_json::to_string(&sources)?);
+        let manifest = manifest + &patches(&sources)?;
         let main = include_str!("starters/rust/main.rs").to_owned();
         Ok(vec![("Cargo.toml", manifest), ("src/main.rs", main)])
     }
+}
+
+/// Returns a `[patch]` table if `sources` is an unpacked package, which looks for concord's other packages in a registry.
+/// The table names the ones that were unpacked beside it.
+fn patches(sources: &Path) -> Result<String> {
+    if !sources.join("Cargo.toml.orig").is_file() {
+        return Ok(String::new());
+    }
+    let patch = |name: &str| -> Result<String> {
+        let folder = format!("concord-{name}-{}", env!("CARGO_PKG_VERSION"));
+        let path = serde_json::to_string(&sources.with_file_name(folder))?;
+        Ok(format!("concord-{name} = {{ path = {path} }}\n"))
+    };
+    let mut table = format!("\n[patch.crates-io]\n{}", patch("checker")?);
+    // Cargo warns about unused patches.
+    table += "# Uncomment these if you enable features of concord.\n";
+    for name in ["adapters", "cli", "foreign", "models", "systems", "trace"] {
+        table += &format!("# {}", patch(name)?);
+    }
+    Ok(table)
 }

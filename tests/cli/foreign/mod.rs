@@ -336,3 +336,29 @@ fn init_overwrites_nothing() {
         &["sources are not in"],
     );
 }
+
+#[test]
+fn a_project_on_an_unpacked_package_finds_the_packages_beside_it() {
+    let project = Project::new("");
+    let path = |name: &str| project.0.path().join(name);
+    let manifest = |folder: &str| {
+        let init = format!("init --language rust {folder} --sources unpacked");
+        assert_ran(&project.run(&init, None), 0, &[]);
+        fs::read_to_string(path(folder).join("Cargo.toml")).unwrap()
+    };
+    fs::create_dir(path("unpacked")).unwrap();
+    fs::write(path("unpacked/Cargo.toml"), "").unwrap();
+    assert!(!manifest("of_checkout").contains("patch"));
+
+    fs::write(path("unpacked/Cargo.toml.orig"), "").unwrap();
+    let patched = manifest("of_package");
+    let (_, table) = patched.split_once("[patch.crates-io]\n").unwrap();
+    let checker = format!("concord-checker-{}\" }}", env!("CARGO_PKG_VERSION"));
+    assert!(table.lines().next().unwrap().ends_with(&checker), "{table}");
+    let packages = include_str!("../../../Cargo.toml").lines();
+    let packages =
+        packages.filter(|line| line.contains(" path = ") && line.contains(" version = "));
+    for name in packages.filter_map(|line| line.split(' ').next()) {
+        assert!(table.contains(&format!("{name} = ")), "{name}: {table}");
+    }
+}
