@@ -1,4 +1,4 @@
-//! What the traces of nodes tell.
+//! Extracts messages, deliveries and crashes from the traces of nodes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -60,6 +60,27 @@ impl Evidence {
             last = step;
         }
         evidence
+    }
+
+    /// Adds the message of each submit that took effect but was killed before its result.
+    ///
+    /// If both peers got such a message in a snapshot, no trace has its frame. The replay computes it: given the submit
+    /// with a wrong result in place of the crash, it reports the right one.
+    pub(super) fn with_interrupted_submits(mut self, home: &Home, name: &str) -> Self {
+        let trace = fs::read_to_string(home.trace(name)).expect("the node made it");
+        let copy = home.path(&format!("interrupted-{name}.jsonl"));
+        let mut start = 0;
+        for line in trace.split_inclusive('\n') {
+            let step: Value = serde_json::from_str(line).expect("every step is JSON");
+            if let Some("send_after_log" | "send_after_state") = step["args"]["point"].as_str() {
+                let mut submit = step["args"]["during"].clone();
+                submit["returns"] = Value::Null;
+                fs::write(&copy, format!("{}{submit}", &trace[..start])).expect("there is space");
+                self.add_frames(&replayed(&copy)["divergence"]["reference"]["returns"]["wire"]);
+            }
+            start += line.len();
+        }
+        self
     }
 
     /// Crashes in the midst of an operation.

@@ -95,7 +95,9 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     assert_eq!(converged(&mut again).0, clock, "after a restart");
     again.into_iter().for_each(Node::close);
 
-    let evidence = NAMES.map(|name| Evidence::read(&cluster.home, name));
+    let home = &cluster.home;
+    let evidence =
+        NAMES.map(|name| Evidence::read(home, name).with_interrupted_submits(home, name));
     let messages = messages(&evidence);
     check_numbers(&clock, &told, &messages);
     check_deliveries(&clock, &evidence);
@@ -103,8 +105,8 @@ fn what_was_answered_is_everywhere_exactly_once_whatever_nodes_and_links_do() {
     let expected = expected(&history);
     let lost = lost(&clock, &told, &expected, &sets);
     let duplicated = duplicated(&evidence);
-    check_traces(&cluster.home, &evidence, seed);
-    check_together(&cluster.home);
+    check_traces(home, &evidence, seed);
+    check_together(home);
     check_swapped(&cluster);
 
     let sum = |of: fn(&Told) -> u64| told.iter().map(of).sum::<u64>();
