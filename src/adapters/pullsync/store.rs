@@ -63,7 +63,7 @@ const EPOCHS: TableDefinition<'_, u64, (u64, Bins)> = TableDefinition::new("epoc
 /// The latest epoch of each peer that reported one.
 const MET: TableDefinition<'_, &Hash, u64> = TableDefinition::new("epochs of peers");
 
-/// The batches whose stamps the node accepts. Stores of earlier releases lack this table.
+/// The stamp batches that the node accepts. Stores of earlier releases lack this table.
 const BATCHES: TableDefinition<'_, &Hash, ()> = TableDefinition::new("batches");
 
 /// An open chunk store. The file is locked, so a second handle is refused.
@@ -85,9 +85,10 @@ pub struct ChunkStore {
 /// Counters of all chunks ever synced. They are stored with the chunks, so they are exact even after a crash.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Synced {
-    /// Chunks that were stored.
+    /// The number of pulled chunks that were new to the store.
     pub new: u64,
-    /// Chunks that were already indexed. Only concurrent exchanges fetch such chunks (`fetched_once` in spec 10).
+    /// The number of pulled chunks that were already indexed. Only concurrent exchanges fetch such chunks
+    /// (`fetched_once` in spec 10).
     pub again: u64,
 }
 

@@ -88,7 +88,7 @@ pub enum TransportError {
         /// The first bytes received.
         found: Vec<u8>,
     },
-    /// The peer has this node's overlay.
+    /// The peer has the same overlay address as this node.
     #[error("the peer has the same overlay as this node")]
     Itself,
     /// A stream's first line is not one of the three protocol IDs.
@@ -117,7 +117,7 @@ pub struct Connection {
     driver: Option<JoinHandle<Result<(), yamux::ConnectionError>>>,
 }
 
-/// Opens streams on a connection.
+/// A handle that opens streams on a connection.
 #[derive(Clone, Debug)]
 pub struct Opener {
     asks: mpsc::Sender<OpenRequest>,
@@ -144,8 +144,8 @@ impl Connection {
         Self::over(Box::new(socket), side, me, bounds).await
     }
 
-    /// Like [`Connection::establish`], over mutual TLS. A dialled peer needs a certificate for the name that
-    /// [`Peer::parse`] found in `peer`.
+    /// Exchanges greetings like [`Connection::establish`], over mutual TLS. A dialled peer needs a certificate for the
+    /// name that [`Peer::parse`] found in `peer`.
     ///
     /// # Errors
     /// Those of [`Connection::establish`], or if the peer has no certificate from the same root.
@@ -334,7 +334,7 @@ async fn greet(socket: &mut dyn Socket, me: Address) -> Result<Address, Transpor
     }
 }
 
-/// Runs the multiplexer of one connection.
+/// The task that runs the yamux multiplexer of one connection.
 struct MultiplexerTask {
     multiplexer: yamux::Connection<Compat<Box<dyn Socket>>>,
     asked: mpsc::Receiver<OpenRequest>,
@@ -401,7 +401,7 @@ impl MultiplexerTask {
 /// unless this side ended the connection. After a shutdown, a reset is indistinguishable from a close.
 #[derive(Debug)]
 pub struct Stream {
-    /// `Some` until the stream is dropped.
+    /// The underlying yamux stream. `None` only while this value is being dropped.
     carried: Option<InnerStream>,
     /// Whether this side has closed its half.
     closed: bool,
@@ -416,7 +416,7 @@ pub struct Stream {
 #[derive(Debug)]
 struct InnerStream {
     stream: Compat<yamux::Stream>,
-    /// Released after the stream is dropped.
+    /// The permit that counts this stream against the connection's limit. Released after the stream is dropped.
     _room: OwnedSemaphorePermit,
 }
 

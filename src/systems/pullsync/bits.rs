@@ -23,7 +23,7 @@ pub struct InvalidLength {
     pub most: usize,
 }
 
-/// The error for a bit index at or beyond the length (D8). The vector is unchanged.
+/// The error for a bit index at or beyond the vector's length (D8). The vector is unchanged.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 #[error("bit {index} of {length}")]
 pub struct IndexOutOfRange {

@@ -11,8 +11,8 @@ pub struct Epoch {
     pub cursors: Vec<u64>,
 }
 
-/// Returns the highest ID of `bin` that still refers to the same chunk as in epoch `met`, or 0 if none is known to.
-/// `epochs` and `cursor` are the store's current ones.
+/// Returns the highest ID of `bin` that is known to refer to the same chunk as in epoch `met`, or 0 if there is none.
+/// `epochs` and `cursor` are the store's current values.
 pub(super) fn unchanged(met: Option<u64>, epochs: &[Epoch], bin: u8, cursor: u64) -> u64 {
     if epochs.is_empty() {
         return cursor;

@@ -8,7 +8,7 @@ use smol_str::SmolStr;
 #[error("the storage failed: {0}; nothing was changed")]
 pub struct StoreError(pub SmolStr);
 
-/// An invalid bin or range in a request. Spec 3.1 checks the bin first, and spec 7 the range.
+/// An invalid bin or range in a request. The server checks the bin first (spec 3.1), the puller the range (spec 7).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum ArgumentError {
     /// The bin is outside 0 to 31.
@@ -17,9 +17,9 @@ pub enum ArgumentError {
     /// The range is inverted, or ends at 0.
     #[error("the range {from}..={to}, expected an end of at least 1 that is not below the start")]
     InvalidRange {
-        /// The requested start.
+        /// The first requested bin ID.
         from: u64,
-        /// The requested end.
+        /// The last requested bin ID.
         to: u64,
     },
 }
@@ -35,7 +35,7 @@ pub enum PageError {
     Store(#[from] StoreError),
 }
 
-/// Why reading from a stream ended (7, rule 8).
+/// Why reading from a stream ended (spec 7, rule 8).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
@@ -60,11 +60,11 @@ pub enum ExchangeError {
     /// The offer's topmost ID is outside the requested range, or is `u64::MAX` (spec 7, rule 4b).
     #[error("topmost {topmost}, expected {from} to {to} and not the largest number")]
     TopmostOutOfRange {
-        /// The offer's topmost ID.
+        /// The highest bin ID that the offer claims to cover.
         topmost: u64,
-        /// The requested start.
+        /// The first requested bin ID.
         from: u64,
-        /// The requested end.
+        /// The last requested bin ID.
         to: u64,
     },
     /// The offer's hash at this index is all zeros (spec 7, rule 4d).
@@ -80,7 +80,7 @@ pub enum ExchangeError {
     #[doc(hidden)]
     #[error("a chunk whose stamp is not verifiable")]
     InvalidStamp,
-    /// A presence check or the put of the accepted chunks failed.
+    /// The storage failed while looking up an offered chunk or storing the accepted chunks.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// An offer or delivery arrived when none was expected.
@@ -100,26 +100,26 @@ pub enum HandlerError {
     /// The handler has already finished.
     #[error("the handler has finished")]
     Finished,
-    /// The handler is unknown or at another step. Nothing changed.
+    /// The handler is unknown, or does not expect this input in its current state. Nothing changed.
     #[error("the handler is not at this step, or unknown")]
     OutOfTurn,
-    /// Collecting the page failed, which finishes the handler.
+    /// Collecting the page of hashes to offer failed, which ends the handler.
     #[error(transparent)]
     Page(#[from] PageError),
-    /// The want has too few bits, which finishes the handler.
+    /// The `Want` message has fewer bits than the offer has hashes, which ends the handler.
     #[error(transparent)]
     InvalidLength(#[from] super::bits::InvalidLength),
 }
 
-/// Why a range could not be sealed (spec 9.4).
+/// Why a pulled range could not be sealed, that is, recorded in the peer's interval set (spec 9.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum SealError {
     /// The topmost ID is below the range's start, or is `u64::MAX`.
     #[error("topmost {topmost}, expected at least {from} and not the largest number")]
     TopmostOutOfRange {
-        /// The topmost ID that the server reported.
+        /// The highest bin ID that the server's offer covered.
         topmost: u64,
-        /// The start of the range.
+        /// The first bin ID of the range to seal.
         from: u64,
     },
     /// The interval set could not be read or written.

@@ -1,4 +1,4 @@
-//! The puller's state machine for one exchange (spec 7).
+//! The puller's state machine for one exchange: range request, offer, want and deliveries (spec 7).
 
 pub(super) mod faulty;
 
@@ -55,11 +55,11 @@ struct Delivering<S: Space> {
 /// The result of handling an offer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Offered {
-    /// The want to send, or `None` if the offer is empty.
+    /// The bit vector that selects the chunks to request, or `None` if the offer is empty.
     pub want: Option<BitVector>,
     /// The number of wanted hashes, and so of expected deliveries.
     pub count: usize,
-    /// The offer's topmost ID, if the exchange is already complete.
+    /// The highest bin ID that the offer covers, if no deliveries are expected and the exchange is complete.
     pub topmost: Option<u64>,
 }
 
@@ -79,7 +79,7 @@ pub struct Delivered<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Complete<S: Space> {
-    /// The offer's topmost ID, which ends the range to seal.
+    /// The highest bin ID that the offer covers, and so the end of the range to seal.
     pub topmost: u64,
     /// The accepted chunks in delivery order, to be stored in one put.
     pub kept: Vec<Chunk<S>>,
@@ -95,7 +95,7 @@ pub struct Broken<S: Space> {
     pub kept: Vec<Chunk<S>>,
     /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
-    /// The offer's topmost ID, if deliveries were expected. Faulty variants only (D43).
+    /// The highest bin ID that the offer covers, if deliveries were expected. Faulty variants only (D43).
     #[doc(hidden)]
     pub topmost: Option<u64>,
     /// The request ID to cancel at the server.
@@ -209,7 +209,7 @@ impl<S: Space> Exchange<S> {
         self.ruid
     }
 
-    /// Returns the server's bin, which is below [`BINS`].
+    /// Returns the requested bin of the server's store, which is below [`BINS`].
     pub const fn bin(&self) -> u8 {
         self.bin
     }
@@ -219,7 +219,7 @@ impl<S: Space> Exchange<S> {
         (self.from, self.to)
     }
 
-    /// Returns whether the exchange has succeeded, failed or broken off.
+    /// Returns whether the exchange has succeeded, failed or been aborted.
     pub const fn is_ended(&self) -> bool {
         matches!(self.phase, Phase::Ended)
     }

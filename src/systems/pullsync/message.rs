@@ -9,13 +9,13 @@ use super::puller::{CursorsError, Neighbour, Range, Worker};
 use super::space::{Chunk, Delivery, Space};
 use super::store::{Mode, Placed, Write};
 
-/// The three kinds of stream (6).
+/// The kind of a stream between two nodes (spec 6).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Protocol {
-    /// A stream that pulls a range (spec 7 and 8.1).
+    /// A stream that pulls the chunks in a range of bin IDs (spec 7 and 8.1).
     Pullsync,
-    /// A stream that fetches cursors (spec 8.2).
+    /// A stream that fetches a peer's cursors, the highest ID in each of its bins (spec 8.2).
     Cursors,
     /// A stream that cancels an exchange (spec 8.3).
     Cancel,
@@ -31,7 +31,7 @@ pub enum Protocol {
     rename_all = "snake_case"
 )]
 pub enum Message<S: Space> {
-    /// Requests the peer's cursors.
+    /// Requests the peer's cursors, the highest ID in each of its bins.
     Syn,
     /// The reply to [`Message::Syn`] from a store without epochs.
     Ack {
@@ -52,14 +52,14 @@ pub enum Message<S: Space> {
     },
     /// Requests a range of bin IDs. The second message of an exchange.
     GetRange {
-        /// The server's bin, not yet validated.
+        /// The requested bin of the server's store, not yet validated.
         bin: i32,
-        /// The first bin ID.
+        /// The first requested bin ID.
         from: u64,
-        /// The last bin ID, or `u64::MAX` for a live range.
+        /// The last requested bin ID, or `u64::MAX` to wait for new chunks (a live range).
         to: u64,
     },
-    /// Offers one page of the requested range.
+    /// Offers the addresses of one page of chunks in the requested range.
     Offer {
         /// The highest bin ID that the page covers.
         topmost: u64,
@@ -71,7 +71,7 @@ pub enum Message<S: Space> {
         /// One bit per offered hash, in wire form (spec 5).
         bit_vector: Bytes,
     },
-    /// A wanted chunk.
+    /// Delivers a chunk that the puller requested.
     Delivery(Delivery<S>),
     /// Cancels the exchange with this request ID.
     Cancel { ruid: u32 },
@@ -90,19 +90,19 @@ impl<S: Space> Message<S> {
 /// The reason for which a node opens a stream.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Purpose {
-    /// To fetch cursors (9.1).
+    /// The stream fetches the peer's cursors (spec 9.1).
     Fetch,
-    /// To pull a range (9.4).
+    /// The stream pulls a range of bin IDs from the peer (spec 9.4).
     Pull {
-        /// The peer's bin.
+        /// The peer's bin to pull from.
         bin: u8,
         /// The worker that pulls the range.
         worker: Worker,
         /// The range to request.
         range: Range,
     },
-    /// To cancel an exchange, under a separate deadline (spec 7). The driver reports only [`Input::Opened`] for this
-    /// stream.
+    /// The stream cancels an exchange, under a separate deadline (spec 7). The driver reports only [`Input::Opened`]
+    /// for this stream.
     Cancel {
         /// The request ID of the failed exchange.
         ruid: u32,
@@ -165,7 +165,7 @@ pub enum Input<S: Space> {
     },
     /// A stream's input ended. Ignored if the stream is unknown.
     Ended { stream: S::Stream, reason: Reason },
-    /// The idle timer of a handler fires (3.1).
+    /// A handler's idle timer fired, so it offers the entries found so far (spec 3.1).
     Idle {
         /// The stream of the handler.
         stream: S::Stream,
@@ -177,7 +177,7 @@ pub enum Input<S: Space> {
     Close,
 }
 
-/// An effect or answer of a step. The caller must perform outputs in order.
+/// An effect that a node requests, or its answer to an input. The caller must perform outputs in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<S: Space> {
@@ -196,16 +196,16 @@ pub enum Output<S: Space> {
     },
     /// Reset the stream.
     Reset { stream: S::Stream },
-    /// Start or restart a handler's idle timer (spec 3.1).
+    /// Start or restart the idle timer after which a handler offers a partial page (spec 3.1).
     Arm {
         /// The stream of the handler.
         stream: S::Stream,
     },
-    /// Answers [`Input::Put`].
+    /// Answers [`Input::Put`] with each chunk's bin and bin ID.
     Placed(Result<Vec<Placed>, StoreError>),
     /// Answers [`Input::Delete`] with whether the chunk existed.
     Deleted(Result<bool, StoreError>),
-    /// Answers [`Input::Evict`].
+    /// Answers [`Input::Evict`] with whether the eviction succeeded.
     Evicted(Result<(), StoreError>),
     /// An exchange stored chunks in the pull index (the hook of spec 7, rule 7e).
     Received {
@@ -214,10 +214,10 @@ pub enum Output<S: Space> {
     },
     /// An exchange ended.
     Exchanged(Exchanged<S>),
-    /// Handling a topology change, a cursor list or a worker's next range failed without effect. The next change
-    /// retries it.
+    /// Handling a topology change, a cursor list or a worker's next range failed without effect. The next topology
+    /// change retries it.
     Failed(CursorsError),
-    /// A write that was made. Emitted only by [`super::State`].
+    /// A write that the step made to the storage. Emitted only by [`super::State`].
     Write(Write<S>),
     /// A barrier: all earlier writes must be durable before any later output. Emitted only by [`super::State`].
     Sync,
@@ -228,25 +228,25 @@ pub enum Output<S: Space> {
 #[serde(bound = "")]
 pub struct Exchanged<S: Space> {
     pub peer: S::Peer,
-    /// The peer's bin.
+    /// The peer's bin that was pulled from.
     pub bin: u8,
     /// The worker that ran the exchange.
     pub worker: Worker,
     pub ruid: u32,
     /// The requested range.
     pub range: Range,
-    /// The addresses that were put, in delivery order, including those already present.
+    /// The addresses of the chunks passed to the store, in delivery order, including those already present.
     pub stored: Vec<S::Address>,
     /// The addresses whose stamps failed verification, in delivery order.
     pub rejected: Vec<S::Address>,
-    /// The end of the sealed range, or the reason why none was sealed.
+    /// The last bin ID of the range that was sealed (recorded as synced), or the reason why none was sealed.
     pub result: Result<u64, Failure>,
 }
 
-/// Why an exchange did not seal a range.
+/// Why an exchange ended without sealing its range, that is, without recording it as synced.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, thiserror::Error)]
 pub enum Failure {
-    /// The arguments were invalid, so nothing was sent. Requires a faulty interval set (D3, D5).
+    /// The bin or range was invalid, so no request was sent. Occurs only with a faulty interval set (D3, D5).
     #[error(transparent)]
     Argument(ArgumentError),
     /// The stream ended early (spec 7, rule 8).
@@ -258,7 +258,7 @@ pub enum Failure {
     /// The exchange succeeded, but sealing its range failed (spec 9.4, step 4).
     #[error(transparent)]
     Seal(SealError),
-    /// The worker was stopped (9.4, step 5).
+    /// The exchange was aborted because its worker was stopped (spec 9.4, step 5).
     #[error("the worker was stopped")]
     Stopped,
 }

@@ -16,7 +16,7 @@ use super::space::Space;
 use super::store::Storage;
 use super::strategy::{FailedWorker, Ranges, Strategies, WrongLength};
 
-/// The tracked peers, their cursors, and the two workers of each active bin.
+/// The pulling side of a node: the tracked peers, their cursors, and the two workers of each active bin.
 ///
 /// The puller only decides which cursors to fetch and which workers to start or stop. The caller performs these
 /// actions.
@@ -36,7 +36,7 @@ pub struct Puller<S: Space> {
 struct Tracked {
     /// One cursor per bin, or `None` until they are fetched. No bin is active before that.
     cursors: Option<Vec<u64>>,
-    /// The active bins.
+    /// The bins that are being pulled from the peer, each with the states of its two workers.
     bins: SortedMap<u8, Workers>,
 }
 
@@ -49,7 +49,7 @@ struct Workers {
 /// The state of a worker.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum WorkerState {
-    /// The worker has a range to request.
+    /// The worker is pulling a range, or is about to request one.
     Running,
     /// The worker has nothing left to request. It is not restarted while its bin stays active.
     Finished,
@@ -57,7 +57,7 @@ pub enum WorkerState {
     Failed,
 }
 
-/// One of the two workers of an active bin.
+/// The kind of a worker. Each bin that is pulled from a peer has one worker of each kind.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Worker {
@@ -73,7 +73,7 @@ pub enum Worker {
 pub enum Outcome {
     /// The worker has nothing left to request.
     Finished,
-    /// An exchange or its seal failed, or the worker was cancelled.
+    /// The worker's exchange failed, its range could not be recorded, or the worker was cancelled.
     Failed,
 }
 
@@ -91,7 +91,7 @@ pub struct Range {
 #[serde(bound = "")]
 pub struct Neighbour<S: Space> {
     pub peer: S::Peer,
-    /// The peer's proximity order to this node.
+    /// The number of leading bits that the peer's overlay address shares with this node's (the proximity order).
     pub order: u8,
 }
 
@@ -101,7 +101,7 @@ pub struct Neighbour<S: Space> {
 pub struct Start<S: Space> {
     /// The peer to pull from.
     pub peer: S::Peer,
-    /// The peer's bin.
+    /// The peer's bin to pull from.
     pub bin: u8,
     /// The kind of worker.
     pub worker: Worker,
@@ -113,9 +113,9 @@ pub struct Start<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Changed<S: Space> {
-    /// The peers whose cursors must be fetched, in ascending order. Includes running fetches.
+    /// The peers whose cursors must be fetched, in ascending order, including those with a fetch in progress.
     pub fetch: Vec<S::Peer>,
-    /// The workers to start, ordered by peer, then bin, then hist before live. Omits workers with nothing to pull.
+    /// The workers to start, ordered by peer, then bin, then historical before live. Omits those with nothing to pull.
     pub start: Vec<Start<S>>,
     /// The bins to stop, ordered by peer and bin. Omits the bins of dropped peers.
     pub stop: Vec<(S::Peer, u8)>,
@@ -154,7 +154,7 @@ impl<S: Space> Puller<S> {
         Self::new(bins, Strategies::CORRECT)
     }
 
-    /// Like [`Self::with_bins`], but with a choice of seeded bugs.
+    /// Creates a puller like [`Self::with_bins`], with the seeded bugs that `how` selects.
     #[doc(hidden)]
     pub const fn new(bins: u8, how: Strategies) -> Self {
         Self {
@@ -224,8 +224,8 @@ impl<S: Space> Puller<S> {
         self.cursors_since(storage, peer, cursors, &[])
     }
 
-    /// Like [`Puller::cursors`], with the peer's latest epochs, oldest first. `epochs` is empty if the peer reports
-    /// none.
+    /// Handles a peer's cursors like [`Puller::cursors`], and uses its latest `epochs` (oldest first, empty if it
+    /// reports none) to detect a lost store.
     ///
     /// # Errors
     /// As [`Puller::cursors`].
@@ -326,7 +326,7 @@ impl<S: Space> Puller<S> {
         tracked.map(|(peer, tracked)| (peer, tracked.cursors.as_deref()))
     }
 
-    /// Returns the workers of all active bins, ordered by peer, then bin, then hist before live.
+    /// Returns the workers of all active bins, ordered by peer, then bin, then historical before live.
     pub fn workers(&self) -> impl Iterator<Item = (S::Peer, u8, Worker, WorkerState)> + '_ {
         self.tracked.iter().flat_map(|(peer, tracked)| {
             tracked.bins.iter().flat_map(|(bin, workers)| {
@@ -336,7 +336,7 @@ impl<S: Space> Puller<S> {
         })
     }
 
-    /// Returns the depth from the last topology change.
+    /// Returns the depth from the last topology change. Bins below it are not pulled.
     pub const fn depth(&self) -> u8 {
         self.depth
     }
@@ -347,7 +347,7 @@ impl<S: Space> Puller<S> {
         unknown.map(|(peer, _)| peer)
     }
 
-    /// Returns whether a change with the same peers would restart a failed worker.
+    /// Returns whether repeating the last topology change would restart a failed worker.
     pub(super) fn has_restarts(&self) -> bool {
         self.how.failed_worker == FailedWorker::StartedAgain
             && self
@@ -433,7 +433,7 @@ impl Tracked {
 }
 
 impl Workers {
-    /// The state in which both workers need to be started.
+    /// Both workers marked as failed, so that both get started. The initial state of a newly active bin.
     const FAILED: Self = Self {
         hist: WorkerState::Failed,
         live: WorkerState::Failed,
@@ -508,7 +508,7 @@ pub fn seal<S: Space>(
     seal_in(storage, set, peer, bin, from, topmost, how)
 }
 
-/// Like [`seal`], but adds to a set that was already read.
+/// Adds `from..=topmost` to a `set` that was already read, then stores and returns it, as [`seal`] does.
 pub(super) fn seal_in<S: Space>(
     storage: &mut impl Storage<S>,
     mut set: IntervalSet,
@@ -538,7 +538,7 @@ pub(super) fn set_of<S: Space>(
     Ok(set.unwrap_or(const { IntervalSet::new(FIRST) }))
 }
 
-/// Returns the first gap up to the cursor.
+/// Returns the historical worker's next range: the first run of IDs up to `cursor` that is missing from `set`.
 fn hist_range(set: &IntervalSet, cursor: u64, how: &Strategies) -> Option<Range> {
     // A ceiling of 0 would mean no ceiling.
     if cursor == 0 {

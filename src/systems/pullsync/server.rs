@@ -25,9 +25,9 @@ use registry::Registry;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Server<S: Space> {
-    /// All handlers that were not forgotten, including ended ones.
+    /// All handlers by stream, including ended ones that were not yet removed.
     handlers: SortedMap<S::Stream, Handler<S>>,
-    /// Exactly the running handlers: those neither cancelled nor finished.
+    /// The index of the running handlers, by peer and request ID. It holds none that are cancelled or finished.
     registry: Registry<S>,
     pending: Pending<S>,
     closed: bool,
@@ -45,7 +45,7 @@ pub struct Handler<S: Space> {
     pub ruid: u32,
     /// The handler's progress.
     pub state: HandlerState<S>,
-    /// A want that arrived before the offer was sent. Pass it to [`Server::want`] after the offer.
+    /// The bits of a `Want` message that arrived before the offer was sent. Pass them to [`Server::want`] afterwards.
     pub early: Option<Bytes>,
 }
 
@@ -66,11 +66,11 @@ pub enum HandlerState<S: Space> {
         /// The number of entries found so far. The idle timer runs if there are any.
         found: usize,
     },
-    /// The handler has sent its offer, and waits for the want.
+    /// The handler has sent its offer, and waits for the puller's selection of chunks.
     Offered {
         /// The highest bin ID that the page covers.
         topmost: u64,
-        /// The offered addresses, one per bit of the want.
+        /// The offered addresses, one per bit of the expected `Want` message.
         hashes: Vec<S::Address>,
     },
     /// The handler was cancelled, and stops at its next step.
@@ -92,7 +92,7 @@ impl<S: Space> Handler<S> {
 pub struct Opened<S: Space> {
     /// Whether the handler starts cancelled, because it consumed a pending cancel.
     pub canceled: bool,
-    /// The stream of an earlier handler with this ruid, which was cancelled and replaced.
+    /// The stream of an earlier handler with this peer and request ID, which was cancelled and replaced.
     pub replaced: Option<S::Stream>,
 }
 
@@ -100,14 +100,14 @@ pub struct Opened<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Ranged<S: Space> {
-    /// Send this offer. The handler then expects a want.
+    /// The page is complete and must be offered. The handler then expects a `Want` message.
     Offered {
         /// The highest bin ID that the page covers.
         topmost: u64,
         /// The page's addresses, ordered by bin ID.
         hashes: Vec<S::Address>,
     },
-    /// Send an empty offer. The handler has finished.
+    /// The page is complete but empty, so an empty offer must be sent. The handler has finished.
     Empty {
         /// The highest bin ID that the empty page covers.
         topmost: u64,
@@ -119,7 +119,7 @@ pub enum Ranged<S: Space> {
     },
 }
 
-/// The result of handling a want.
+/// The result of handling a `Want` message: the chunks to deliver, and those that are missing.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Ending<S: Space> {
@@ -135,7 +135,7 @@ pub struct Ending<S: Space> {
 pub struct Canceled<S: Space> {
     /// The stream of the cancelled handler, if there was one.
     pub canceled: Option<S::Stream>,
-    /// Whether the cancel was recorded as pending.
+    /// Whether the cancel matched no handler, and was kept for one that registers later.
     pub pending: bool,
 }
 
@@ -146,7 +146,7 @@ impl<S: Space> Server<S> {
         Self::new(max_page, pending_cancels, Strategies::CORRECT)
     }
 
-    /// Like [`Self::with_limits`], but with a choice of seeded bugs.
+    /// Creates a server like [`Self::with_limits`], with the seeded bugs that `how` selects.
     #[doc(hidden)]
     pub const fn new(max_page: usize, pending_cancels: usize, how: Strategies) -> Self {
         Self {
@@ -223,7 +223,7 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Keeps the first want that arrives before the offer. Has no effect on handlers at other steps.
+    /// Keeps the first `Want` message that arrives before the handler's offer is sent. Has no effect at other times.
     pub fn early_want(&mut self, stream: S::Stream, bit_vector: Bytes) {
         let Some(handler) = self.handlers.get_mut(&stream) else {
             return;
@@ -237,8 +237,8 @@ impl<S: Space> Server<S> {
         }
     }
 
-    /// Handles the want that answers a handler's offer (spec 8.1, steps 5 to 7). The handler finishes, even on an
-    /// error.
+    /// Returns the chunks that a `Want` message selects from the handler's offer (spec 8.1, steps 5 to 7). The handler
+    /// finishes, even on an error.
     pub fn want(
         &mut self,
         storage: &impl Storage<S>,
@@ -276,7 +276,7 @@ impl<S: Space> Server<S> {
         self.handlers.remove(&stream);
     }
 
-    /// Cancels the peer's handler with this ruid, or records the cancel as pending (spec 8.3).
+    /// Cancels the peer's handler with this request ID, or keeps the cancel until that handler registers (spec 8.3).
     pub fn cancel(&mut self, peer: S::Peer, ruid: u32) -> Canceled<S> {
         let canceled = self.registry.take(peer, ruid);
         if let Some(stream) = &canceled {
@@ -309,22 +309,22 @@ impl<S: Space> Server<S> {
         self.closed
     }
 
-    /// Returns a stream's handler, unless it was forgotten.
+    /// Returns a stream's handler, running or ended, unless `forget` has removed it.
     pub fn handler(&self, stream: &S::Stream) -> Option<&Handler<S>> {
         self.handlers.get(stream)
     }
 
-    /// Returns all handlers that were not forgotten, by stream.
+    /// Returns all handlers by stream, including ended ones that `forget` has not removed.
     pub fn handlers(&self) -> impl Iterator<Item = (&S::Stream, &Handler<S>)> {
         self.handlers.iter()
     }
 
-    /// Returns the streams of the registered handlers, by peer and ruid.
+    /// Returns the streams of the registered handlers, by peer and request ID.
     pub fn registered(&self) -> impl Iterator<Item = (&(S::Peer, u32), &S::Stream)> {
         self.registry.iter()
     }
 
-    /// Returns the ruids of a peer's pending cancels, oldest first.
+    /// Returns the request IDs of a peer's cancels that still await their handlers, oldest first.
     pub fn pending(&self, peer: &S::Peer) -> &[u32] {
         self.pending.of(peer)
     }
@@ -408,8 +408,8 @@ impl<S: Space> Server<S> {
     }
 }
 
-/// Reads the chunks that a want's set bits select (spec 8.1, steps 5 and 6). Fails with [`HandlerError::InvalidLength`]
-/// if there are no hashes or fewer bits than hashes. Also fails on a storage error.
+/// Reads the chunks that a `Want` message selects from `hashes` (spec 8.1, steps 5 and 6). Fails with
+/// [`HandlerError::InvalidLength`] if there are no hashes or fewer bits than hashes. Also fails on a storage error.
 pub fn process_want<S: Space>(
     storage: &impl Storage<S>,
     hashes: &[S::Address],

@@ -88,11 +88,11 @@ impl<S: Space> From<Chunk<S>> for Delivery<S> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize)]
 pub struct Real;
 
-/// An overlay or a chunk address.
+/// A 32-byte address of a chunk or of a node (its overlay address).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Address(pub [u8; HASH_SIZE]);
 
-/// The batch IDs that a node accepts. A stamp is valid if it has 97 bytes and starts with one of them (spec 2.4).
+/// The IDs of the stamp batches that a node accepts. A valid stamp has 97 bytes and starts with one of them (spec 2.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Batches(pub Arc<BTreeSet<[u8; HASH_SIZE]>>);
 
@@ -131,9 +131,9 @@ pub struct Small<const BINS: u8 = 32>;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum SmallData {
-    /// Valid for every address.
+    /// Chunk data that passes validation under every address.
     Valid,
-    /// Invalid for every address.
+    /// Chunk data that fails validation under every address.
     Invalid,
 }
 
@@ -146,10 +146,10 @@ impl<const BINS: u8> Space for Small<BINS> {
     /// Whether the stamp is valid.
     type Stamp = bool;
     type Verifier = ();
-    /// The node that opened the stream, and its own number for it.
+    /// A stream identifier: the node that opened the stream, and that node's number for it.
     type Stream = (u8, u32);
 
-    /// Returns the upper four bits of the address.
+    /// Returns a chunk's bin: the upper four bits of its address.
     fn bin(_: &u8, address: &u8) -> u8 {
         address >> 4
     }

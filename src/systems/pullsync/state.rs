@@ -13,8 +13,8 @@ use super::space::Space;
 use super::store::{Disk, Failing, Recording, Write};
 use super::strategy::Syncing;
 
-/// A node with its disk. Outputs include the writes, each synced before later outputs unless it only records a seal or
-/// a peer's epoch.
+/// A node with its disk. Outputs include the disk writes. Each write is synced before later outputs, unless it only
+/// updates an interval set or a peer's epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct State<S: Space> {
@@ -70,7 +70,7 @@ impl<S: Space> Machine for State<S> {
     }
 }
 
-/// A host that interleaves the disk's writes with the outputs, in the order of occurrence.
+/// A step environment that interleaves the disk's writes with the outputs, in the order of occurrence.
 struct RecordingHost<'a, S: Space> {
     storage: Recording<'a, S>,
     outputs: &'a mut Vec<Output<S>>,

@@ -25,23 +25,23 @@ pub struct Strategies {
     pub repeats: Repeats,
     /// How a zero hash in an offer is handled (D14).
     pub zero: ZeroAddress,
-    /// How an offer's topmost ID is validated (D15, D16).
+    /// How the highest bin ID that an offer claims to cover is validated (D15, D16).
     pub topmost: Topmost,
     /// How an unverifiable stamp is handled (D17).
     pub stamps: Stamps,
-    /// Whether a put error after a broken stream is reported (D18).
+    /// Whether a storage error is reported when the stream also broke (D18).
     pub put_error: PutError,
     /// When received chunks are reported (D19).
     pub hook: Hook,
-    /// Whether a partly delivered page is sealed (D43).
+    /// Whether a partly delivered page is recorded as synced (D43).
     pub partial: Partial,
-    /// Whether ruids are scoped by peer (D24).
+    /// Whether request IDs are scoped by peer (D24).
     pub keys: Keys,
     /// Which registration an ending handler removes (D25).
     pub unregister: Unregister,
-    /// How a cancel that precedes its handler is handled (D26).
+    /// How a cancel that arrives before its request is handled (D26).
     pub early_cancel: EarlyCancel,
-    /// How a want that precedes the offer is handled (D12).
+    /// How a `Want` message that arrives before the offer is sent is handled (D12).
     pub early_want: EarlyWant,
     /// The effect of closing the node twice (D33).
     pub second_close: SecondClose,
@@ -49,7 +49,7 @@ pub struct Strategies {
     pub cancel_deadline: CancelDeadline,
     /// Whether a cancel is sent for a stream that never opened (D28).
     pub unopened: Unopened,
-    /// Whether sealing is atomic (D35).
+    /// Whether adding a pulled range to an interval set is atomic (D35).
     pub sealing: Sealing,
     /// Whether a failed worker is restarted (D36).
     pub failed_worker: FailedWorker,
@@ -77,7 +77,7 @@ pub struct Strategies {
     pub solicited: Solicited,
     /// Whether offers respect the page limit.
     pub pages: Pages,
-    /// How a repeated put of an indexed chunk is handled.
+    /// How storing an already indexed chunk is handled.
     pub again: Again,
     /// How the next bin ID is chosen.
     pub numbers: Numbers,
@@ -109,322 +109,325 @@ pub struct Intervals {
 choices! {
     /// The effect of adding a range that lies inside an existing one.
     Inside {
-        /// The set is unchanged (spec 4).
+        /// Adding a range inside an existing one leaves the interval set unchanged (spec 4).
         Merged,
-        /// Both ranges are stored (D1).
+        /// A range added inside an existing one is stored separately, so the two overlap (D1).
         Kept,
     }
     /// The arithmetic that finds the neighbours of a range ending at `u64::MAX`.
     Edge {
-        /// Addition saturates (spec 4).
+        /// Range ends saturate at `u64::MAX`, so adjacent and overlapping ranges are merged (spec 4).
         Saturating,
-        /// Addition wraps to 0 (D2).
+        /// Range ends wrap from `u64::MAX` to 0, so ranges can stay unmerged or out of order (D2).
         Wrapping,
     }
     /// The effect of adding an inverted range.
     Inverted {
-        /// The range is rejected (spec 4).
+        /// An interval set rejects a range whose start is above its end (spec 4).
         Refused,
-        /// The range is stored (D3).
+        /// An interval set stores a range whose start is above its end (D3).
         Stored,
     }
     /// The gap reported for a set that contains every number.
     Full {
-        /// No gap (spec 4).
+        /// An interval set that is full up to `u64::MAX` reports no gap (spec 4).
         Nothing,
-        /// A gap that starts at 0 (D4).
+        /// An interval set that is full up to `u64::MAX` reports a gap that starts at 0 (D4).
         FromZero,
     }
     /// The interpretation of a gap that ends at 0.
     ZeroEnd {
-        /// The gap is bounded by 0 (spec 4).
+        /// A gap that ends at 0 is reported with 0 as its end (spec 4).
         Bound,
-        /// The gap is unbounded (D5).
+        /// A gap that ends at 0 is reported as unbounded (D5).
         Unbounded,
     }
-    /// How parsing replaces an existing set.
+    /// How parsing replaces an existing interval set.
     Parse {
-        /// Atomically: an error leaves the set unchanged (spec 4).
+        /// Parsing replaces the interval set atomically, so an error leaves it unchanged (spec 4).
         Whole,
-        /// Range by range, so parts of the old set may remain (D7).
+        /// Parsing replaces the interval set range by range, so parts of the old set may remain (D7).
         Piecewise,
     }
     /// The handling of a requested bin outside 0..=31.
     BinCheck {
-        /// The request is rejected (spec 3.1).
+        /// A request for a bin outside 0..=31 is rejected (spec 3.1).
         Refused,
-        /// The bin is truncated to eight bits (D22).
+        /// A requested bin outside 0..=31 is truncated to eight bits and served (D22).
         Truncated,
     }
     /// The handling of a requested range that is inverted or ends at 0.
     RangeCheck {
-        /// The request is rejected (spec 3.1).
+        /// A request for a range that is inverted or ends at 0 is rejected (spec 3.1).
         Refused,
         /// An inverted range yields an empty page, and an end of 0 means unbounded (D23).
         Served,
     }
-    /// The definition of a bin's cursor.
+    /// The definition of a bin's cursor, the latest bin ID that is reported to peers.
     Cursor {
-        /// The highest ID ever assigned (spec 3).
+        /// A bin's cursor is the highest ID ever assigned in it (spec 3).
         EverAssigned,
-        /// The highest ID of an undeleted entry (D30).
+        /// A bin's cursor is the highest ID of its undeleted entries, so it can decrease (D30).
         Surviving,
     }
     /// The result of a failed scan of the pull index.
     FailedScan {
-        /// The error is reported (spec 3.1).
+        /// A failed index scan is reported as an error (spec 3.1).
         Reported,
-        /// The page is reported as complete up to the end of the range (D31).
+        /// A failed index scan yields an empty page that claims to cover the whole range (D31).
         Complete,
     }
     /// The chunks that a puller considers present.
     Presence {
-        /// Only chunks in the pull index (spec 3).
+        /// Only chunks in the pull index count as present, so cached chunks are still pulled (spec 3).
         Index,
-        /// All chunks whose data is stored, including cached ones (D20).
+        /// Cached chunks count as present too, so they are never pulled and indexed (D20).
         Data,
     }
     /// The handling of wanted chunks that were deleted after the offer.
     Collected {
-        /// The remaining chunks are delivered (spec 8.1).
+        /// Chunks deleted after the offer are skipped, and the other requested chunks are delivered (spec 8.1).
         LeftOut,
-        /// No chunk is delivered (D29).
+        /// No chunk is delivered if any requested chunk was deleted after the offer (D29).
         NothingDelivered,
     }
     /// The handling of a hash that occurs twice in an offer.
     Repeats {
-        /// The chunk is requested once (spec 7).
+        /// A chunk whose hash is repeated in an offer is requested once (spec 7).
         Once,
-        /// The chunk is requested twice (D13).
+        /// A chunk whose hash is repeated in an offer is requested once per occurrence (D13).
         EachTime,
     }
     /// The handling of a zero hash in an offer.
     ZeroAddress {
-        /// The offer is rejected (spec 7).
+        /// An offer that contains an all-zero hash is rejected (spec 7).
         Refused,
-        /// The chunk is requested (D14).
+        /// An all-zero hash in an offer is requested like any other (D14).
         Wanted,
     }
-    /// The accepted values of an offer's topmost ID.
+    /// The validation of an offer's topmost ID, the highest bin ID that it claims to cover.
     Topmost {
-        /// Any value in the requested range, except `u64::MAX` (spec 7).
+        /// An offer's topmost ID must be in the requested range, and not `u64::MAX` (spec 7).
         Checked,
-        /// Any value except `u64::MAX` (D15).
+        /// An offer's topmost ID may be any value except `u64::MAX` (D15).
         Unchecked,
-        /// Any value, including `u64::MAX` (D15, D16).
+        /// An offer's topmost ID may be any value, including `u64::MAX` (D15, D16).
         MaxAllowed,
     }
     /// The handling of a delivered chunk whose stamp fails verification.
     Stamps {
-        /// The chunk is skipped (spec 7).
+        /// A chunk with an unverifiable stamp is skipped, and the exchange continues (spec 7).
         LeftOut,
-        /// The exchange fails (D17).
+        /// A chunk with an unverifiable stamp fails the exchange (D17).
         Fatal,
-        /// The exchange fails if the chunk is the page's last (D17, after upstream's first repair).
+        /// An unverifiable stamp fails the exchange only on the page's last chunk (D17, after upstream's first repair).
         FatalIfLast,
     }
-    /// The error reported when a put fails after the stream broke.
+    /// The error reported when a stream breaks and storing the chunks received so far fails too.
     PutError {
-        /// The put error is reported (spec 7).
+        /// If the stream breaks and storing its chunks fails too, the storage error is reported (spec 7).
         Reported,
-        /// The read error is reported, which hides the put error (D18).
+        /// If the stream breaks and storing its chunks fails too, the read error hides the storage error (D18).
         Hidden,
     }
-    /// When the hook for received chunks is called.
+    /// When pulled chunks are reported as received.
     Hook {
-        /// After the chunks are stored (spec 7).
+        /// Chunks are reported as received after they are stored (spec 7).
         AfterPut,
-        /// When a chunk is accepted, before it is stored (D19).
+        /// A chunk is reported as received once it is accepted, before it is stored (D19).
         BeforePut,
     }
     /// The handling of a page that was only partly delivered.
     Partial {
-        /// The delivered chunks are stored, and no range is sealed (spec 7).
+        /// The chunks of a partly delivered page are stored, but its range is not recorded as synced (spec 7).
         Unsealed,
-        /// The delivered chunks are stored, and the whole page is sealed (D43).
+        /// The chunks of a partly delivered page are stored, and its whole range is recorded as synced (D43).
         Sealed,
     }
-    /// The scope within which a ruid identifies a handler.
+    /// The scope within which a request ID (ruid) identifies a handler.
     Keys {
-        /// Each peer has its own ruids (spec 8.1).
+        /// Handlers are registered by peer and request ID, so the IDs of different peers cannot collide (spec 8.1).
         PerPeer,
-        /// All peers share one table of ruids (D24).
+        /// Handlers are registered by request ID alone, so the IDs of different peers can collide (D24).
         Shared,
     }
     /// The registration that an ending handler removes.
     Unregister {
-        /// Only the handler's own registration (spec 8.1).
+        /// An ending handler removes only its own registration (spec 8.1).
         Own,
-        /// Any registration under the handler's key (D25).
+        /// An ending handler removes any registration under its key, even that of a newer handler (D25).
         Key,
     }
     /// The handling of a cancel that matches no handler.
     EarlyCancel {
-        /// The cancel is kept as pending (spec 8.3).
+        /// A cancel that matches no handler is kept, and applies when the handler registers (spec 8.3).
         Pending,
-        /// The cancel is dropped (D26).
+        /// A cancel that matches no handler is dropped (D26).
         Forgotten,
     }
-    /// The handling of a want that arrives before the offer is sent.
+    /// The handling of a `Want` message that arrives before the offer is sent.
     EarlyWant {
-        /// The want is kept (spec 6).
+        /// A `Want` message that arrives before the offer is sent is kept until then (spec 6).
         Kept,
-        /// The want is lost (D12).
+        /// A `Want` message that arrives before the offer is sent is lost (D12).
         Lost,
     }
     /// The effect of closing a node twice.
     SecondClose {
-        /// The second close has no effect (spec 8.4).
+        /// Closing a node a second time has no effect (spec 8.4).
         Harmless,
-        /// The second close crashes the node (D33).
+        /// Closing a node a second time crashes it (D33).
         Fatal,
     }
     /// The deadline under which a cancel is sent.
     CancelDeadline {
-        /// The cancel has its own deadline (spec 7).
+        /// A cancel has its own deadline, so it is sent even after the exchange timed out (spec 7).
         Own,
         /// The cancel shares the exchange's deadline, so it is not sent after a timeout (D27).
         OfExchange,
     }
     /// The handling of a stream that could not be opened.
     Unopened {
-        /// No cancel is sent (spec 7).
+        /// No cancel is sent for a stream that could not be opened (spec 7).
         NothingCanceled,
-        /// A cancel is sent for ruid 0 (D28).
+        /// A cancel for request ID 0 is sent for a stream that could not be opened (D28).
         ZeroCanceled,
     }
-    /// How a range is sealed.
+    /// How a pulled range is sealed, that is, added to the peer's interval set.
     Sealing {
         /// The interval set is read, extended and written atomically (spec 9.4).
         OneStep,
-        /// The interval set is read when the exchange begins, so concurrent seals are lost (D35).
+        /// The interval set is read at an exchange's start and written at its end, so concurrent updates are lost
+        /// (D35).
         ReadEarly,
     }
     /// The handling of a failed worker.
     FailedWorker {
-        /// The worker restarts at the next topology change (spec 9.1).
+        /// A failed worker restarts at the next topology change (spec 9.1).
         StartedAgain,
-        /// The worker is not restarted while its bin is active (D36).
+        /// A failed worker is not restarted while its bin is active (D36).
         LeftAlone,
     }
     /// The handling of a dropped peer's cursors.
     Returning {
-        /// The cursors are discarded (spec 9.1).
+        /// A dropped peer's cursors are discarded, and fetched again when it returns (spec 9.1).
         Forgotten,
-        /// The stale cursors are reused when the peer returns (D37).
+        /// A dropped peer's stale cursors are reused when it returns (D37).
         Kept,
     }
     /// The handling of a cursor list of the wrong length.
     WrongLength {
-        /// The list is discarded (spec 9.2).
+        /// A cursor list of the wrong length is discarded (spec 9.2).
         Discarded,
-        /// The list is kept, and the bins beyond it are never started (D38).
+        /// A cursor list of the wrong length is kept, and the bins beyond its end are never pulled (D38).
         Kept,
     }
-    /// How cursors are fetched.
+    /// Whether the cursors of several peers are fetched concurrently.
     Fetching {
-        /// From all peers at once (9.1).
+        /// Cursors are fetched from all peers concurrently (spec 9.1).
         Concurrent,
-        /// From one peer at a time (D39).
+        /// Cursors are fetched from one peer at a time, so a silent peer stalls the others (D39).
         OneByOne,
     }
     /// The handling of an interval set that extends beyond the peer's cursor.
     LostDatabase {
-        /// The set is deleted (spec 9.2).
+        /// An interval set that extends beyond the peer's cursor is deleted, because the peer lost data (spec 9.2).
         Reset,
-        /// The set is kept (D40).
+        /// An interval set that extends beyond the peer's cursor is kept, and hides the peer's new chunks (D40).
         Kept,
     }
     /// The handling of interval sets that cover evicted chunks.
     Eviction {
-        /// The sets are deleted (spec 9.5).
+        /// Interval sets that cover evicted chunks are deleted, so the chunks can be pulled again (spec 9.5).
         Reset,
-        /// The sets are kept (D41).
+        /// Interval sets that cover evicted chunks are kept, so the chunks are not pulled again (D41).
         Kept,
     }
-    /// The ranges with which workers start.
+    /// How workers choose the ranges that they request.
     Ranges {
-        /// Workers start at the first missing ID (spec 9.3).
+        /// Workers start at the first bin ID that is missing from the interval set (spec 9.3).
         Missing,
-        /// The historical worker requests up to the cursor, and the live worker after it, including sealed IDs (D42).
+        /// The historical worker requests all IDs up to the cursor, and the live worker all after it, including those
+        /// already synced (D42).
         ByCursor,
     }
     /// Where a live worker resumes after a failure.
     LiveRetry {
-        /// At the first missing ID above the cursor (spec 9.3).
+        /// A failed live worker resumes at the first missing ID above the cursor (spec 9.3).
         Missing,
-        /// At ID 1 (D44).
+        /// A failed live worker resumes at bin ID 1 (D44).
         One,
     }
     /// How the storage keys of interval sets are matched to a bin.
     KeysOfBins {
-        /// By the whole key (spec 4).
+        /// The storage keys of interval sets are compared in full (spec 4).
         Whole,
-        /// By prefix, so bin 1 also matches bins 10 to 19 (D45).
+        /// The storage keys of interval sets are matched by prefix, so bin 1 also matches bins 10 to 19 (D45).
         Prefix,
     }
-    /// When a put or a deletion is synced.
+    /// When storing or deleting chunks is made durable.
     Syncing {
-        /// Before any peer can observe the change.
+        /// A write is made durable before any peer can observe it.
         BeforeTold,
+        /// Writes are not synced in their step, so a crash can lose one that a peer has seen.
         Later,
     }
     /// The handling of a delivered chunk whose data does not match its address.
     Content {
-        /// The exchange fails (spec 7).
+        /// A delivered chunk whose data does not match its address fails the exchange (spec 7).
         Checked,
-        /// The invalid chunk is stored.
+        /// A delivered chunk is stored even if its data does not match its address.
         Unchecked,
     }
     /// The handling of a delivered chunk that was not requested.
     Solicited {
-        /// The exchange fails (spec 7).
+        /// A delivered chunk that was not requested fails the exchange (spec 7).
         Checked,
-        /// The chunk is stored in place of the next requested one.
+        /// A delivered chunk that was not requested is stored in place of the next requested one.
         Unchecked,
     }
     /// Whether offers respect the page limit.
     Pages {
-        /// Offers stay within the limit (spec 3.1).
+        /// An offer has at most the configured maximum number of hashes (spec 3.1).
         Limited,
-        /// Offers may exceed the limit by one hash.
+        /// An offer may exceed the configured maximum number of hashes by one.
         OneMore,
     }
-    /// The effect of putting a chunk that is already indexed.
+    /// The effect of storing a chunk that is already indexed.
     Again {
-        /// The chunk is unchanged (spec 3).
+        /// Storing an already indexed chunk again changes nothing (spec 3).
         LeftAlone,
-        /// The chunk gets an additional ID.
+        /// Storing an already indexed chunk again gives it an additional bin ID.
         Numbered,
     }
     /// The bin ID that is assigned next.
     Numbers {
-        /// One above the highest ID ever assigned (spec 3).
+        /// The next bin ID is one above the highest ever assigned, so IDs are never reused (spec 3).
         AfterHighest,
-        /// One above the highest ID of an undeleted entry.
+        /// The next bin ID is one above the highest undeleted entry, so IDs can be reused.
         AfterSurviving,
     }
     /// How a peer's lost or restored store is detected.
     Epochs {
         /// The peer's epochs show up to which ID the interval sets are still valid (spec 9.2).
         Followed,
-        /// Only an interval set beyond the peer's cursor reveals the loss.
+        /// Epochs are ignored, so a peer's lost store is detected only if an interval set exceeds its cursor.
         Ignored,
     }
     /// The effect of uploading an indexed chunk with another stamp.
     Restamped {
-        /// The chunk gets the new stamp and the next ID of its bin (spec 3).
+        /// A chunk uploaded again with another stamp gets that stamp and the next ID of its bin (spec 3).
         Numbered,
-        /// The chunk gets the new stamp, but keeps its ID.
+        /// A chunk uploaded again with another stamp gets that stamp, but keeps its bin ID.
         InPlace,
-        /// The chunk keeps its old stamp.
+        /// A chunk uploaded again with another stamp keeps its old stamp.
         Ignored,
     }
     /// The handling of a disconnected peer's handlers.
     Gone {
-        /// The handlers are cancelled (spec 8.4).
+        /// A disconnected peer's handlers are cancelled (spec 8.4).
         Canceled,
-        /// The handlers keep running.
+        /// A disconnected peer's handlers keep running.
         LeftRunning,
     }
 }

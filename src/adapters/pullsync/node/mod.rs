@@ -55,7 +55,7 @@ const THREADS: usize = 4;
 #[derive(Debug)]
 pub struct Config {
     pub overlay: Address,
-    /// The batches whose stamps the node accepts.
+    /// The stamp batches that the node accepts. Pulled chunks with other stamps are skipped.
     pub batches: Batches,
     /// The node's depth. Bins below it are not pulled.
     pub depth: u8,
@@ -79,7 +79,7 @@ pub struct Limits {
     pub connections: usize,
     /// The timeout for reading or writing one message.
     pub message: Duration,
-    /// The timeout for the offer of a live exchange, or `None` to wait indefinitely.
+    /// The timeout for the reply to a request that waits for new chunks (a live exchange), or `None` for no timeout.
     pub live: Option<Duration>,
     /// The time without a new entry after which a partial page is offered (spec 3.1).
     pub idle: Duration,
@@ -95,7 +95,7 @@ pub struct Limits {
     pub longest_pause: Duration,
     /// The maximum number of hashes in an offer.
     pub max_page: usize,
-    /// The maximum number of pending cancels per peer (spec 8.3).
+    /// The maximum number of cancels per peer that are kept because they arrived before their request (spec 8.3).
     pub pending_cancels: usize,
     /// The approximate size of the store's page cache, in bytes.
     pub cache: usize,
@@ -161,7 +161,8 @@ pub enum NodeError {
     /// The chunk store cannot be used.
     #[error(transparent)]
     Store(#[from] Error),
-    /// The chunk store failed at startup, or the last seals could not be synced. Their ranges will be requested again.
+    /// The chunk store failed at startup, or the latest interval sets could not be made durable. Their ranges will be
+    /// requested again.
     #[error(transparent)]
     Unsynced(#[from] StoreError),
     /// The listener is unusable, or threads could not be spawned.
@@ -187,9 +188,9 @@ struct Shared {
     /// The node's TLS certificate and trusted root. With `None`, every peer is trusted.
     identity: Option<Identity>,
     limits: Limits,
-    /// Lock order: this lock is taken before the shell's.
+    /// The depth and the connected peers. This lock is taken before the shell's.
     topology: Mutex<Topology>,
-    /// The number of the next stream or connection.
+    /// The next unused identifier for a stream or connection.
     numbers: AtomicU64,
     tally: Mutex<Tally>,
     /// The peers that delivered chunks with rejected stamps.
@@ -214,8 +215,8 @@ impl Node {
         Self::start_as(None, config, tell)
     }
 
-    /// Like [`Node::start`], but with mutual TLS if `identity` is given. Peers then need a certificate from the same
-    /// root.
+    /// Starts a node like [`Node::start`], with mutual TLS if `identity` is given. Peers then need a certificate from
+    /// the same root.
     ///
     /// # Errors
     /// As [`Node::start`].
@@ -227,7 +228,7 @@ impl Node {
         Self::start_dyn(identity, config, Box::new(tell))
     }
 
-    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    /// Starts a node. Not generic, so that the node is compiled once rather than in every calling crate.
     fn start_dyn(
         identity: Option<Identity>,
         config: Config,
@@ -307,10 +308,10 @@ impl Node {
     }
 
     /// Shuts down gracefully (spec 8.4): cancels handlers and exchanges, waits up to [`Limits::shutdown`] for them,
-    /// closes the connections and syncs the seals.
+    /// closes the connections and makes the interval sets durable.
     ///
     /// # Errors
-    /// If the last seals could not be made durable.
+    /// If the latest interval sets could not be made durable.
     pub fn shutdown(self) -> Result<(), NodeError> {
         let shared = &self.shared;
         self.runtime.block_on(async {
@@ -351,7 +352,7 @@ impl Requests {
         self.0.shell.evict(addresses)
     }
 
-    /// Sets the depth. Bins below it are not pulled.
+    /// Sets the node's depth. Bins below it are not pulled.
     pub fn set_depth(&self, depth: u8) {
         self.0.set_depth(depth);
     }

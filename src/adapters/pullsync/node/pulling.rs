@@ -19,11 +19,11 @@ use crate::threads::locked;
 /// Counters of exchanges and chunks since the node started.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Tally {
-    /// Exchanges whose range was sealed.
+    /// The number of exchanges that succeeded, and whose range was recorded as synced.
     pub sealed: u64,
     /// Exchanges that failed and were cancelled at the server.
     pub failed: u64,
-    /// Exchanges whose worker was stopped.
+    /// The number of exchanges that were aborted because their worker was stopped.
     pub stopped: u64,
     /// Chunks that were stored.
     pub stored: u64,
@@ -59,7 +59,7 @@ pub struct Status {
 pub struct Peer {
     /// The peer's overlay, or its alias from [`Event::Cloned`].
     pub overlay: Address,
-    /// The peer's cursors, once they are fetched.
+    /// The highest ID in each of the peer's bins, once fetched.
     pub cursors: Option<Vec<u64>>,
     /// The number of running workers.
     pub running: usize,
@@ -69,14 +69,14 @@ pub struct Peer {
     pub failed: usize,
 }
 
-/// The interval set of one peer's bin.
+/// The ranges of IDs that were already pulled from one bin of a peer.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Intervals {
     /// The peer's overlay.
     pub peer: Address,
-    /// The peer's bin.
+    /// The peer's bin that the ranges belong to.
     pub bin: u8,
-    /// The sealed ranges in their stored text form (spec 4).
+    /// The pulled ranges, as an interval set in its stored text form (spec 4).
     pub set: String,
 }
 
@@ -153,7 +153,7 @@ impl Shared {
         purpose: Purpose,
         opened: Option<(Incarnation, Stream)>,
     ) -> Option<(Stream, Routines<Real, ChunkStore>)> {
-        // The name may have passed to another process while the stream was opened. The lock keeps it from doing so now.
+        // The peer's name may have passed to another process while the stream was opening. The lock prevents that now.
         let topology = self.topology();
         let opened = opened.filter(|(process, _)| topology.incarnation(&peer) == Some(*process));
         // Each exchange gets a random ruid (spec 7).

@@ -42,9 +42,9 @@ impl Messages {
 
 /// How a stream's writer ended.
 enum WriterExit {
-    /// The stream is half-closed, and the peer's close is awaited.
+    /// The writer half-closed the stream, and the peer has yet to close its half.
     Closed,
-    /// The stream is reset.
+    /// The stream failed or was aborted, and must be reset.
     Reset,
 }
 

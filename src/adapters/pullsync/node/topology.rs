@@ -17,25 +17,25 @@ use crate::threads::locked;
 /// The latest epoch of a peer's store, which identifies its process. `None` if the peer keeps no epochs.
 pub(super) type Incarnation = Option<u64>;
 
-/// The depth, and the connected processes.
+/// The node's depth, below which bins are not pulled, and the peer processes that it is connected to.
 pub(super) struct Topology {
     depth: u8,
-    /// The processes, keyed by the core's name for them: see [`name`].
+    /// The connected peer processes, keyed by the address under which the core knows each: see [`name`].
     processes: BTreeMap<Address, Process>,
 }
 
 struct Process {
     overlay: Address,
     incarnation: Incarnation,
-    /// The numbered connections, oldest first. Never empty. Both sides may have dialled, and the loss of an old
-    /// connection may not have been noticed yet.
+    /// The connections to the process with their IDs, oldest first. Never empty. Both sides may have dialled, and the
+    /// loss of an old connection may not have been noticed yet.
     connections: Vec<(u64, Opener)>,
-    /// Whether [`Event::Cloned`] was reported for it.
+    /// Whether [`Event::Cloned`] was reported for this process.
     is_reported: bool,
 }
 
-/// Returns the core's name for a process of `overlay`. The process that connected last has rank 0 and keeps the overlay,
-/// so a restarted peer finds its interval sets while its old connections linger.
+/// Returns the address under which the core knows a process of `overlay`. The process that connected last has rank 0
+/// and keeps the overlay, so a restarted peer finds its interval sets while its old connections linger.
 fn name(overlay: Address, rank: u64) -> Address {
     if rank == 0 {
         return overlay;
@@ -60,14 +60,14 @@ impl Topology {
         self.depth
     }
 
-    /// Returns the process that the core currently knows by this name.
+    /// Returns the incarnation of the process that the core currently knows as `peer`.
     pub(super) fn incarnation(&self, peer: &Address) -> Option<Incarnation> {
         Some(self.processes.get(peer)?.incarnation)
     }
 }
 
 impl Shared {
-    /// Adds a connection whose process is identified.
+    /// Adds a connection to a peer process whose incarnation is known, and reports the new topology to the core.
     pub(super) fn connected(
         &self,
         overlay: Address,
@@ -92,7 +92,7 @@ impl Shared {
         self.rename(&mut topology, overlay, |all| all.insert(0, process));
     }
 
-    /// Removes a connection, whether or not its process was identified.
+    /// Removes a connection, whether or not the peer process behind it was identified.
     pub(super) fn disconnected(&self, overlay: Address, number: u64) {
         let mut topology = self.topology();
         if !topology.processes.contains_key(&overlay) {
@@ -107,8 +107,8 @@ impl Shared {
         });
     }
 
-    /// Edits the processes of an overlay, ordered by rank. The core drops all of them and fetches their cursors again,
-    /// because a name may now stand for another store.
+    /// Applies `edit` to the processes that share `overlay`, ordered by rank, and reassigns their aliases. The core
+    /// drops all of them and fetches their cursors again, because an alias may now stand for another store.
     fn rename(
         &self,
         topology: &mut Topology,
@@ -128,7 +128,7 @@ impl Shared {
         self.change(topology);
     }
 
-    /// Returns the process behind a name of the core, and its newest connection.
+    /// Returns the incarnation and the newest connection of the process that the core knows as `peer`.
     pub(super) fn opener(&self, peer: &Address) -> Option<(Incarnation, Opener)> {
         let topology = self.topology();
         let process = topology.processes.get(peer)?;
@@ -136,8 +136,8 @@ impl Shared {
         Some((process.incarnation, opener.clone()))
     }
 
-    /// Reports a clone, once, if `peer` is an alias. Call it only after `peer` has answered under that name: a process
-    /// that has died also gets an alias if its successor connects before its connections time out.
+    /// Emits `Event::Cloned` once if `peer` is an alias. Call it only after `peer` has answered under that alias: a
+    /// dead process also gets an alias if its successor connects before its connections time out.
     pub(super) fn report_clone(&self, peer: &Address) {
         let mut topology = self.topology();
         let Some(process) = topology.processes.get_mut(peer) else {

@@ -11,13 +11,13 @@ use crate::pullsync::limits::HASH_SIZE;
 /// A hash as little-endian words.
 pub(super) type Hash = [u64; 4];
 
-/// 64 bytes as little-endian words: two hashes.
+/// A 64-byte hash input, such as two concatenated hashes, as little-endian words.
 type Block = [u64; 8];
 
 /// The number of blocks hashed in parallel.
 const LANES: usize = 8;
 
-/// The minimum number of blocks for which a batch of [`LANES`] is faster.
+/// The minimum number of blocks for which hashing a batch of [`LANES`] is faster than hashing them one by one.
 const FEWEST: usize = 4;
 
 /// Returns the hash of the concatenated parts.
@@ -126,7 +126,7 @@ fn chi(words: &mut [u64; 25]) {
     }
 }
 
-/// The destination and rotation of each word, starting with word 1.
+/// The destination index and rotation of each state word in Keccak's rho and pi steps, starting with word 1.
 const MOVES: [(usize, u32); 24] = [
     (10, 1),
     (7, 3),

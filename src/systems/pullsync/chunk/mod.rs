@@ -28,18 +28,18 @@ pub enum Kind {
 /// The error for chunk data of an invalid length.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SizeError {
-    /// Too few bytes.
+    /// The chunk data is shorter than the minimum.
     #[error("{length} bytes, expected at least {least}")]
     TooShort {
-        /// Length in bytes.
+        /// The data's length in bytes.
         length: usize,
         /// The minimum length.
         least: usize,
     },
-    /// Too many bytes.
+    /// The chunk data is longer than the maximum.
     #[error("{length} bytes, expected at most {most}")]
     TooLarge {
-        /// Length in bytes.
+        /// The data's length in bytes.
         length: usize,
         /// The maximum length.
         most: usize,

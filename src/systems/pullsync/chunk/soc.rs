@@ -1,4 +1,4 @@
-//! Single-owner chunks (2.2).
+//! Single-owner chunks: signed chunks whose address derives from an ID and the signer (spec 2.2).
 
 use k256::ecdsa::{RecoveryId, Signature, VerifyingKey};
 

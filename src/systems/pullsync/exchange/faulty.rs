@@ -4,7 +4,7 @@ use crate::pullsync::error::ExchangeError;
 use crate::pullsync::limits::MAX;
 use crate::pullsync::strategy::{Solicited, Stamps, Topmost};
 
-/// Returns whether `topmost` is accepted even outside the requested range (D15, D16).
+/// Returns whether a seeded bug accepts an offer's `topmost` ID that the correct check rejects (D15, D16).
 pub(in crate::pullsync) const fn accepts(topmost: u64, how: Topmost) -> bool {
     match how {
         Topmost::Checked => false,
@@ -13,7 +13,7 @@ pub(in crate::pullsync) const fn accepts(topmost: u64, how: Topmost) -> bool {
     }
 }
 
-/// Returns the index of the outstanding chunk that an unsolicited one is mistaken for.
+/// Returns the index of the outstanding chunk that a seeded bug mistakes an unsolicited chunk for.
 pub(super) fn any_other<A>(outstanding: &[A], how: Solicited) -> Option<usize> {
     (how == Solicited::Unchecked && !outstanding.is_empty()).then_some(0)
 }

@@ -8,16 +8,16 @@ use super::list::Range;
 /// The number of bits in a word.
 const WORD: usize = u64::BITS as usize;
 
-/// The maximum average words per range for creating a bitmap. A listed range takes two.
+/// The maximum average number of words per range at which a set becomes a bitmap. A range in a list takes two words.
 const DENSE: usize = 4;
 
-/// The maximum average words per range for keeping a bitmap.
+/// The maximum average number of words per range at which a set stays a bitmap.
 const SPARSE: usize = 2 * DENSE;
 
-/// A set of all numbers from the start limit up to the window, plus the window's set bits.
+/// An interval set as a bitmap over a window of numbers. All numbers from the start limit to the window are members.
 #[derive(Clone)]
 pub(super) struct Bits {
-    /// The start limit of the set.
+    /// The set's start limit, below which numbers are ignored.
     start: u64,
     /// The number that bit 0 represents, a multiple of [`WORD`]. If it is above the start limit, it is in the set.
     base: u64,
@@ -32,7 +32,7 @@ pub(super) struct Bits {
 }
 
 impl Bits {
-    /// Returns an empty window for `count` ranges from `first` to `last`, or `None` if they are too sparse.
+    /// Returns a zeroed bitmap sized for `count` ranges from `first` to `last`, or `None` if they are too sparse.
     pub(super) fn around(start: u64, [first, last]: [Range; 2], count: usize) -> Option<Self> {
         let from = if first.0 == start { first.1 } else { start };
         let base = from - from % WORD as u64;
@@ -59,7 +59,7 @@ impl Bits {
         self.lacking.resize(marks, u64::MAX);
     }
 
-    /// Checks that the count and the summary bitmaps match the words.
+    /// Checks that the range count and the summary bitmaps match the bitmap.
     #[cfg(test)]
     pub(super) fn held(&self) -> Result<(), String> {
         let mut marked = self.clone();

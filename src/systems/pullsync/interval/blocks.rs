@@ -9,7 +9,7 @@ use super::list::{self, Range};
 /// The maximum number of ranges in a block.
 pub(super) const CAPACITY: usize = 64;
 
-/// The maximum combined size at which adjacent blocks are merged.
+/// The maximum combined number of ranges at which two adjacent blocks are merged.
 const JOINED: usize = CAPACITY / 2;
 
 /// The number of ranges per block when building from sorted input. The rest is spare capacity.
@@ -72,7 +72,7 @@ impl Blocks {
         has_grown
     }
 
-    /// Takes the only block, if just one is left.
+    /// Takes the ranges out of the only block, or returns `None` if there are several blocks.
     pub(super) fn single(&mut self) -> Option<Vec<Range>> {
         match &mut self.blocks[..] {
             [single] => Some(mem::take(single)),
@@ -157,7 +157,7 @@ impl Blocks {
         self.blocks.insert(at + 1, behind);
     }
 
-    /// Merges a shrunken block and its successor with their neighbours, where both are sparse.
+    /// Merges the shrunken block `at` and its successor with their neighbours, where a pair has few enough ranges.
     fn join_around(&mut self, at: usize) {
         for first in [at + 1, at, at.wrapping_sub(1)] {
             let Some([left, right]) = self

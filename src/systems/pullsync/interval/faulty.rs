@@ -6,7 +6,7 @@ use super::text::{self, ParseError};
 use super::{Form, Gap, IntervalSet, InvalidRange};
 use crate::pullsync::strategy::{Edge, Full, Inside, Intervals, Inverted, Parse, ZeroEnd};
 
-/// Adds `from..=to` (D1 to D3). O(n), unless `how` is correct.
+/// Adds `from..=to` to `set`, with the defects that `how` selects (D1 to D3). O(n), unless `how` is correct.
 ///
 /// # Errors
 /// As [`IntervalSet::add`].
@@ -20,7 +20,7 @@ pub fn add(set: &mut IntervalSet, from: u64, to: u64, how: Intervals) -> Result<
     Ok(())
 }
 
-/// Adds all ranges of `other` (D1, D2). O(n m), unless `how` is correct.
+/// Adds all ranges of `other` to `set`, with the defects that `how` selects (D1, D2). O(n m), unless `how` is correct.
 pub fn merge(set: &mut IntervalSet, other: &IntervalSet, how: Intervals) {
     if how == Intervals::CORRECT {
         return set.merge(other);
@@ -33,7 +33,7 @@ pub fn merge(set: &mut IntervalSet, other: &IntervalSet, how: Intervals) {
     set.form = Form::listed(ranges);
 }
 
-/// Returns the first gap (D4, D5).
+/// Returns the set's first gap up to `ceiling`, with the defects that `how` selects (D4, D5).
 pub fn next(set: &IntervalSet, ceiling: Option<u64>, how: Intervals) -> Gap {
     if how == Intervals::CORRECT {
         return set.next(ceiling);
@@ -144,7 +144,7 @@ fn gap(
 }
 
 impl Form {
-    /// Wraps a list without normalizing it.
+    /// Builds a set's representation from a list of ranges, without sorting or merging them.
     fn listed(ranges: Vec<Range>) -> Self {
         if ranges.len() <= CAPACITY {
             Self::Flat(ranges)

@@ -10,7 +10,7 @@ pub(super) fn started(ranges: &[Range], number: u64) -> usize {
     ranges.partition_point(|range| range.0 <= number)
 }
 
-/// The number of trailing ranges searched linearly. Most additions belong there.
+/// The number of trailing ranges that `add` searches linearly, because most additions are near the end.
 const NEAR: usize = 8;
 
 /// Adds `from..=to`. O(log n), plus the ranges merged and a shift of the later ones.

@@ -1,7 +1,7 @@
 //! Sets of bin IDs, stored as disjoint inclusive ranges (spec 4).
 //!
-//! Most sets have one or two ranges and occur in millions of model states, so they are a sorted vector. Many dense
-//! ranges use a bitmap. Other large sets use blocks, so that an addition shifts only one block.
+//! A small set is a sorted vector, because models hold millions of them. A set of many dense ranges is a bitmap.
+//! Other large sets use blocks, so that an addition shifts only one block.
 
 mod bits;
 mod blocks;
@@ -277,7 +277,7 @@ impl IntervalSet {
 }
 
 impl Form {
-    /// Chooses the best form for canonical ranges.
+    /// Returns the representation (vector, bitmap or blocks) that suits these canonical ranges.
     fn of(start: u64, ranges: Vec<Range>) -> Self {
         if ranges.len() <= CAPACITY {
             return Self::Flat(ranges);

@@ -1,4 +1,4 @@
-//! How large sets are held. What they answer is tested from outside.
+//! Tests of the internal representation of large interval sets. Integration tests cover their public behavior.
 
 use proptest::prelude::*;
 
@@ -26,7 +26,7 @@ impl IntervalSet {
 proptest! {
     #[test]
     fn large_sets_are_held_as_they_should_be(
-        // Ranges that stand close together, and such as do not.
+        // Covers both dense and sparse ranges.
         spread in prop_oneof![Just(1_u64), Just(5), Just(1_000)],
         limits in [0..200_u64, 0..200_u64],
         adds in prop::collection::vec((0..20_000_u64, prop_oneof![4 => 0..3_u64, 1 => 0..3_000_u64]), 1..1_500),
@@ -45,7 +45,7 @@ proptest! {
     }
 }
 
-/// Ranges of one number, so far apart.
+/// Returns a set of 1,000 single-number ranges, `step` apart.
 fn every(step: u64) -> IntervalSet {
     let mut set = IntervalSet::new(0);
     for number in 0..1_000 {
@@ -99,7 +99,7 @@ fn sets_are_equal_however_they_are_held() {
     }
 }
 
-/// Returns a set with this limit and these ranges, added in order.
+/// Returns a set with the start limit `start` and these ranges, added in order.
 fn set(start: u64, ranges: impl IntoIterator<Item = Range>) -> IntervalSet {
     let mut set = IntervalSet::new(start);
     ranges
@@ -108,7 +108,7 @@ fn set(start: u64, ranges: impl IntoIterator<Item = Range>) -> IntervalSet {
     set
 }
 
-/// Returns single numbers from `first` on.
+/// Returns `count` single-number ranges, `step` apart, starting at `first`.
 fn singles(first: u64, step: u64, count: u64) -> impl Iterator<Item = Range> {
     (0..count).map(move |at| (first + at * step, first + at * step))
 }

@@ -37,7 +37,7 @@ pub(super) fn fetch_next<S: Space>(node: &mut Node<S>, host: &mut impl Host<S>, 
     }
 }
 
-/// Cancels an exchange that never had a ruid (D28).
+/// Sends a cancel for request ID 0 after a stream failed to open, if `how` selects that defect (D28).
 pub(super) fn cancel_unopened<S: Space>(host: &mut impl Host<S>, peer: S::Peer, how: Unopened) {
     if how == Unopened::ZeroCanceled {
         cancel(host, peer, 0);
@@ -60,7 +60,7 @@ pub(super) fn read_early<S: Space>(
     }
 }
 
-/// Reports an accepted chunk before it is stored (D19).
+/// Reports a chunk as received before it is stored, if `how` selects that defect (D19).
 pub(super) fn receive_early<S: Space>(
     host: &mut impl Host<S>,
     address: Option<S::Address>,
@@ -82,7 +82,7 @@ pub(super) const fn is_too_late(cause: &Cause, how: CancelDeadline) -> bool {
     has_expired && matches!(how, CancelDeadline::OfExchange)
 }
 
-/// Seals a page that arrived only in part, and ignores the result (D43).
+/// Records a partly delivered page as synced, if that defect is selected (D43). Ignores errors.
 pub(super) fn seal_part<S: Space>(
     node: &Node<S>,
     host: &mut impl Host<S>,

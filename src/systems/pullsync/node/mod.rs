@@ -32,7 +32,7 @@ pub struct Settings<S: Space> {
     pub bins: u8,
     /// The maximum number of hashes in an offer.
     pub max_page: usize,
-    /// The maximum number of pending cancels per peer.
+    /// The maximum number of cancels per peer that are kept because they arrived before their request.
     pub pending_cancels: usize,
     /// The verifier for the stamps of delivered chunks.
     pub verifier: S::Verifier,
@@ -68,7 +68,7 @@ type WorkerKey<S> = (<S as Space>::Peer, u8, Worker);
 #[serde(bound = "")]
 pub struct Running<S: Space> {
     pub peer: S::Peer,
-    /// The peer's bin.
+    /// The peer's bin that is being pulled.
     pub bin: u8,
     /// The worker that runs the exchange.
     pub worker: Worker,
@@ -87,7 +87,7 @@ pub(super) trait Host<S: Space> {
     fn emit(&mut self, output: Output<S>);
 }
 
-/// A host that does not report writes as outputs.
+/// A step environment that collects outputs, but does not report storage writes among them.
 struct PlainHost<'a, S: Space, T> {
     storage: &'a mut T,
     outputs: &'a mut Vec<Output<S>>,
@@ -135,7 +135,7 @@ impl<S: Space> Node<S> {
         self.take(&mut PlainHost { storage, outputs }, input);
     }
 
-    /// Handles one input on `host`.
+    /// Handles one input, using the storage and the output sink of `host`.
     pub(super) fn take(&mut self, host: &mut impl Host<S>, input: Input<S>) {
         if self.halted {
             return;
@@ -223,7 +223,7 @@ impl<S: Space> Node<S> {
         self.fetches.iter()
     }
 
-    /// Returns whether a change with the same peers would retry anything: a failed worker, or a tracked peer with
+    /// Returns whether repeating the last topology change would retry anything: a failed worker, or a tracked peer with
     /// neither cursors nor a running fetch.
     pub fn has_retries(&self) -> bool {
         let down = self.halted || self.server.is_closed();
@@ -342,7 +342,7 @@ impl<S: Space> Node<S> {
     }
 }
 
-/// Deletes evicted chunks, and emits the answer.
+/// Deletes evicted chunks, and emits the result as `Output::Evicted`.
 fn delete<S: Space>(host: &mut impl Host<S>, addresses: &[S::Address]) {
     let mut addresses = addresses.iter();
     let evicted = addresses.try_for_each(|address| host.storage().delete(address).map(drop));

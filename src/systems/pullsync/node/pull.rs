@@ -15,7 +15,7 @@ use crate::pullsync::strategy::{Eviction, Hook, PutError};
 pub(super) enum Cause {
     /// The stream's input ended (spec 7, rule 8).
     Read(Reason),
-    /// The worker was stopped (9.4, step 5).
+    /// The exchange's worker was stopped (spec 9.4, step 5).
     Stopped,
     /// The peer disconnected.
     Gone,
@@ -57,7 +57,7 @@ impl<S: Space> Node<S> {
         self.open(host, changed.start);
     }
 
-    /// Restarts all active bins.
+    /// Restarts the pull workers of all active bins.
     pub(super) fn start_over(&mut self, host: &mut impl Host<S>) {
         match self.puller.restart(host.storage()) {
             Ok(starts) => self.open(host, starts),
@@ -66,7 +66,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Handles an opened stream. It is unused if its worker was stopped meanwhile.
+    /// Starts the fetch, exchange or cancel for which a stream was opened. Resets the stream if it is no longer needed.
     pub(super) fn opened(
         &mut self,
         host: &mut impl Host<S>,
@@ -96,7 +96,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Handles a stream that could not be opened. No ruid exists, so no cancel is sent (spec 7, rule 2).
+    /// Handles a stream that could not be opened. No request ID was sent, so no cancel is needed (spec 7, rule 2).
     pub(super) fn unopened(&mut self, host: &mut impl Host<S>, peer: S::Peer, purpose: Purpose) {
         match purpose {
             Purpose::Fetch => {
@@ -116,7 +116,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Handles a peer's cursors (spec 9.2).
+    /// Passes a peer's fetched cursors to the puller, and opens streams for the workers that start (spec 9.2).
     pub(super) fn fetched(
         &mut self,
         host: &mut impl Host<S>,
@@ -195,7 +195,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Begins an exchange on its stream (7, rule 3).
+    /// Begins an exchange by sending its request ID and range on the stream (spec 7, rule 3).
     fn begin(
         &mut self,
         host: &mut impl Host<S>,
@@ -240,7 +240,7 @@ impl<S: Space> Node<S> {
         }));
     }
 
-    /// Handles an offer, and sends the want (spec 7, rules 4 to 6).
+    /// Handles a server's offer, and replies with the selection of wanted chunks (spec 7, rules 4 to 6).
     pub(super) fn take_offer(
         &mut self,
         host: &mut impl Host<S>,
@@ -492,7 +492,7 @@ impl<S: Space> Running<S> {
     }
 }
 
-/// Requests a stream to cancel `ruid` at `peer`.
+/// Requests a stream on which to cancel the exchange with request ID `ruid` at `peer`.
 pub(super) fn cancel<S: Space>(host: &mut impl Host<S>, peer: S::Peer, ruid: u32) {
     let purpose = Purpose::Cancel { ruid };
     host.emit(Output::Open { peer, purpose });

@@ -1,4 +1,4 @@
-//! Incoming streams (spec 8).
+//! A node's handling of incoming streams: range requests, cursor requests and cancels (spec 8).
 
 use bytes::Bytes;
 
@@ -40,7 +40,7 @@ impl<S: Space> Node<S> {
         self.answer(host, stream, ranged, 0);
     }
 
-    /// Polls a waiting handler's page again. `idle` is whether its timer fired (spec 3.1).
+    /// Polls a waiting handler's page, and offers it if complete. `idle` is whether its timer fired (spec 3.1).
     pub(super) fn look_again(&mut self, host: &mut impl Host<S>, stream: S::Stream, idle: bool) {
         let handler = self.server.handler(&stream);
         let Some(HandlerState::Waiting { found, .. }) = handler.map(|handler| &handler.state)
@@ -52,7 +52,7 @@ impl<S: Space> Node<S> {
         self.answer(host, stream, ranged, found);
     }
 
-    /// Sends the page if it is complete. Otherwise restarts the idle timer if more entries were found.
+    /// Sends the offer if the page is complete. Otherwise restarts the idle timer if it grew beyond `before` entries.
     fn answer(
         &mut self,
         host: &mut impl Host<S>,
@@ -81,7 +81,7 @@ impl<S: Space> Node<S> {
         }
     }
 
-    /// Handles a want, or keeps it if the offer was not sent yet (spec 8.1, step 5).
+    /// Delivers the chunks that a `Want` message selects, or keeps it until the offer is sent (spec 8.1, step 5).
     pub(super) fn take_want(
         &mut self,
         host: &mut impl Host<S>,
@@ -130,8 +130,8 @@ impl<S: Space> Node<S> {
         host.emit(Output::Finish { stream });
     }
 
-    /// Ends the handler of a stream whose input ended, and returns whether it did. A handler that already has its want
-    /// continues after a clean end.
+    /// Ends the handler of a stream whose input ended, and returns whether it did. A handler that already has its
+    /// `Want` message continues after a clean end of input.
     pub(super) fn stop_serving(&mut self, stream: S::Stream, reason: Reason) -> bool {
         let Some(handler) = self.server.handler(&stream) else {
             return false;
@@ -147,7 +147,7 @@ impl<S: Space> Node<S> {
     /// Returns the streams whose handlers wait for entries in these bins.
     pub(super) fn waiting_in(&self, bins: &SortedSet<u8>) -> Vec<S::Stream> {
         let waits = |state: &HandlerState<S>| match state {
-            // Faulty code takes the lowest bits only (D22).
+            // Faulty code truncates the bin to its lowest eight bits (D22).
             HandlerState::Waiting { bin, .. } => bins.contains(&bin.to_le_bytes()[0]),
             _ => false,
         };

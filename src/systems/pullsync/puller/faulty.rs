@@ -21,7 +21,7 @@ pub(super) fn remember_all_but<S: Space>(puller: &mut Puller<S>, near: &SortedSe
     }
 }
 
-/// Returns the range from ID 1 for a restarted live worker (D44).
+/// Returns the range from ID 1 for a restarted live worker, if `how` selects that defect (D44).
 pub(super) fn begin_again(is_retry: bool, how: LiveRetry) -> Option<Range> {
     (is_retry && how == LiveRetry::One).then(|| after(0))?
 }

@@ -11,7 +11,7 @@ pub(super) fn withhold<S: Space>(ending: &mut Ending<S>, how: Collected) {
     }
 }
 
-/// Returns the key with this ruid, regardless of its peer (D24).
+/// Returns the first registry key with this request ID, regardless of its peer (D24).
 pub(super) fn shared_key<'a, P: Copy + 'a>(
     mut keys: impl Iterator<Item = &'a (P, u32)>,
     ruid: u32,

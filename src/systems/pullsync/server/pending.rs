@@ -5,13 +5,13 @@ use serde::Serialize;
 use crate::map::SortedMap;
 use crate::pullsync::space::Space;
 
-/// Ruids whose handler is to be cancelled as soon as it registers.
+/// The request IDs (ruids) whose handlers must be cancelled as soon as they register.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Pending<S: Space> {
-    /// Each peer's distinct pending ruids, oldest first. No list is empty.
+    /// Each peer's distinct pending request IDs, oldest first. No list is empty.
     ruids: SortedMap<S::Peer, Vec<u32>>,
-    /// The maximum number of pending ruids per peer.
+    /// The maximum number of pending cancels per peer.
     limit: usize,
 }
 
@@ -23,8 +23,8 @@ impl<S: Space> Pending<S> {
         }
     }
 
-    /// Records a pending ruid, evicting the oldest at the limit. A repeated ruid keeps its position. Returns false only
-    /// if the limit is 0.
+    /// Records a pending cancel, evicting the peer's oldest at the limit. A repeated request ID keeps its position.
+    /// Returns false only if the limit is 0.
     pub(super) fn note(&mut self, peer: S::Peer, ruid: u32) -> bool {
         if self.limit == 0 {
             return false;

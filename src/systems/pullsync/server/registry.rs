@@ -7,7 +7,7 @@ use crate::map::SortedMap;
 use crate::pullsync::space::Space;
 use crate::pullsync::strategy::{Keys, Unregister};
 
-/// The running handlers by peer and ruid.
+/// The streams of the running handlers, by peer and request ID.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Registry<S: Space> {
@@ -37,7 +37,7 @@ impl<S: Space> Registry<S> {
         replaced.filter(|_| self.keys == Keys::PerPeer)
     }
 
-    /// Removes and returns the handler for a peer's ruid.
+    /// Unregisters the handler for a peer's request ID, and returns its stream.
     pub(super) fn take(&mut self, peer: S::Peer, ruid: u32) -> Option<S::Stream> {
         let key = self.key(peer, ruid)?;
         self.entries.remove(&key)
@@ -58,7 +58,7 @@ impl<S: Space> Registry<S> {
         self.entries.iter()
     }
 
-    /// Returns the table key for a peer's ruid.
+    /// Returns the table key for a peer's request ID.
     fn key(&self, peer: S::Peer, ruid: u32) -> Option<(S::Peer, u32)> {
         match self.keys {
             Keys::PerPeer => Some((peer, ruid)),

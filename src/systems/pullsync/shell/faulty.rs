@@ -6,7 +6,7 @@ use crate::sync::{Mutex, MutexGuard, let_in, lock};
 use super::strategy::{Registering, Sealing, Waiting};
 use super::{Core, Shared, StreamEntry};
 
-/// Lets other tasks run between a step's check and its action.
+/// Releases the lock between a step's check and its action, if a seeded bug applies to `input`.
 pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,
@@ -28,7 +28,7 @@ pub(super) fn let_in_before<'a, S: Space, D: Storage<S>>(
     }
 }
 
-/// Steps the core on a new stream before registering the stream's outbox.
+/// Steps the core on a new stream before registering the stream's outbox, so outputs can be lost.
 pub(super) fn enroll_late<S: Space, D: Storage<S>>(
     shared: &Shared<S, D>,
     core: MutexGuard<'_, Core<S, D>>,
@@ -40,7 +40,7 @@ pub(super) fn enroll_late<S: Space, D: Storage<S>>(
     lock(&shared.core).lines.insert(stream, line);
 }
 
-/// Releases the lock between an unsuccessful check and storing the waker.
+/// Releases and retakes the lock before a waiting task stores its waker, if `how` selects that bug.
 pub(super) fn check_then_enlist<'a, T>(
     mutex: &'a Mutex<T>,
     guard: MutexGuard<'a, T>,
@@ -55,7 +55,7 @@ pub(super) fn check_then_enlist<'a, T>(
     }
 }
 
-/// Lets other tasks run, then restores the node's stale state (D26).
+/// Lets other tasks run, then overwrites their changes with a stale copy of the node (D26).
 fn check_then_let_in<'a, S: Space, D: Storage<S>>(
     shared: &'a Shared<S, D>,
     core: MutexGuard<'a, Core<S, D>>,

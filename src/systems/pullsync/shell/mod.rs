@@ -16,8 +16,8 @@
 //! - A stream's writer performs the core's actions on the stream, and reports the idle timer.
 //! - The driver opens streams, and forwards received chunks and the outcomes of exchanges.
 //!
-//! Queues are bounded. A stream's holds the outputs of one message and one put: a page of deliveries and a few more
-//! items. The driver's holds the outputs of one topology change and of the running exchanges.
+//! Queues are bounded. A stream's queue holds the outputs of one message and one put: a page of deliveries and a few
+//! more items. The driver's queue holds the outputs of one topology change and of the running exchanges.
 //!
 //! To stop, close the shell and await [`Shell::ended`]. The shell has no clock, so the caller sets the timeout.
 
@@ -51,7 +51,7 @@ pub struct Shell<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 pub enum Action<S: Space> {
     /// Send a message.
     Send(Message<S>),
-    /// Start or restart the idle timer (spec 3.1).
+    /// Start or restart the idle timer after which the stream's handler offers a partial page (spec 3.1).
     Arm,
     /// Half-close the stream. This is the last action.
     Finish,
@@ -85,7 +85,7 @@ pub struct Refused;
 #[error("the stream was stopped: what arrives on it is ignored")]
 pub struct Stopped;
 
-/// Why a request was not carried out.
+/// Why a request to store, delete or evict chunks failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Undone {
     /// The node has begun shutdown.
@@ -98,7 +98,7 @@ pub enum Undone {
 
 struct Shared<S: Space, D> {
     how: Strategies,
-    /// Lock order: this lock is taken before any outbox lock.
+    /// The node and its storage. This lock is taken before any outbox lock.
     core: Mutex<Core<S, D>>,
     events: Outbox<Event<S>>,
 }
@@ -129,7 +129,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         Self::new(node, storage, Strategies::CORRECT)
     }
 
-    /// Like [`Self::around`], but with a choice of seeded bugs.
+    /// Creates a shell like [`Self::around`], with the seeded bugs that `how` selects.
     #[doc(hidden)]
     pub fn new(node: Node<S>, storage: D, how: Strategies) -> (Self, Driver<S, D>) {
         let core = Core {
@@ -170,7 +170,7 @@ impl<S: Space, D: Storage<S>> Shell<S, D> {
         }
     }
 
-    /// Evicts chunks that were synced (9.5).
+    /// Deletes synced chunks and all interval sets, so that the chunks can be pulled again (spec 9.5).
     ///
     /// # Errors
     /// If the storage fails, or the node has ended.
@@ -311,7 +311,7 @@ impl<S: Space, D: Storage<S>> Shared<S, D> {
         Ok(self.step(core, input))
     }
 
-    /// Steps the core for a registered task, even during shutdown.
+    /// Passes an input from a registered task to the core, even during shutdown.
     fn tell(&self, input: Input<S>) {
         self.step(lock(&self.core), input);
     }
@@ -442,13 +442,13 @@ impl<S: Space, D> Core<S, D> {
         }
     }
 
-    /// Abandons the outboxes of a disconnected peer's streams.
+    /// Discards the queued actions of a disconnected peer's streams, and closes their outboxes.
     fn abandon(&self, peer: &S::Peer, wakers: &mut Wakers) {
         let lines = self.lines.values().filter(|line| line.peer == *peer);
         lines.for_each(|line| line.outbox.abandon(wakers));
     }
 
-    /// Ends the outbox of a stream whose input ended, unless its handler can still continue.
+    /// Closes the outbox of a stream whose input ended, unless its handler can still continue.
     fn end_stream(&self, stream: &S::Stream, wakers: &mut Wakers) {
         if self.node.server().handler(stream).is_none() {
             self.with(stream, |outbox| outbox.end(wakers));

@@ -30,11 +30,11 @@ struct State<T> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Open,
-    /// The last item was queued. The feeder continues, but its input has no effect.
+    /// The final item was queued. The task that feeds the core keeps running, but its input has no effect.
     Finished,
-    /// The stream's input ended, or the shell is shutting down. Queued items are still taken.
+    /// The stream's input ended, or the shell is shutting down. The consumer still receives the queued items.
     Ended,
-    /// The earlier items were discarded.
+    /// The stream was reset or its peer disconnected, so the earlier items were discarded.
     Void,
 }
 
@@ -114,12 +114,12 @@ impl<T: PartialEq> Outbox<T> {
         }
     }
 
-    /// Returns whether the feeder is stopped.
+    /// Returns whether the task that feeds inputs to the core must stop.
     pub(super) fn has_ended(&self) -> bool {
         lock(&self.state).phase.stops_the_feeder()
     }
 
-    /// Polls for the taker's next item. Yields `None` once the outbox is closed and empty.
+    /// Polls for the next queued item. Yields `None` once the outbox is closed and empty.
     pub(super) fn poll_next(&self, context: &Context<'_>) -> Poll<Option<T>> {
         let next = |state: &mut State<T>| match state.queue.pop_front() {
             None => (state.phase != Phase::Open).then_some((None, None)),
@@ -133,13 +133,13 @@ impl<T: PartialEq> Outbox<T> {
         })
     }
 
-    /// Polls until the item that the taker is processing becomes obsolete.
+    /// Polls until a reset or disconnection makes the item that the consumer is processing obsolete.
     pub(super) fn poll_void(&self, context: &Context<'_>) -> Poll<()> {
         let void = |state: &mut State<T>| (state.phase == Phase::Void).then_some(());
         self.wait_for(void, |state| &mut state.taker, context)
     }
 
-    /// Polls until the queue is empty, so that the feeder may continue. Fails if the feeder is stopped.
+    /// Polls until the queue is empty, so that the task that feeds the core may continue. Fails if that task must stop.
     pub(super) fn poll_room(&self, context: &Context<'_>) -> Poll<Result<(), Stopped>> {
         let room = |state: &mut State<T>| {
             let stopped = state.phase.stops_the_feeder().then_some(Err(Stopped));
@@ -148,7 +148,7 @@ impl<T: PartialEq> Outbox<T> {
         self.wait_for(room, |state| &mut state.feeder, context)
     }
 
-    /// Polls until the feeder is stopped.
+    /// Polls until the task that feeds inputs to the core must stop.
     pub(super) fn poll_stopped(&self, context: &Context<'_>) -> Poll<()> {
         let stopped = |state: &mut State<T>| state.phase.stops_the_feeder().then_some(());
         self.wait_for(stopped, |state| &mut state.feeder, context)
@@ -167,7 +167,7 @@ impl<T: PartialEq> Outbox<T> {
         }
         state = faulty::check_then_enlist(&self.state, state, self.waiting);
         let replaced = slot(&mut state).replace(context.waker().clone());
-        // Dropping a waker may drop its task, and with it halves of streams.
+        // Dropping a waker may drop its task, and with it stream readers and writers.
         drop(state);
         drop(replaced);
         Poll::Pending

@@ -23,7 +23,7 @@ pub struct Writer<S: Space, D: Storage<S>>(Half<S, D>);
 #[must_use = "nothing is opened without it"]
 pub struct Driver<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 
-/// The handle of any other task. Shutdown waits until it is dropped.
+/// The handle of a task that is not a reader, a writer or the driver. Shutdown waits until it is dropped.
 #[must_use = "a routine has ended once it is dropped"]
 pub struct Member<S: Space, D: Storage<S>>(Arc<Shared<S, D>>);
 

@@ -3,11 +3,11 @@
 /// The correct or defective behaviors that a shell uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
-    /// When pending cancels are checked (D26).
+    /// When a new handler is checked against the cancels that arrived before it (D26).
     pub registering: Registering,
-    /// When tasks may join (D33).
+    /// Whether tasks may join the shell during shutdown (D33).
     pub joining: Joining,
-    /// When a seal reads its interval set (D35).
+    /// Whether an interval set is read and written in one critical section (D35).
     pub sealing: Sealing,
     /// When a stream's outbox is registered.
     pub enrolling: Enrolling,
@@ -20,54 +20,54 @@ pub struct Strategies {
 /// When a new handler is checked against the pending cancels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Registering {
-    /// In the critical section that registers the handler (spec 8.1).
+    /// Pending cancels are checked in the critical section that registers the handler (spec 8.1).
     OneStep,
-    /// In an earlier critical section, so a cancel between the two is lost (D26).
+    /// Pending cancels are checked before the handler's registration, so a cancel in between is lost (D26).
     CheckThenInsert,
 }
 
 /// When a task may join the shell.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Joining {
-    /// Only before shutdown begins (spec 8.4).
+    /// Tasks may join only before shutdown begins (spec 8.4).
     BeforeWait,
-    /// At any time, even during shutdown (D33).
+    /// Tasks may join at any time, even during shutdown (D33).
     Always,
 }
 
-/// When a seal reads the interval set that it extends.
+/// When an interval set is read in order to add a pulled range to it (a seal).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sealing {
-    /// In the critical section that writes the set (spec 9.4).
+    /// The interval set is read and written in one critical section (spec 9.4).
     OneStep,
-    /// In an earlier critical section, so a concurrent seal is lost (D35).
+    /// The interval set is read and written in separate critical sections, so a concurrent update is lost (D35).
     ReadThenWrite,
 }
 
 /// When a stream's outbox is registered to receive the core's outputs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Enrolling {
-    /// Before the core learns of the stream, in one critical section.
+    /// A stream's outbox is registered before the core learns of the stream, in one critical section.
     BeforeStep,
-    /// After the core learns of the stream, so outputs in between are lost.
+    /// A stream's outbox is registered after the core learns of the stream, so outputs in between are lost.
     AfterStep,
 }
 
 /// When a waiting task stores its waker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Waiting {
-    /// In the critical section that found no work.
+    /// A task checks for work and stores its waker in one critical section.
     OneStep,
-    /// In a later critical section, so a wake-up in between is lost.
+    /// A task checks for work and stores its waker in separate critical sections, so a wake-up can be lost.
     CheckThenEnlist,
 }
 
 /// The tasks that a stream reset wakes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stopping {
-    /// The reader and the writer (spec 8.1).
+    /// A stream reset wakes both the reader and the writer (spec 8.1).
     Both,
-    /// Only the writer, so the reader stays blocked.
+    /// A stream reset wakes only the writer, so the reader stays blocked.
     WriterOnly,
 }
 

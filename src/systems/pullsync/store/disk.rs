@@ -21,9 +21,10 @@ pub struct Disk<S: Space> {
     overlay: S::Peer,
     /// The data and stamp of all chunks, including cached ones.
     chunks: SortedMap<S::Address, (S::Data, S::Stamp)>,
-    /// The pull index, by bin and bin ID. Each entry has its data in `chunks`, and an ID within `counters`.
+    /// The pull index: chunk addresses by bin and bin ID. Each entry has its data in `chunks`, and an ID no higher than
+    /// its bin's counter.
     index: SortedMap<(u8, u64), S::Address>,
-    /// The inverse of the pull index.
+    /// The bin and bin ID of each indexed chunk: the inverse of `index`.
     places: SortedMap<S::Address, (u8, u64)>,
     /// The highest ID ever assigned in each used bin. Never decreases.
     counters: SortedMap<u8, u64>,
@@ -41,7 +42,7 @@ impl<S: Space> Disk<S> {
         Self::new(overlay, Strategies::CORRECT)
     }
 
-    /// Like [`Self::of`], but with a choice of seeded bugs.
+    /// Creates an empty disk like [`Self::of`], with the seeded bugs that `how` selects.
     #[doc(hidden)]
     pub const fn new(overlay: S::Peer, how: Strategies) -> Self {
         Self {
@@ -110,7 +111,7 @@ impl<S: Space> Disk<S> {
         self.intervals.get(&(*peer, bin))
     }
 
-    /// Stores chunks. Returns each one's placement, and whether it changed the disk.
+    /// Stores chunks. Returns each chunk's bin and bin ID, and whether storing it changed the disk.
     pub(super) fn place_all(&mut self, mode: Mode, chunks: &[Chunk<S>]) -> Vec<(Placed, bool)> {
         chunks.iter().map(|chunk| self.place(mode, chunk)).collect()
     }

@@ -12,7 +12,7 @@ pub(super) fn highest_surviving<S: Space>(disk: &Disk<S>, bin: u8) -> u64 {
     disk.entries(bin).last().map_or(0, |(id, _)| id)
 }
 
-/// Returns whether the key of `bin` is a prefix of the key of bin `of` (D45).
+/// Returns whether prefix matching of storage keys mistakes bin `of` for `bin`, such as 12 for 1 (D45).
 pub(super) fn begins_alike(of: u8, bin: u8, how: KeysOfBins) -> bool {
     how == KeysOfBins::Prefix && of.to_string().starts_with(&bin.to_string())
 }

@@ -52,7 +52,7 @@ pub struct Scan<S: Space> {
 
 /// A node's storage (spec 3). Every call is atomic, and a failed call has no effect.
 pub trait Storage<S: Space> {
-    /// Returns whether a chunk is in the pull index.
+    /// Returns whether a chunk is in the pull index, which lists the chunks that peers can pull.
     fn has(&self, address: &S::Address) -> Result<bool, StoreError>;
 
     /// Returns a chunk if its data is stored, even if it is only cached.
@@ -120,7 +120,7 @@ pub trait Storage<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Write<S: Space> {
-    /// Chunks are put.
+    /// Chunks are stored.
     Put {
         mode: Mode,
         /// The chunks that change the storage, in the order in which they get IDs.
@@ -132,7 +132,7 @@ pub enum Write<S: Space> {
     SetIntervals {
         /// The peer whose bin IDs the set covers.
         peer: S::Peer,
-        /// The peer's bin.
+        /// The peer's bin that the set belongs to.
         bin: u8,
         /// The new set.
         set: IntervalSet,
@@ -141,7 +141,7 @@ pub enum Write<S: Space> {
     RemoveIntervals {
         /// The peer whose bin IDs the set covers.
         peer: S::Peer,
-        /// The peer's bin.
+        /// The peer's bin that the set belongs to.
         bin: u8,
     },
     /// The store is opened, and an epoch begins at the current cursors.

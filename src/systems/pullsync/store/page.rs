@@ -1,4 +1,4 @@
-//! Collecting a page (3.1).
+//! Collects a page: the chunk addresses that one offer lists for a requested range (spec 3.1).
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use super::{Storage, faulty};
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Page<S: Space> {
-    /// The page is complete.
+    /// The page is complete, and can be offered.
     Complete {
         /// The highest bin ID up to which the page has all entries of the range.
         topmost: u64,

@@ -16,7 +16,7 @@ use super::{Disk, Mode, Placed, Scan, Storage, Write};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Failing {
-    /// The next put fails.
+    /// The next attempt to store chunks fails.
     Put,
     /// The next scan of the pull index fails.
     Scan,

@@ -6,7 +6,7 @@ use crate::pullsync::interval::ParseError;
 use crate::pullsync::wire::FrameError;
 use crate::replay::{Answer, Flaw};
 
-/// Converts a storage error to an invalid step. The in-memory storage never returns one.
+/// Converts a storage error to an error that makes the trace step invalid. The in-memory storage never fails.
 pub(super) fn store(error: StoreError) -> Flaw {
     Flaw::of_line(error.to_string())
 }

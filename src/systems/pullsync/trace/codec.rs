@@ -14,7 +14,7 @@ use crate::replay::{Answer, Args, Flaw};
 use super::code;
 use super::json::{self, MESSAGES, address, bytes, hex};
 
-/// A call of a codec or a chunk function.
+/// A stateless trace operation on a key, message, frame or chunk.
 #[derive(Debug)]
 pub(super) enum Codec {
     IntervalKey { peer: Address, bin: i32 },

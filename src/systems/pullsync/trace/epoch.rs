@@ -11,7 +11,7 @@ use super::json;
 use super::names::not_created;
 use super::node::{self, Read, Replica};
 
-/// One operation on a store as a whole.
+/// A trace operation on a whole store: beginning or listing epochs, or copying or replacing the store.
 #[derive(Debug)]
 pub(super) enum Call {
     Begin { id: u64 },

@@ -45,7 +45,7 @@ struct StepParser {
     names: Names,
 }
 
-/// The header's configuration (12), for all nodes.
+/// The configuration in a trace's header, which applies to all nodes (spec 12).
 #[derive(Clone, Copy, Debug)]
 struct Settings {
     max_page: usize,

@@ -18,7 +18,7 @@ pub(super) struct Names {
     of_nodes: Vec<NodeNames>,
 }
 
-/// The names that belong to one node.
+/// The handler, store copy and session names that a trace has defined for one node.
 #[derive(Debug, Default)]
 pub(super) struct NodeNames {
     handlers: NameSet,
@@ -26,11 +26,11 @@ pub(super) struct NodeNames {
     pub(super) sessions: NameSet,
 }
 
-/// The defined names of one kind.
+/// The names that a trace has defined for one kind of object, such as sets or handlers.
 #[derive(Debug, Default)]
 pub(super) struct NameSet(BTreeSet<SmolStr>);
 
-/// Returns the handler name that `sync_interval` generates for a ruid (spec 12.8).
+/// Returns the handler name that `sync_interval` generates for a request ID (spec 12.8).
 pub(super) fn auto(ruid: u32) -> SmolStr {
     format_smolstr!("{AUTO}{ruid}")
 }
@@ -88,7 +88,7 @@ impl NodeNames {
         self.handlers.fresh(args, "handler")
     }
 
-    /// Defines the handler name that `sync_interval` generates for a ruid.
+    /// Defines the handler name that `sync_interval` generates for a request ID.
     pub(super) fn auto_handler(&mut self, ruid: u32) {
         self.handlers.0.insert(auto(ruid));
     }

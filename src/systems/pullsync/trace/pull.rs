@@ -13,7 +13,7 @@ use super::code;
 use super::json::{self, address, hex};
 use super::node::{self, HOW, Read, Replica};
 
-/// One operation of the puller.
+/// A trace operation on a node's puller.
 #[derive(Debug)]
 pub(super) enum Call {
     Next {
@@ -125,7 +125,7 @@ fn next(args: &Args<'_>, worker: Worker) -> Result<node::Call, Flaw> {
     })
 }
 
-/// Converts a bin, depth or order to `u8`. Saturating is safe, because all values beyond the last bin are equivalent.
+/// Converts a bin, depth or proximity order to `u8`. Saturating is safe: all values beyond the last bin are equivalent.
 fn narrow(number: u64) -> u8 {
     u8::try_from(number).unwrap_or(u8::MAX)
 }

@@ -189,7 +189,7 @@ impl Replica {
         }
     }
 
-    /// Updates a handler's status, and returns its name. Only the status is kept of an ended handler.
+    /// Updates the status of a stream's handler, and returns its name. An ended handler is removed from the server.
     pub(super) fn settle(&mut self, stream: u64) -> Option<SmolStr> {
         let Handlers { by_name, names, .. } = &mut self.handlers;
         let handler = self.server.handler(&stream);

@@ -18,7 +18,7 @@ use super::json::{self, address, bytes, hex};
 use super::names::{not_created, out_of_turn};
 use super::node::{self, HOW, Read, Replica};
 
-/// One operation of a session.
+/// A trace operation on a session: the puller's side of one exchange.
 #[derive(Debug)]
 pub(super) enum Call {
     Open {

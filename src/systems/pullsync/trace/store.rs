@@ -12,7 +12,7 @@ use super::code;
 use super::json::{self, address, addresses, bytes};
 use super::node::{self, HOW, Read, Replica};
 
-/// One operation on a store.
+/// A trace operation on a node's chunk store.
 #[derive(Debug)]
 pub(super) enum Call {
     Put(Mode, Vec<Chunk<Real>>),
@@ -26,7 +26,7 @@ pub(super) enum Call {
     Want { hashes: Bytes, bit_vector: Bytes },
 }
 
-/// The range of a page, and whether the idle timer fires.
+/// The bin and ID range for which to collect a page, and whether the idle timer fires.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Range {
     pub(super) bin: i32,
@@ -133,7 +133,7 @@ impl Replica {
         })
     }
 
-    /// Returns the current page, or null if it is incomplete.
+    /// Collects a page for `range`, and returns it as formatted by `told`, or null if it is incomplete.
     fn page(
         &self,
         range: Range,

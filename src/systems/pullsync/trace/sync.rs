@@ -16,7 +16,7 @@ use super::names::{Names, auto};
 use super::node::{HOW, Replica};
 use super::store::Range;
 
-/// One exchange between two nodes, or of one with itself.
+/// The trace operation `sync_interval`: a whole exchange between a puller and a server, which may be one node.
 #[derive(Debug)]
 pub(super) struct ExchangeCall {
     puller: usize,
@@ -44,7 +44,7 @@ enum ReceivedOffer {
     },
     /// The offer's length is not a multiple of the hash size.
     Inconsistent,
-    /// The server is still waiting for entries.
+    /// No offer was sent, because the server is still waiting for entries.
     Nothing,
 }
 
@@ -262,14 +262,14 @@ impl Replica {
         })
     }
 
-    /// Ends and forgets the handler of an exchange that is over.
+    /// Finishes and removes the server's handler for an exchange that has ended.
     fn hang_up(&mut self, stream: u64) {
         self.server.broken(stream);
         self.server.forget(stream);
     }
 }
 
-/// Converts a handler error to an invalid step. After the earlier checks, only storage errors are possible.
+/// Converts a handler error to one that makes the trace step invalid. Only storage errors can reach this point.
 fn unexpected(error: HandlerError) -> Flaw {
     Flaw::of_line(error.to_string())
 }

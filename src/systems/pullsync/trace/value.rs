@@ -24,7 +24,7 @@ pub(super) struct Values {
     vectors: BTreeMap<SmolStr, BitVector>,
 }
 
-/// One operation on a set or vector.
+/// A trace operation on an interval set or a bit vector.
 #[derive(Debug)]
 pub(super) enum Call {
     NewSet {
@@ -52,7 +52,7 @@ pub(super) enum Call {
     Bit(SmolStr, BitCall, usize),
 }
 
-/// An operation on a set that exists.
+/// A trace operation on an existing interval set.
 #[derive(Debug)]
 pub(super) enum SetCall {
     Add { start: u64, end: u64 },
@@ -62,7 +62,7 @@ pub(super) enum SetCall {
     Encode,
 }
 
-/// An operation on a bit of a vector that exists.
+/// A trace operation on one bit of an existing bit vector.
 #[derive(Debug)]
 pub(super) enum BitCall {
     Get,

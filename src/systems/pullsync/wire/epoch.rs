@@ -10,7 +10,7 @@ use super::message::{number_len, numbers_len, put_number, put_packed};
 use crate::proto;
 use crate::pullsync::epoch::Epoch;
 
-/// The field number, chosen to avoid those that upstream has since assigned.
+/// The protobuf field number of an epoch in an `Ack`, chosen to avoid those that upstream has since assigned.
 pub(super) const FIELD: u64 = 15;
 
 /// Decodes an epoch, or returns `None` if the field holds anything else.
@@ -26,7 +26,7 @@ pub(super) fn put(epoch: &Epoch, out: &mut Vec<u8>) {
     proto::put_bytes(FIELD as u32, &body, out);
 }
 
-/// Returns the encoded length of the whole field.
+/// Returns the encoded length of an epoch's protobuf field, including its key and length prefix.
 pub(super) fn encoded_len(epoch: &Epoch) -> usize {
     proto::bytes_len(FIELD as u32, body_len(epoch))
 }

@@ -6,7 +6,7 @@ use super::frame::{self, FrameError, Reader, header};
 use super::message::{Kind, Message};
 use super::strategy::{Body, FrameEnd, Leftover, Oversized, Strategies};
 
-/// Frames a message. With D10, the size limit is not enforced.
+/// Encodes a message as a frame. With defect D10, the size limit is not enforced.
 ///
 /// # Errors
 /// `message_too_large`, if the limit is enforced.
@@ -17,7 +17,7 @@ pub fn frame(message: &Message, how: &Strategies) -> Result<Bytes, FrameError> {
     }
 }
 
-/// Reads the next message. With D12, buffered bytes are lost after a range request.
+/// Reads the next message. With defect D12, buffered bytes are lost after a range request.
 ///
 /// # Errors
 /// Those of [`Reader::next`].
@@ -37,7 +37,7 @@ pub fn next(
     next
 }
 
-/// Returns the error for input that ends now. With D9, a cut right after a length prefix counts as a clean end.
+/// Returns the error to report if the input ends here. With defect D9, an end after a length prefix counts as clean.
 pub fn end(reader: &Reader, how: &Strategies) -> FrameError {
     let held = reader.buffer.len();
     let is_clean = matches!(header(&reader.buffer), Ok(Some((start, _))) if start == held);

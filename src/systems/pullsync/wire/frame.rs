@@ -1,4 +1,4 @@
-//! Frames: the length of a body as varint, then the body (6).
+//! Message framing: the body's length as a varint, followed by the body (spec 6).
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use prost::encoding;
@@ -101,8 +101,8 @@ impl Reader {
         Ok(Some(Message::decode(kind, body)?))
     }
 
-    /// Returns the error for input that ends now: `eof` between frames, the error of [`Reader::next`] for an invalid
-    /// length, or else `unexpected_eof`. Call it after all messages are read.
+    /// Returns the error to report if the input ends here: `eof` between frames, the error of [`Reader::next`] for an
+    /// invalid length, or else `unexpected_eof`. Call it after all messages are read.
     pub fn end(&self) -> FrameError {
         let held = self.buffer.len();
         match header(&self.buffer) {

@@ -1,4 +1,4 @@
-//! Messages and their proto3 form (6).
+//! The protocol's messages and their proto3 encoding (spec 6).
 
 use bytes::Bytes;
 use prost::encoding;
@@ -38,7 +38,7 @@ pub enum Kind {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
-    /// Asks for cursors.
+    /// Requests the peer's cursors, the highest ID in each of its bins.
     Syn,
     Ack {
         /// Field 1: the highest ID assigned in each bin.
@@ -51,21 +51,21 @@ pub enum Message {
         /// Field 15: the latest epochs, oldest first. Never empty.
         epochs: Vec<Epoch>,
     },
-    /// Begins an exchange.
+    /// Begins an exchange by announcing its request ID.
     Ruid {
         /// Field 1: the exchange's random request ID.
         ruid: u32,
     },
-    /// Asks for a range.
+    /// Requests the chunks in a range of bin IDs.
     GetRange {
-        /// Field 1: the server's bin, not validated.
+        /// Field 1: the requested bin of the server's store, not validated.
         bin: i32,
-        /// Field 2: the first bin ID.
+        /// Field 2: the first requested bin ID.
         from: u64,
-        /// Field 3: the last bin ID.
+        /// Field 3: the last requested bin ID.
         to: u64,
     },
-    /// Offers a page.
+    /// Offers the addresses of one page of chunks in the requested range.
     Offer {
         /// Field 1: the highest bin ID that the page covers.
         topmost: u64,
@@ -74,7 +74,7 @@ pub enum Message {
     },
     /// Selects the offered chunks to deliver.
     Want {
-        /// Field 1: a bit per address (5).
+        /// Field 1: one bit per offered address, set if the chunk is wanted (spec 5).
         bit_vector: Bytes,
     },
     /// Delivers a chunk.
@@ -193,7 +193,7 @@ impl Message {
             match (&mut message, field.number) {
                 (Self::Ack { cursors }, 1) => field.numbers_into(cursors)?,
                 (Self::Ack { .. }, epoch::FIELD) => epochs.extend(epoch::read(&field)),
-                // The low 32 bits count.
+                // 32-bit fields take the low 32 bits of the varint.
                 (Self::Ruid { ruid } | Self::Cancel { ruid }, 1) => *ruid = field.uint32()?,
                 (Self::GetRange { bin, .. }, 1) => *bin = field.uint64()? as i32,
                 (Self::GetRange { from, .. }, 2) => *from = field.uint64()?,

@@ -20,30 +20,30 @@ pub struct Strategies {
 choices! {
     /// The interpretation of a stream that ends right after a length prefix.
     FrameEnd {
-        /// The stream was truncated (spec 6, rule 4).
+        /// A stream that ends right after a length prefix is reported as truncated (spec 6, rule 4).
         Cut,
-        /// The stream ended cleanly (D9).
+        /// A stream that ends right after a length prefix is reported as cleanly closed (D9).
         Clean,
     }
     /// The handling of an outgoing message above the size limit.
     Oversized {
-        /// The message is not written (spec 6).
+        /// A message above the size limit is not written (spec 6).
         Refused,
-        /// The message is written, and the reader rejects it (D10).
+        /// A message above the size limit is written, and the reader rejects it (D10).
         Written,
     }
     /// The handling of bytes that arrive together with a range request.
     Leftover {
-        /// The bytes are read next (spec 6).
+        /// Bytes that arrive together with a range request are kept for the next read (spec 6).
         Kept,
-        /// The bytes are lost, because the reader is replaced (D12).
+        /// Bytes that arrive together with a range request are lost, because the reader is replaced (D12).
         Lost,
     }
     /// The handling of a body that arrives in several reads.
     Body {
-        /// The reader waits for the whole body (spec 6, rule 4).
+        /// The reader waits until a frame's whole body has arrived (spec 6, rule 4).
         Whole,
-        /// The reader ignores the short read, and pads the body with zeros.
+        /// The reader treats a partly received body as complete, and pads it with zeros.
         OneRead,
     }
 }
