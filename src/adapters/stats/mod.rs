@@ -54,7 +54,7 @@ impl<S: Space<Id: Bytes> + Codec> Schema for StatsTables<S> {
     }
 }
 
-/// Loads the local database from a file of another schema. It is empty if the file has none.
+/// Loads the local statistics tables from a database file of another schema. Returns empty ones if the file has none.
 pub(crate) fn load_local<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<Local<S>, Flaw> {
     let mut tables = from.list_tables()?;
     match tables.any(|table| table.name() == LIKES.name()) {
@@ -63,7 +63,7 @@ pub(crate) fn load_local<S: Space<Id: Bytes>>(from: &ReadTransaction) -> Result<
     }
 }
 
-/// Writes to the local database in a file of another schema.
+/// Applies changes to the local statistics tables in a database file of another schema.
 pub(crate) fn write_local<S: Space<Id: Bytes>>(
     to: &WriteTransaction,
     changes: &[Change<S::Id>],

@@ -1,4 +1,5 @@
-//! Calls in progress, each a sequence of atomic steps (spec section 3): R1 to R6 for a Receive, N1 to N4 for a Next.
+//! The broadcaster's calls as sequences of atomic steps (spec section 3). A Receive queues an incoming message in steps
+//! R1 to R6, and a Next takes a message in steps N1 to N4.
 //!
 //! A call is a value owned by the calling thread. [`Receive::advance`] and [`Next::advance`] take one step on the
 //! shared [`Channel`], and a driver decides how steps interleave. The model allows every interleaving; the shell yields
@@ -14,25 +15,25 @@ use super::strategy::{Overflow, Shutdown, Waiting};
 /// The outcome of one step of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Progress<M, T> {
-    /// The call continues.
+    /// The call has more steps to take.
     More,
-    /// A Receive found the queue full, and will remove the oldest message next (R4).
+    /// A Receive call found the queue full, and will remove the oldest message in its next step (R4).
     Full,
-    /// A Receive removed this oldest message, if there was one (R4).
+    /// A Receive call removed the oldest message to make room (R4). `None` if the queue was empty by then.
     Removed(Option<M>),
-    /// A message was appended: every parked Next must be woken.
+    /// A message was appended to the queue, so every parked Next call must be woken.
     Appended,
-    /// The queue was closed: every parked Next must be woken.
+    /// The queue was closed, so every parked Next call must be woken.
     Closed,
-    /// A Next waits until it is woken.
+    /// A Next call found nothing to do, and waits until it is woken.
     Parked,
     /// The call must wait for another call; nothing was changed.
     Blocked,
-    /// No case was chosen, or an impossible one; nothing was changed.
+    /// The step must select a ready case, but none or an impossible one was chosen. Nothing was changed.
     Undecided,
-    /// The process aborts.
+    /// The step misused a closed queue, which aborts the process.
     Aborted(Abort),
-    /// The call returns.
+    /// The call returns with this result.
     Done(T),
 }
 
@@ -48,7 +49,7 @@ pub struct Receive<M> {
     receipt: Receipt,
 }
 
-/// The step that a Receive takes next.
+/// The next atomic step of a Receive call, which queues an incoming message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiveStep {
@@ -60,14 +61,14 @@ pub enum ReceiveStep {
     Decide,
     /// Remove the oldest message (R4).
     Remove,
-    /// Append the message after a removal (R5).
+    /// Append the new message after the oldest was removed (R5).
     Append,
     /// Release the mutex and return (R6).
     Unlock,
 }
 
 impl<M> Receive<M> {
-    /// Starts a Receive of `message`.
+    /// Starts a call that queues `message`.
     pub const fn new(message: M) -> Self {
         Self {
             message: Some(message),
@@ -87,7 +88,7 @@ impl<M> Receive<M> {
         self.holds
     }
 
-    /// Returns the cases among which the next step chooses; empty if it makes no choice.
+    /// Returns the ready `select` cases among which the call's next step chooses; empty if it makes no choice.
     pub fn choices(&self, channel: &Channel<M>) -> Choices {
         match self.at {
             ReceiveStep::Decide => channel.intake(),
@@ -104,7 +105,8 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Takes the next step. `choose` picks among the cases of R3, of which at least one is possible.
+    /// Takes the call's next atomic step. `choose` selects between queueing and rejecting (R3), and is called only if
+    /// at least one is possible.
     #[inline]
     pub fn advance(
         &mut self,
@@ -127,8 +129,8 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Runs from R1 until the call returns or stops. Equivalent to repeated [`Receive::advance`], but unrolled for
-    /// speed.
+    /// Runs the call from its first step (R1) until it returns or cannot go on, as on a full queue. Equivalent to
+    /// repeated [`Receive::advance`], but unrolled for speed.
     #[inline(always)]
     pub fn run(
         &mut self,
@@ -145,8 +147,8 @@ impl<M> Receive<M> {
         self.leave_if_done(channel, progress)
     }
 
-    /// Runs a call that is at R4: to the end if there is room by now, otherwise up to R5. The removed message is
-    /// written directly to `removed`, since copying a message costs more than queueing it.
+    /// Continues a call that found the queue full (R4): to its end if there is room by now, otherwise up to the append
+    /// (R5). The removed message is written directly to `removed`, since copying a message costs more than queueing it.
     #[inline(always)]
     pub fn run_from_removal(
         &mut self,
@@ -159,14 +161,14 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Runs a call that is at R5 to its end.
+    /// Runs a call from its append step (R5) to its end.
     #[inline(always)]
     pub fn run_from_append(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         let progress = self.append(channel);
         self.leave_if_done(channel, progress)
     }
 
-    /// Like [`Receive::run`], but also handles a full queue, without letting other calls interleave.
+    /// Runs the call like [`Receive::run`], but also handles a full queue, without letting other calls interleave.
     #[inline(always)]
     pub fn run_through(
         &mut self,
@@ -183,7 +185,7 @@ impl<M> Receive<M> {
         }
     }
 
-    /// Releases the mutex and returns (R6), unless the call stopped earlier.
+    /// Releases the mutex and ends the call (R6), unless `progress` shows that it cannot finish yet.
     #[inline(always)]
     fn leave_if_done(
         &mut self,
@@ -272,7 +274,7 @@ impl<M> Receive<M> {
         Progress::Full
     }
 
-    /// Makes room by removing the oldest message (R4). Continues with R5 unless it appends directly.
+    /// Makes room by removing the oldest message (R4), or appends directly if there is room and the strategy allows it.
     #[inline(always)]
     fn remove(
         &mut self,
@@ -293,7 +295,7 @@ impl<M> Receive<M> {
         Progress::More
     }
 
-    /// Appends the message (R5, or as part of R3).
+    /// Appends the message to the queue (step R5, or part of R3).
     #[inline(always)]
     fn append(&mut self, channel: &mut Channel<M>) -> Progress<M, Receipt> {
         let message = self.message.take();
@@ -313,11 +315,11 @@ pub struct Next {
     pub(super) at: NextStep,
 }
 
-/// The step that a Next takes next.
+/// The next atomic step of a Next call, which takes a message from the queue.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NextStep {
-    /// Choose a ready case (N1).
+    /// Select a ready case: a pending message, the caller's signal or cancellation (N1).
     Choose,
     /// Park after finding no ready case (N1; [`Waiting::Unchecked`] only).
     Park,
@@ -332,7 +334,7 @@ pub enum NextStep {
 }
 
 impl Next {
-    /// Starts a Next.
+    /// Starts a call that takes the next message.
     pub const fn new() -> Self {
         Self {
             at: NextStep::Choose,
@@ -361,7 +363,7 @@ impl Next {
         }
     }
 
-    /// Returns the cases among which the next step chooses; empty if it makes no choice.
+    /// Returns the ready `select` cases among which the call's next step chooses; empty if it makes no choice.
     pub fn choices<M>(&self, channel: &Channel<M>, caller: Option<Reason>) -> Choices {
         match self.at {
             NextStep::Choose => channel.offer().with(Choice::Caller, caller.is_some()),
@@ -374,8 +376,8 @@ impl Next {
         self.is_parked() || self.at == NextStep::Lock && channel.is_locked()
     }
 
-    /// Takes the next step. `choose` picks among the cases of N1, of which at least one is possible;
-    /// `caller` is the reason of the caller's signal, once set.
+    /// Takes the call's next atomic step. `choose` selects among the ready cases (N1), and is called only if there are
+    /// any. `caller` is the reason why the caller gave up, if it has.
     #[inline]
     pub fn advance<M>(
         &mut self,
@@ -405,7 +407,7 @@ impl Next {
         Progress::More
     }
 
-    /// Takes N1, the first step; nearly every call ends with it.
+    /// Takes the call's first step (N1), which selects a ready case or parks. Nearly every call ends with it.
     #[inline(always)]
     pub fn begin<M>(
         &mut self,
@@ -416,7 +418,7 @@ impl Next {
         self.choose(channel, caller, choose)
     }
 
-    /// Takes a ready case, or parks (N1).
+    /// Selects a ready case (message, caller's signal or cancellation), or parks the call if there is none (N1).
     #[inline(always)]
     fn choose<M>(
         &mut self,

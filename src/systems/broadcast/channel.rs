@@ -20,7 +20,7 @@ pub struct Channel<M> {
     pub(super) pending: VecDeque<M>,
     /// Whether the queue is closed. Never reset (BRC-S8), and set only after `cancelled` (BRC-S10).
     pub(super) closed: bool,
-    /// Whether the parent is cancelled. Never reset.
+    /// Whether the broadcaster's parent context is cancelled. Never reset.
     cancelled: bool,
     /// Whether some call holds the mutex.
     locked: bool,
@@ -34,7 +34,7 @@ pub struct Channel<M> {
 pub struct Choices(u8);
 
 impl Choices {
-    /// Every case, in the order of [`Choices::iter`].
+    /// All `select` cases, in the order of [`Choices::iter`].
     const ALL: [Choice; 5] = [
         Choice::Queue,
         Choice::Reject,
@@ -49,23 +49,23 @@ impl Choices {
         Self(self.0 | ((possible as u8) << choice as u8))
     }
 
-    /// Returns whether `choice` is possible.
+    /// Returns whether `choice` is among the ready cases.
     pub const fn contains(self, choice: Choice) -> bool {
         self.0 & (1 << choice as u8) != 0
     }
 
-    /// Returns whether no case is possible.
+    /// Returns whether no case is ready.
     pub const fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Returns the possible cases.
+    /// Returns the ready cases.
     pub fn iter(self) -> impl Iterator<Item = Choice> {
         let all = Self::ALL.into_iter();
         all.filter(move |choice| self.contains(*choice))
     }
 
-    /// Returns the possible case, if there is exactly one.
+    /// Returns the ready case, if there is exactly one.
     pub fn only(self) -> Option<Choice> {
         let mut choices = self.iter();
         choices.next().filter(|_| choices.next().is_none())
@@ -78,7 +78,7 @@ impl<M> Channel<M> {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Like [`Channel::with_capacity`], with a choice of defects.
+    /// Creates a channel like [`Channel::with_capacity`], with the defects that `strategies` selects.
     pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
             capacity: capacity.get(),
@@ -127,12 +127,12 @@ impl<M> Channel<M> {
         self.counts
     }
 
-    /// Returns the channel's strategies.
+    /// Returns the correct or defective behaviors that the channel uses.
     pub const fn strategies(&self) -> Strategies {
         self.strategies
     }
 
-    /// Cancels the parent (step X of the spec). Every parked Next must then be woken.
+    /// Cancels the parent context (step X of the spec). Every parked Next call must then be woken.
     pub fn cancel(&mut self) {
         self.cancelled = true;
     }
@@ -147,8 +147,8 @@ impl<M> Channel<M> {
         self.locked = false;
     }
 
-    /// Returns whether a Receive can take the fast path: the channel is open, not cancelled and unlocked, and has no
-    /// overflow defect.
+    /// Returns whether an incoming message can take the fast path: the channel is open, not cancelled and unlocked, and
+    /// has no overflow defect.
     #[inline(always)]
     pub fn is_ordinary(&self) -> bool {
         let is_correct = self.strategies.overflow == Strategies::CORRECT.overflow;
@@ -160,19 +160,20 @@ impl<M> Channel<M> {
         (self.pending.len() as u64) < self.capacity
     }
 
-    /// Returns whether a Receive sees that the queue is closed (R2).
+    /// Returns whether an incoming message is rejected because the queue is seen to be closed (R2).
     pub(super) fn refuses(&self) -> bool {
         self.closed && !faulty::lacks_flag(self)
     }
 
-    /// Returns the ready cases of a Receive (R3). Appending to a closed queue is possible, and aborts.
+    /// Returns the ready cases for an incoming message: queue or reject (R3). Appending to a closed queue is possible,
+    /// and aborts.
     pub(super) fn intake(&self) -> Choices {
         let room = self.closed || self.has_room();
         let choices = Choices::default().with(Choice::Queue, room);
         choices.with(Choice::Reject, self.cancelled)
     }
 
-    /// Returns the ready cases of a Next that do not depend on the caller (N1).
+    /// Returns the ready cases for a consumer, apart from its own signal: a message or cancellation (N1).
     pub(super) fn offer(&self) -> Choices {
         if self.closed && self.strategies.drained == Drained::NoMessage {
             return faulty::offer_of_closed(self);

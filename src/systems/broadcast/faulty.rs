@@ -6,7 +6,7 @@ use super::message::{CallId, Choice, Output, Receipt, Stop};
 use super::state::Broadcast;
 use super::strategy::{Close, Mutation, Overflow};
 
-/// Handles a full queue defectively, by discarding the new message (B-H2) or by releasing the mutex before R4.
+/// Handles a full queue defectively: discards the new message (B-H2), or releases the mutex before removing the oldest.
 pub(super) fn full<M>(
     receive: &mut Receive<M>,
     channel: &mut Channel<M>,
@@ -23,41 +23,41 @@ pub(super) fn full<M>(
     None
 }
 
-/// Returns whether R4 blocks because there is no message to remove (B-H4).
+/// Returns whether removing the oldest message (R4) blocks because the queue is empty (defect B-H4).
 pub(super) fn lacks_message<M>(channel: &Channel<M>) -> bool {
     let waits = channel.strategies.overflow == Overflow::OldestBlocking;
     waits && channel.pending().len() == 0
 }
 
-/// Makes a Next park in a separate step, before which a case can become ready unnoticed.
+/// Makes a Next call park in a separate step, so that it can miss a wake-up.
 pub(super) fn park_later<M, T>(next: &mut Next) -> Progress<M, T> {
     next.at = NextStep::Park;
     Progress::More
 }
 
-/// Returns whether a Next closes the queue without the mutex (B-H3, B-H5).
+/// Returns whether a Next call closes the queue without the mutex (defects B-H3, B-H5).
 pub(super) fn closes_unlocked<M>(channel: &Channel<M>) -> bool {
     let close = channel.strategies.close;
     matches!(close, Close::Once | Close::Bare | Close::Unlocked)
 }
 
-/// Returns whether a closed queue is closed again (B-H3).
+/// Returns whether an already closed queue is closed again (defect B-H3).
 pub(super) fn closes_again<M>(channel: &Channel<M>) -> bool {
     matches!(channel.strategies.close, Close::Bare | Close::Repeated)
 }
 
-/// Returns whether a Receive cannot see that the queue is closed (B-H3, B-H5).
+/// Returns whether a Receive call has no flag to tell it that the queue is closed (defects B-H3, B-H5).
 pub(super) fn lacks_flag<M>(channel: &Channel<M>) -> bool {
     matches!(channel.strategies.close, Close::Once | Close::Bare)
 }
 
-/// Returns the cases of N1 on a closed queue, where taking is always possible, even without a message (B-1).
+/// Returns a consumer's ready cases on a closed queue, where taking succeeds even without a message (defect B-1).
 pub(super) fn offer_of_closed<M>(channel: &Channel<M>) -> Choices {
     let choices = Choices::default().with(Choice::Data, true);
     choices.with(Choice::Parent, channel.is_cancelled())
 }
 
-/// A Broadcast takes the mutex, if it is free (B-H6).
+/// Acquires the mutex for a Broadcast call, or reports the call as blocked (defect B-H6).
 pub(super) fn lock_broadcast<M>(
     broadcast: &mut Broadcast<M>,
     message: M,
@@ -72,7 +72,7 @@ pub(super) fn lock_broadcast<M>(
     Some(Output::Blocked(call))
 }
 
-/// Applies the configured [`Mutation`] after a step with these outputs.
+/// Corrupts the channel as the configured [`Mutation`] requires, after a step with these outputs.
 pub(super) fn mutate<M: Clone>(channel: &mut Channel<M>, outputs: &[Output<M>]) {
     for output in outputs {
         match (channel.strategies.mutation, output) {

@@ -11,7 +11,7 @@ pub trait StateLayout<M>: Sized {
     /// Returns the channel that the calls share.
     fn channel(&self) -> &Channel<M>;
 
-    /// Returns the channel for writing.
+    /// Returns a mutable reference to the channel that the calls share.
     fn channel_mut(&mut self) -> &mut Channel<M>;
 
     /// Returns why the process aborted, if it did.
@@ -29,10 +29,10 @@ pub trait StateLayout<M>: Sized {
     /// Removes and returns a call in progress.
     fn remove_call(&mut self, call: CallId) -> Option<Call<M>>;
 
-    /// Applies `change` to every Next in progress.
+    /// Applies `change` to every Next call in progress.
     fn change_nexts(&mut self, change: impl FnMut(&mut Next));
 
-    /// See [`State::choices`](super::State::choices).
+    /// Returns the ready cases of a call's next step, as [`State::choices`](super::State::choices) does.
     fn choices(&self, call: CallId) -> Choices {
         match self.call(call) {
             Some(Call::Receive(receive)) => receive.choices(self.channel()),
@@ -41,7 +41,7 @@ pub trait StateLayout<M>: Sized {
         }
     }
 
-    /// See [`State::can_advance`](super::State::can_advance).
+    /// Returns whether a call can take a step, as [`State::can_advance`](super::State::can_advance) does.
     fn can_advance(&self, call: CallId) -> bool {
         let free = match self.call(call) {
             Some(Call::Receive(receive)) => !receive.is_blocked(self.channel()),

@@ -18,17 +18,17 @@ pub type CallId = u32;
 /// section 3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Input<M> {
-    /// A message arrived (BRC-5).
+    /// Begins a call that queues an incoming message (BRC-5).
     Receive { call: CallId, message: M },
-    /// A consumer wants a message (BRC-6).
+    /// Begins a call that takes the next message for a consumer (BRC-6).
     Next { call: CallId },
-    /// A caller publishes a message (BRC-4).
+    /// Begins a call that publishes a message (BRC-4).
     Broadcast { call: CallId, message: M },
-    /// The parent is cancelled (step X of the spec). Idempotent.
+    /// Cancels the broadcaster's parent context (step X of the spec). Idempotent.
     Cancel,
-    /// The caller's signal of a Next is set.
+    /// The caller of a Next call gives up, because it was cancelled or its deadline passed.
     Signal { call: CallId, reason: Reason },
-    /// The publication of a Broadcast ended.
+    /// The transport finished publishing the message of a Broadcast call.
     Published {
         call: CallId,
         /// Whether the publisher accepted the message.
@@ -36,13 +36,13 @@ pub enum Input<M> {
     },
     /// The caller abandons a waiting call, like dropping a future. Ignored once the call has changed any state.
     Withdraw {
-        /// The Receive or Next.
+        /// The Receive or Next call to abandon.
         call: CallId,
     },
     /// A call takes its next atomic step.
     Advance {
         call: CallId,
-        /// The case to take. Required if more than one is possible.
+        /// The `select` case that the step takes. Required if more than one is ready.
         choice: Option<Choice>,
     },
 }
@@ -56,39 +56,39 @@ pub enum Output<M> {
         call: CallId,
         message: M,
     },
-    /// A Receive found the queue full: it is between R3 and R4.
+    /// A Receive call found the queue full (R3), and has not yet removed the oldest message (R4).
     Full(CallId),
-    /// A Receive removed this oldest message, if there was one (R4).
+    /// A Receive call removed the oldest message to make room (R4). `None` if the queue was empty by then.
     Removed(CallId, Option<M>),
-    /// A Receive returned.
+    /// A Receive call returned, having queued or discarded its message.
     Received(CallId, Receipt),
-    /// A Next returned.
+    /// A Next call returned a message, or the reason why it took none.
     Taken(CallId, Result<Taken<M>, Stop>),
-    /// A Broadcast returned; the flag says whether it was published.
+    /// A Broadcast call returned. The flag says whether its message was published.
     Broadcast(CallId, bool),
-    /// A Next found no case and waits to be woken.
+    /// A Next call found nothing to do, and waits to be woken.
     Parked(CallId),
     /// The call is blocked; nothing was changed.
     Blocked(CallId),
-    /// No case was chosen although several are possible, or an impossible one was chosen; nothing was changed.
+    /// A step named no `select` case although several are ready, or named one that is not ready. Nothing was changed.
     Undecided(CallId),
     /// The process aborted. Every later input is ignored.
     Aborted(Abort),
 }
 
-/// A case that a Receive (BRC-5 step 2) or a Next (BRC-6) can select.
+/// A `select` case that a Receive call (BRC-5 step 2) or a Next call (BRC-6) can take.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Choice {
-    /// Receive: the queue has room.
+    /// A Receive call queues its message. Ready if the queue has room.
     Queue,
-    /// Receive: the parent is cancelled.
+    /// A Receive call rejects its message. Ready if the parent context is cancelled.
     Reject,
-    /// Next: a message is pending, or the queue is closed.
+    /// A Next call takes from the queue. Ready if a message is pending, or the queue is closed.
     Data,
-    /// Next: the caller's signal is set.
+    /// A Next call returns because its caller gave up. Ready if the caller's signal is set.
     Caller,
-    /// Next: the parent is cancelled.
+    /// A Next call closes the queue and returns. Ready if the parent context is cancelled.
     Parent,
 }
 
@@ -112,7 +112,7 @@ impl Receipt {
     }
 }
 
-/// The result of a successful Next.
+/// A message taken from the queue, with the number of messages dropped before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Taken<M> {
     /// The message. Absent only with [`super::Drained::NoMessage`], on a closed queue without
@@ -122,16 +122,16 @@ pub struct Taken<M> {
     pub missed: u64,
 }
 
-/// Why a Next returned no message. Nothing was taken.
+/// Why a consumer's Next call returned without taking a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Error)]
 pub enum Stop {
-    /// The caller's signal was set.
+    /// The caller gave up, because it was cancelled or its deadline passed.
     #[error("the caller gave up: {0}; no message was taken")]
     Caller(Reason),
-    /// The parent is cancelled ([`super::Shutdown::Cancelled`] only).
+    /// The broadcaster's parent context is cancelled ([`super::Shutdown::Cancelled`] only).
     #[error("the broadcaster was cancelled; no message was taken")]
     Cancelled,
-    /// The parent is cancelled, and no more messages will come.
+    /// The broadcaster's parent context is cancelled, and no more messages will come.
     #[error("the broadcaster has ended; no message was taken")]
     Ended,
 }
@@ -164,9 +164,9 @@ pub enum Abort {
 /// The number of messages so far, by outcome (BRC-8).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Counts {
-    /// Messages passed to a Receive.
+    /// The number of messages that arrived from the network.
     pub received: u64,
-    /// Messages returned by a Next.
+    /// The number of messages returned to consumers.
     pub returned: u64,
     /// Messages removed because the queue was full.
     pub dropped: u64,

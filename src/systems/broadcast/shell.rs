@@ -1,9 +1,10 @@
 //! The thread-safe broadcaster: blocking and asynchronous calls on a [`Channel`].
 //!
-//! One lock guards the channel and is held for a few instructions at a time; the mutex of BRC-2 is a flag under it. A
-//! call that need not wait takes all its steps at once. A Receive that finds the queue full yields the lock before R4
-//! and before R5, the only points where an interleaved Next is observable. All waiters are woken whenever a case may
-//! have become ready, since there are few consumers, usually one.
+//! One lock guards the channel and is held for a few instructions at a time; the specification's mutex (BRC-2) is a
+//! flag under it. A call that need not wait takes all its steps at once. A Receive that finds the queue full yields the
+//! lock before it removes the oldest message (R4) and before it appends (R5), the only points where an interleaved Next
+//! is observable. All waiters are woken whenever a case may have become ready, since there are few consumers, usually
+//! one.
 //!
 //! Memory is bounded by the capacity. Nothing is allocated per message once the queue has grown to its capacity, nor
 //! for waiting unless more than two tasks wait.
@@ -21,7 +22,7 @@ use crate::broadcast::{
 };
 use crate::sync::{Arc, Condvar, Hint, Mutex, MutexGuard, is_awaited, let_in, lock};
 
-// Tests that compile this file by its path find it there as well.
+// Explicit paths let tests that include this file by `#[path]` find the submodules.
 #[path = "shell/faulty.rs"]
 mod faulty;
 #[path = "shell/future.rs"]
@@ -32,10 +33,10 @@ mod signal;
 pub use future::NextMessage;
 pub use signal::Signal;
 
-/// A Receive's order of preference: after cancellation it rejects, so that consumers can drain the queue.
+/// The priority of cases for an incoming message. Rejecting wins after cancellation, so consumers can drain the queue.
 const INTAKE: [Choice; 2] = [Choice::Reject, Choice::Queue];
 
-/// A Next's order of preference: pending messages are delivered first.
+/// The priority of cases for a consumer. Pending messages are delivered before any cancellation is reported.
 const OFFER: [Choice; 3] = [Choice::Data, Choice::Caller, Choice::Parent];
 
 /// A publish/subscribe transport.
@@ -120,7 +121,7 @@ pub struct Inbox<M> {
 }
 
 struct Shared<M> {
-    /// A copy of the channel's strategy, so that a Broadcast need not take the lock.
+    /// A copy of the channel's publication strategy, so that publishing need not take the lock to read it.
     publication: Publication,
     inner: Mutex<Inner<M>>,
     /// Notifies spinning threads.
@@ -137,9 +138,9 @@ struct Inner<M> {
     waiting: usize,
     /// The number of waiting threads that are still spinning.
     spinning: usize,
-    /// The waiting tasks, each with its number.
+    /// The wakers of the waiting async tasks, each with the task's ID.
     tasks: SmallVec<[(u64, Waker); 2]>,
-    /// The number of the next task that waits.
+    /// The ID to assign to the next async task that waits.
     numbers: u64,
 }
 
@@ -168,7 +169,8 @@ impl<M> Inbox<M> {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Like [`Inbox::with_capacity`], with a choice of defects: [`Strategies::UPSTREAM`] drops messages silently.
+    /// Creates an inbox like [`Inbox::with_capacity`], with the defects that `strategies` selects. For example,
+    /// [`Strategies::UPSTREAM`] drops messages silently.
     pub fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         let inner = Mutex::new(Inner {
             channel: Channel::new(capacity, strategies),
@@ -192,14 +194,14 @@ impl<M> Inbox<M> {
     /// calls.
     ///
     /// # Panics
-    /// With upstream's former closing strategies, where upstream aborts.
+    /// If a defective closing strategy lets it append to a closed queue, on which upstream aborts.
     #[inline]
     pub fn receive(&self, message: M) -> Receipt {
         self.receive_choosing(message, preferred(&INTAKE))
     }
 
-    /// Like [`Inbox::receive`]. If both queueing and rejecting are possible, takes the case that comes first in
-    /// `order`.
+    /// Queues a message like [`Inbox::receive`]. If both queueing and rejecting are possible, takes the case that comes
+    /// first in `order`.
     ///
     /// # Panics
     /// As [`Inbox::receive`].
@@ -207,7 +209,7 @@ impl<M> Inbox<M> {
         self.receive_choosing(message, preferred(order))
     }
 
-    /// Runs a Receive, on the fast path if possible.
+    /// Queues or rejects an incoming message, on the fast path if possible.
     #[inline(always)]
     fn receive_choosing(&self, message: M, choose: impl Fn(Choices) -> Option<Choice>) -> Receipt {
         // Declared before the lock guard, so that message destructors, which are user code, run after it is released.
@@ -228,7 +230,7 @@ impl<M> Inbox<M> {
         receipt
     }
 
-    /// Runs a Receive that may have to wait or to yield the lock.
+    /// Queues or rejects an incoming message step by step, for a call that may have to wait or to yield the lock.
     #[cold]
     #[inline(never)]
     fn receive_stepwise<'a>(
@@ -260,19 +262,19 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Takes the oldest message (BRC-6), waiting until one arrives, `caller` is set or the parent is cancelled.
-    /// `caller` must be a signal of this inbox.
+    /// Takes the oldest message (BRC-6), waiting until one arrives, `caller` is set or the inbox is cancelled. `caller`
+    /// must be a signal of this inbox.
     ///
     /// # Errors
     /// The reason why no message was taken. After [`Stop::Ended`], no more will come.
     ///
     /// # Panics
-    /// With upstream's former closing strategies, where upstream aborts.
+    /// If a defective closing strategy lets it close the queue twice, on which upstream aborts.
     pub fn blocking_next(&self, caller: Option<&Signal<M>>) -> Result<Taken<M>, Stop> {
         self.blocking_next_preferring(caller, &OFFER)
     }
 
-    /// Like [`Inbox::blocking_next`]. If several cases are possible, takes the one that comes first in `order`.
+    /// Takes a message like [`Inbox::blocking_next`]. Of several ready cases, selects the first in `order`.
     ///
     /// # Errors
     /// As [`Inbox::blocking_next`].
@@ -311,7 +313,7 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Like [`Inbox::blocking_next`], as a future. It is cancel-safe: dropping it early takes no message.
+    /// Returns a future that takes a message like [`Inbox::blocking_next`]. Cancel-safe: dropping it early takes none.
     pub fn next<'a>(&'a self, caller: Option<&'a Signal<M>>) -> NextMessage<'a, M> {
         NextMessage::new(self, caller)
     }
@@ -338,8 +340,8 @@ impl<M> Inbox<M> {
         }
     }
 
-    /// Cancels the parent (BRC-2). Further messages are rejected, and consumers see the cancellation after taking the
-    /// pending ones. Idempotent.
+    /// Cancels the inbox's parent context (BRC-2). Further messages are rejected, and consumers see the cancellation
+    /// after taking the pending ones. Idempotent.
     pub fn cancel(&self) {
         let mut inner = self.lock();
         inner.channel.cancel();
@@ -369,7 +371,7 @@ impl<M> Inbox<M> {
         let_in(&self.shared.inner, inner)
     }
 
-    /// Takes steps until the call returns or has to wait.
+    /// Advances a Next call until it returns or has to wait.
     fn go_on<'a>(
         &'a self,
         next: &mut Next,
@@ -455,21 +457,21 @@ impl<M> Inbox<M> {
     }
 }
 
-/// The outcome of running a Next until it returns or must wait.
+/// The outcome of running a Next call until it returns or must wait.
 enum NextOutcome<'a, M> {
     Returns(Result<Taken<M>, Stop>),
     Waits(MutexGuard<'a, Inner<M>>, Wait),
 }
 
-/// The event that a Next waits for.
+/// The event that a blocked Next call waits for.
 enum Wait {
-    /// The mutex, in order to close.
+    /// The call waits for the mutex, in order to close the queue.
     Mutex,
-    /// A ready case (N1).
+    /// The call waits for a message, its caller's signal or cancellation (N1).
     Case,
 }
 
-/// The panic message for outcomes that a kind of call cannot have.
+/// The panic message for a step result that is impossible for the kind of call.
 const NEVER: &str = "a call of this kind never answers so";
 
 fn preferred(order: &[Choice]) -> impl Fn(Choices) -> Option<Choice> {

@@ -31,14 +31,14 @@ pub enum Call<M> {
     Broadcast(Broadcast<M>),
 }
 
-/// A Broadcast in progress.
+/// The progress of a call that publishes a message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Broadcast<M> {
-    /// The call waits for the mutex ([`super::Publication::Locked`] only).
+    /// The call waits for the mutex before it publishes ([`super::Publication::Locked`] only).
     Locking(M),
     /// The call is about to publish.
     Ready(M),
-    /// The call waits for the publisher.
+    /// The call waits for the transport to finish publishing.
     Publishing,
 }
 
@@ -48,7 +48,7 @@ impl<M> State<M> {
         Self::new(capacity, Strategies::CORRECT)
     }
 
-    /// Like [`State::with_capacity`], with a choice of defects.
+    /// Creates a broadcaster like [`State::with_capacity`], with the defects that `strategies` selects.
     pub const fn new(capacity: NonZeroU64, strategies: Strategies) -> Self {
         Self {
             channel: Channel::new(capacity, strategies),
@@ -77,7 +77,7 @@ impl<M> State<M> {
         self.calls.get(&call)
     }
 
-    /// Returns the cases among which a call's next step chooses; empty if it makes no choice.
+    /// Returns the ready `select` cases among which a call's next step chooses; empty if it makes no choice.
     pub fn choices(&self, call: CallId) -> Choices {
         StateLayout::choices(self, call)
     }

@@ -57,7 +57,7 @@ pub(super) fn apply<M: Clone>(
     faulty::mutate(core.channel_mut(), &outputs[before..]);
 }
 
-/// Returns a chooser that takes `choice`, or else the only possible case.
+/// Returns a function that selects `choice` if it is given, and otherwise the only ready case.
 fn chosen(choice: Option<Choice>) -> impl FnOnce(Choices) -> Option<Choice> {
     move |cases| choice.or_else(|| cases.only())
 }

@@ -1,5 +1,4 @@
-//! The choices in which the correct broadcaster differs from upstream's current and former versions, and from seeded
-//! bugs.
+//! Switches between correct and defective broadcaster behavior: upstream's current and former defects, and seeded bugs.
 
 use serde::Serialize;
 
@@ -9,11 +8,11 @@ use crate::choices::choices;
 /// production; [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// How a Receive handles a full queue (B-3, B-H2, B-H4).
+    /// How an incoming message is handled if the queue is full (B-3, B-H2, B-H4).
     pub overflow: Overflow,
-    /// The result of a Next on a closed, empty queue (B-1).
+    /// The result of taking a message from a closed, empty queue (B-1).
     pub drained: Drained,
-    /// How a Next reports that the parent is cancelled (B-2).
+    /// How consumers are told that the parent context is cancelled (B-2).
     pub shutdown: Shutdown,
     /// Whether consumers learn of dropped messages (B-5).
     pub losses: Losses,
@@ -21,57 +20,58 @@ pub struct Strategies {
     pub close: Close,
     /// Whether a publication holds the mutex (B-H6).
     pub publication: Publication,
-    /// How a Next waits.
+    /// How a consumer starts to wait for a message, and how it is woken.
     pub waiting: Waiting,
     /// An additional seeded bug, if any.
     pub mutation: Mutation,
 }
 
 choices! {
-    /// How a Receive handles a full queue (BRC-5 steps 3 and 4).
+    /// How an incoming message is handled if the queue is full (BRC-5 steps 3 and 4).
     Overflow {
-        /// Removes the oldest message, even if there is room by then (B-3).
+        /// After finding the queue full, a Receive call drops the oldest message even if there is room by then (B-3).
         Oldest,
-        /// Tries to append once more, and removes the oldest message only if that fails.
+        /// After finding the queue full, a Receive call checks again, and drops the oldest message only if it still is.
         OldestIfStillFull,
-        /// Discards the new message (B-H2).
+        /// A full queue discards the new message instead of the oldest (B-H2).
         Newest,
-        /// Removes the oldest message and waits for one if there is none (B-H4).
+        /// After finding the queue full, a Receive call drops the oldest message, and blocks if none is left (B-H4).
         OldestBlocking,
-        /// Releases the mutex before it removes the oldest message. A seeded bug.
+        /// A Receive call releases the mutex before it drops the oldest message from a full queue. A seeded bug.
         OldestUnlocked,
     }
-    /// The result of a Next on a closed, empty queue.
+    /// The result of taking a message from a closed, empty queue.
     Drained {
-        /// The call succeeds immediately without a message (B-1).
+        /// Taking from a closed, empty queue succeeds immediately without a message (B-1).
         NoMessage,
+        /// Taking from a closed, empty queue reports the cancellation.
         Cancellation,
     }
-    /// How a Next reports that the parent is cancelled.
+    /// How consumers are told that the parent context is cancelled.
     Shutdown {
-        /// As an ordinary cancellation, after which the store's loop calls again (B-2).
+        /// Shutdown is reported as an ordinary cancellation, so the store's receive loop keeps calling (B-2).
         Cancelled,
-        /// As a distinct end, after which consumers stop calling.
+        /// Shutdown is reported as a distinct end of stream, so consumers stop calling.
         End,
     }
     /// Whether consumers learn of dropped messages.
     Losses {
-        /// Drops are not reported (B-5).
+        /// Consumers are not told about dropped messages (B-5).
         Silent,
         /// Each message carries the number of messages dropped before it.
         Told,
     }
     /// How the queue is closed (BRC-7).
     Close {
-        /// Once, under the mutex.
+        /// The queue is closed once, under the mutex.
         Locked,
-        /// Once, without the mutex, and without a flag that Receive checks (B-H5).
+        /// The queue is closed once, without the mutex and without a flag that stops incoming messages (B-H5).
         Once,
-        /// Repeatedly, without the mutex, and without a flag that Receive checks (B-H3).
+        /// The queue can be closed repeatedly, without the mutex or a flag that stops incoming messages (B-H3).
         Bare,
-        /// Once, without the mutex. A seeded bug.
+        /// The queue is closed once, but without the mutex. A seeded bug.
         Unlocked,
-        /// Repeatedly, under the mutex. A seeded bug.
+        /// The queue is closed under the mutex, but can be closed repeatedly. A seeded bug.
         Repeated,
     }
     /// Whether a publication holds the mutex.
@@ -81,15 +81,16 @@ choices! {
         /// The mutex is held for the whole publication (B-H6).
         Locked,
     }
-    /// How a Next goes from finding no ready case to waiting.
+    /// How a consumer starts to wait after finding no message, and how it is woken.
     Waiting {
-        /// The check and the wait are one atomic step.
+        /// Checking for a message and starting to wait are one atomic step.
         Atomic,
-        /// They are separate steps, so a wake-up can be lost. A seeded bug.
+        /// Checking for a message and starting to wait are separate steps, so a wake-up can be lost. A seeded bug.
         Unchecked,
-        /// They are atomic, but in the shell a thread sleeps after spinning without checking again. A seeded bug.
+        /// In the shell, a thread sleeps after spinning without checking for a message again. A seeded bug; the core is
+        /// unaffected.
         SpunUnchecked,
-        /// They are atomic, but the shell wakes no sleeping thread while another one spins. A seeded bug.
+        /// The shell wakes no sleeping thread while another one spins. A seeded bug; the core is unaffected.
         SpinnersOnly,
     }
     /// Seeded bugs for the properties that no known defect violates. Only [`super::State`] implements them, not the
@@ -97,13 +98,13 @@ choices! {
     Mutation {
         /// No seeded bug.
         None,
-        /// A message that is returned stays pending.
+        /// A message stays in the queue after it is returned to a consumer.
         TakenStays,
         /// A rejected message is not counted.
         RejectionUncounted,
-        /// A Next that closed the queue leaves it open.
+        /// The queue is reopened after a Next call has closed it.
         Reopened,
-        /// A Next that finds no case closes the queue.
+        /// A Next call closes the queue when it starts to wait.
         ParkedCloses,
     }
 }

@@ -31,7 +31,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     })
 }
 
-/// The parser state of a trace. Call ids can be reused, so they are compared during the replay.
+/// The parser state of a trace: the queue's capacity. Call ids can be reused, so the replay checks them instead.
 #[derive(Debug)]
 pub struct Words {
     capacity: NonZeroU64,
@@ -120,17 +120,17 @@ impl Vocabulary for Words {
     }
 }
 
-/// The Receive that stays open between steps.
+/// The call id of the Receive call that stays in progress across trace steps.
 const OPEN: CallId = 0;
 
-/// The id of any call that ends within its step.
+/// The call id of any call that begins and ends within one trace step.
 const BRIEF: CallId = 1;
 
 /// The state of a replay on the reference implementation.
 #[derive(Debug)]
 struct Replay {
     state: State<Message>,
-    /// The name that the trace gives to [`OPEN`], while that is in progress.
+    /// The trace's name for the unfinished Receive call ([`OPEN`]), if there is one.
     open: Option<String>,
     /// A reused buffer, empty between steps.
     outputs: Vec<Output<Message>>,
@@ -285,7 +285,7 @@ impl Replay {
         Answer::Fails("would_block")
     }
 
-    /// Returns the stage of the open call, if its name is `id`.
+    /// Returns the progress of the unfinished Receive call, if the trace named it `id`.
     fn stage(&self, id: &str) -> Option<Stage> {
         if self.open.as_deref() != Some(id) {
             return None;
@@ -299,12 +299,12 @@ impl Replay {
     }
 }
 
-/// The position of a Receive between two steps of a trace.
+/// The progress of an unfinished Receive call between two trace steps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// Before it removes the oldest message (R4).
+    /// The call has yet to remove the oldest message (R4).
     BeforeRemoval,
-    /// Before it appends its message (R5).
+    /// The call has yet to append its message (R5).
     BeforeAppend,
 }
 

@@ -24,32 +24,32 @@ pub struct Disk<S: Space> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Local<S: Space> {
-    /// Likes: (tweet, user).
+    /// The stored likes, as (tweet, user) pairs.
     pub likes: SortedSet<Pair<S>>,
-    /// Stored retweets: (user, stored id).
+    /// The stored retweets, as pairs of the user and the id under which the retweet is stored.
     pub retweets: SortedSet<Pair<S>>,
-    /// Replies: (root, id). The value is the parent, with [`super::ReplyParent::Stored`] only.
+    /// The replies, by root tweet and reply id. The value is the parent, with [`super::ReplyParent::Stored`] only.
     pub replies: SortedMap<Pair<S>, Option<S::Id>>,
-    /// Local counters. One that was only ever decremented exists with the value 0 (STA-8).
+    /// The local counters, by statistic and tweet. A counter that was only ever decremented has the value 0 (STA-8).
     pub counters: SortedMap<(Stat, S::Id), u64>,
 }
 
 /// One change of the local database.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Change<I> {
-    /// A user likes a tweet.
+    /// Stores a like. The fields are the tweet and the user.
     Like(I, I),
-    /// A user's like of a tweet is removed.
+    /// Removes a like. The fields are the tweet and the user.
     Unlike(I, I),
-    /// A user's retweet is stored under an id.
+    /// Stores a retweet. The fields are the user and the id under which it is stored.
     Retweet(I, I),
-    /// A user's stored retweet is removed.
+    /// Removes a retweet. The fields are the user and the id under which it is stored.
     Unretweet(I, I),
-    /// A reply to a root is stored, optionally with its parent.
+    /// Stores a reply. The fields are the root tweet, the reply's id and optionally its parent.
     Reply(I, I, Option<I>),
-    /// A reply to a root is removed.
+    /// Removes a reply. The fields are the root tweet and the reply's id.
     DeleteReply(I, I),
-    /// A counter has a new value.
+    /// Sets the local counter of a tweet's statistic to a new value.
     Counter(Stat, I, u64),
 }
 

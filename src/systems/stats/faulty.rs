@@ -6,7 +6,8 @@ use super::space::Space;
 use super::state::{Promise, State};
 use super::step::Plan;
 
-/// Like [`State::plan`], but puts the node's stored entry plus or minus one, treating a failed read as 0 (T-4).
+/// Plans a call like [`State::plan`], but writes the node's stored entry plus or minus one instead of the local
+/// counter, treating a failed read as 0 (T-4).
 pub(super) fn plan<S: Space>(
     state: &State<S>,
     op: Op<S::Id>,
@@ -33,19 +34,19 @@ pub(super) fn plan<S: Space>(
     Ok(plan)
 }
 
-/// Returns the put of a repeated like: the node's stored entry plus one (T-14).
+/// Returns the store write for a repeated like: the node's stored entry plus one (defect T-14).
 pub(super) fn raise_entry<S: Space>(state: &State<S>, tweet: &S::Id) -> Option<(S::Key, u64)> {
     let entry = state.own_entry(Stat::Likes, tweet).unwrap_or(0);
     state.publish(Stat::Likes, tweet, entry.wrapping_add(1))
 }
 
-/// Returns a retweet counter that is raised by two if it exists, and is otherwise 1 (T-6).
+/// Returns the tweet's local retweet counter plus two, or 1 if it does not exist (defect T-6).
 pub(super) fn up_twice<S: Space>(state: &State<S>, tweet: &S::Id) -> u64 {
     let count = state.disk.local.counter(Stat::Retweets, tweet);
     count.map_or(1, |count| count.wrapping_add(2))
 }
 
-/// A retweet that raises its counter only if it exists, and is published under the retweeter (T-6).
+/// Plans a retweet that raises the tweet's counter only if it exists, and publishes it under the user's id (T-6).
 pub(super) fn retweet_if_counted<S: Space>(
     state: &State<S>,
     tweet: S::Id,

@@ -38,7 +38,7 @@ impl Stat {
         }
     }
 
-    /// Returns the fixed part of the data key in the shipped layout (STA-2).
+    /// Returns the statistic's fixed path in the key layout that upstream shipped (STA-2).
     pub const fn path(self) -> &'static str {
         match self {
             Self::Likes => "/LIKES/INCR",
@@ -48,7 +48,7 @@ impl Stat {
         }
     }
 
-    /// Returns the error of a node that has neither a store nor a local counter (STA-20).
+    /// Returns the error for reading this statistic on a node without a replicated store or a local counter (STA-20).
     pub const fn not_found(self) -> Failure {
         match self {
             Self::Likes => Failure::LikeNotFound,
@@ -126,11 +126,11 @@ pub enum Op<I> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Query<I> {
-    /// One of the four counts (STA-17, STA-20).
+    /// Reads one statistic of a tweet, as users see it (STA-17, STA-20).
     Count(Stat, I),
-    /// All four counts of a tweet (STA-7).
+    /// Reads all four statistics of a tweet (STA-7).
     TweetStats(I),
-    /// The replicated sum alone (STA-5).
+    /// Reads the sum of all nodes' entries in the replicated store, without the local fallback (STA-5).
     Aggregate(Stat, I),
 }
 
@@ -143,7 +143,7 @@ pub enum Returns<I> {
     Count(u64),
     /// The id under which a retweet was stored.
     Stored(I),
-    /// The four counts.
+    /// The tweet's counts of likes, retweets, replies and views.
     Stats(TweetStats<I>),
 }
 
@@ -161,7 +161,7 @@ pub struct TweetStats<I> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// A user acts. This step only commits the local transaction.
+    /// Begins a user's action. This step commits the local transaction, but does not write to the replicated store.
     Call {
         call: CallId,
         /// The user's action.
@@ -169,9 +169,9 @@ pub enum Input<S: Space> {
         /// Whether store queries of this call fail.
         read_fails: bool,
     },
-    /// The put of a committed call goes to the store. Ignored if none waits.
+    /// Sends a committed call's pending counter write to the replicated store. Ignored if the call has none.
     Flush { call: CallId },
-    /// Write any value under this node's key of any counter (STA-4).
+    /// Writes an arbitrary value to this node's entry of a counter in the replicated store (STA-4).
     Put {
         call: CallId,
         tweet: S::Id,
@@ -184,7 +184,7 @@ pub enum Input<S: Space> {
         /// Whether store queries of this call fail.
         read_fails: bool,
     },
-    /// The publication of a put ended.
+    /// The network finished announcing the block that a call wrote to the replicated store.
     Published {
         call: CallId,
         /// Whether the network accepted the announcement, which does not imply delivery.
@@ -203,10 +203,10 @@ pub enum Output<S: Space> {
     Commit(Vec<Change<S::Id>>),
     /// An output of the replicated store.
     Store(merkle::Output<S>),
-    /// The local change is durable; the put waits for [`Input::Flush`].
+    /// A call's local change is durable. Its write to the replicated store waits for [`Input::Flush`].
     Committed {
         call: CallId,
-        /// The result for a caller that does not wait for the put.
+        /// The result for a caller that does not wait for the write to the replicated store.
         result: Result<Returns<S::Id>, Failure>,
     },
     /// Announce this block and answer with [`Input::Published`].
@@ -223,8 +223,8 @@ pub enum Output<S: Space> {
 }
 
 impl<S: Space> Output<S> {
-    /// Returns the input with which a driver that flushes immediately answers this output. `published` says whether the
-    /// network accepts announcements. Returns `None` for other outputs.
+    /// Returns the input with which a driver answers this output immediately, or `None` if it needs no such answer.
+    /// `published` says whether the network accepts announcements.
     pub fn answer(self, published: bool) -> Option<Input<S>> {
         match self {
             Self::Committed { call, .. } => Some(Input::Flush { call }),
@@ -286,13 +286,13 @@ pub enum Failure {
     /// The node has no counter for the tweet's views (STA-20).
     #[error("views of the tweet were never counted here; nothing was changed")]
     ViewsNotFound,
-    /// The call needs a store.
+    /// The call needs a replicated store, but the node runs without one.
     #[error("the node runs without a replicated store; nothing was changed")]
     NoCrdt,
-    /// The block could not be stored (CTR-17 step 2).
+    /// The replicated store could not save the block with the counter's new value (CTR-17 step 2).
     #[error("the store took nothing; the local change, if any, stays")]
     WriteFailed,
-    /// The block could not be announced (CTR-17 step 6).
+    /// The block with the counter's new value was stored, but could not be announced to peers (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement")]
     PublishFailed,
     /// The store could not be queried ([`super::QueryFailure::FallsBack`] only).

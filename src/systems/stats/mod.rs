@@ -1,5 +1,5 @@
-//! Per-node counters for tweet statistics on a Merkle-CRDT key-value store: the design before
-//! generations.
+//! Per-node counters for tweet statistics on a Merkle-CRDT key-value store. This design preceded `counter`, which
+//! writes under new keys (a generation) in each incarnation.
 //!
 //! This design is flawed (spec section 6). With [`Strategies::CORRECT`], [`Layout::Documented`] and no data loss, each
 //! node's entry follows its local counter, and a sum is the sum over the nodes (STA-S1 to S6, S8 to S10, L1, L2). The

@@ -21,7 +21,7 @@ pub use crate::counter::Text;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Layout {
-    /// Tweet, statistic, node, as in upstream's README.
+    /// Keys are ordered as tweet, statistic, node, as upstream's README documents.
     Documented,
     /// Keys are written with the node first and read without it, so no read finds a write (T-1).
     Shipped,
@@ -82,13 +82,13 @@ impl Format {
         }
     }
 
-    /// Returns the data key of the shipped layout, in normal form.
+    /// Returns the normalized key of a statistic without the node's name, in the layout that upstream shipped.
     fn data_key(self, stat: Stat, id: &str) -> String {
         norm(&format!("{}/{}", stat.path(), self.segment(id)))
     }
 }
 
-/// Keys as in the spec, over any block address.
+/// Text keys as in the specification, with any type of block address.
 impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for Text<A> {
     type Id = Arc<str>;
     type Node = Arc<str>;
@@ -143,27 +143,27 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
 
 /// Ids and keys as small integers, for models.
 ///
-/// An id is a number below 16. Bits 4 to 6, if not 0, nest it: `0x21` stands for an id like
-/// `t1/likes/2`. Bit 7 is the mark of a retweet of an own tweet. 255 is the empty id.
+/// An id is a number below 16. Bits 4 to 6, if not 0, nest it: `0x21` stands for an id like `t1/likes/2`. Bit 7 marks a
+/// user's retweet of their own tweet. 255 is the empty id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Small;
 
-/// The key of a counter over [`Small`]. Nested keys sort directly after their prefix.
+/// A counter's key in the model key space [`Small`]. Nested keys sort directly after their prefix.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct SmallKey {
     /// The layout in which the key was written.
     pub layout: Layout,
-    /// The tweet id, without its nesting bits.
+    /// The tweet id, without the bits that mark it as nested under another counter's key.
     pub tweet: u8,
-    /// The statistic of `tweet` whose prefix the key is under.
+    /// The statistic of `tweet` whose read prefix contains this key.
     pub under: Stat,
-    /// The nesting bits of the id.
+    /// Bits 4 to 6 of the id. If nonzero, the id is nested under another counter's key, like `t1/likes/2`.
     pub nested: u8,
     pub stat: Stat,
     pub node: u8,
 }
 
-/// For example `t1/Likes/a`: the likes of tweet 1 that node a counted.
+/// Formats a key like `t1/Likes/a`: the likes of tweet 1 that node a counted.
 impl Debug for SmallKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.layout == Layout::Shipped {
@@ -196,7 +196,7 @@ impl Space for Small {
         tweet | 0x80
     }
 
-    /// Compares the ids as decimal strings.
+    /// Returns whether the decimal text of `id` begins with that of `start`.
     fn begins_with(id: &u8, start: &u8) -> bool {
         [*id, id / 10, id / 100].contains(start) && (*start != 0 || *id == 0)
     }
@@ -249,7 +249,7 @@ impl Space for Small {
     }
 }
 
-/// The address of a block over [`Small`]: a hash of its content.
+/// Content addressing for blocks in the model key space [`Small`].
 impl Block<Small> {
     /// Returns a 64-bit hash of the block's contents, as its address.
     pub fn small_address(&self) -> u64 {

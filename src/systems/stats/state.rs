@@ -21,13 +21,13 @@ pub struct State<S: Space> {
     pub(super) strategies: Strategies,
     /// The disk image with all writes so far applied.
     pub(super) disk: Disk<S>,
-    /// The replicated store, if the node was started with one. Its image is that in `disk`.
+    /// The replicated store, if the node was started with one. It holds a copy of the store's image in `disk`.
     pub(super) store: Option<Store<S>>,
-    /// The puts of committed calls that are not yet flushed; empty without a store.
+    /// The pending store writes of locally committed calls; empty without a replicated store.
     pub(super) committed: SortedMap<CallId, Put<S>>,
-    /// The put that holds the store's write lock, until its publication has ended (STA-4).
+    /// The store write that holds the write lock, which it keeps until its block has been announced (STA-4).
     pub(super) holder: Option<Holder<S>>,
-    /// Puts that wait for the write lock, oldest first; empty while it is free.
+    /// The store writes that wait for the write lock, oldest first; empty while it is free.
     pub(super) puts: VecDeque<(CallId, Put<S>)>,
     /// Queries that wait for the write lock, oldest first; empty while it is free (STA-5).
     pub(super) queries: VecDeque<(CallId, Question<S::Id>)>,
@@ -35,27 +35,27 @@ pub struct State<S: Space> {
     pub(super) calls: VecDeque<(CallId, Op<S::Id>, bool)>,
 }
 
-/// A put on its way to the store.
+/// A pending write of a counter's value to the replicated store.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Put<S: Space> {
     pub(super) key: S::Key,
     pub(super) value: u64,
-    /// The result of the call once the put is done.
+    /// The call's result once the write is done.
     pub(super) result: Promise<S::Id>,
 }
 
-/// The put that holds the write lock.
+/// The call whose write currently holds the replicated store's write lock.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Holder<S: Space> {
     pub(super) call: CallId,
     pub(super) result: Promise<S::Id>,
-    /// The block, once it is stored and its publication is awaited.
+    /// The address of the written block, once it is stored and awaits its announcement.
     pub(super) block: Option<S::Address>,
 }
 
-/// The result of a call if nothing fails.
+/// The result that a call will return if its store write succeeds: a known value, or a query still to run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Promise<I> {
     Known(Returns<I>),
@@ -63,7 +63,7 @@ pub(super) enum Promise<I> {
     Asked(Question<I>),
 }
 
-/// A query, and whether it fails.
+/// A query, and whether its reads of the replicated store are made to fail.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Question<I> {
     pub(super) query: Query<I>,
@@ -76,7 +76,7 @@ impl<S: Space> State<S> {
         Self::open(node, layout, disk, crdt, Strategies::CORRECT)
     }
 
-    /// Like [`State::new`], with a choice of defects.
+    /// Starts a node like [`State::new`], with the defects that `strategies` selects.
     pub fn open(
         node: S::Node,
         layout: Layout,
@@ -88,7 +88,8 @@ impl<S: Space> State<S> {
         Self::on(node, layout, disk, store, strategies)
     }
 
-    /// Like [`State::open`], with a replicated store if `store` holds a second copy of its image.
+    /// Starts a node like [`State::open`]. `store` is a second copy of the replicated store's image, or `None` to run
+    /// without one.
     pub(super) fn on(
         node: S::Node,
         layout: Layout,
@@ -136,18 +137,18 @@ impl<S: Space> State<S> {
         self.store.as_ref()
     }
 
-    /// Returns the committed calls whose puts are not yet flushed, with the keys and values that they would write.
+    /// Returns the committed calls whose store writes are pending, with the keys and values to write.
     pub fn committed(&self) -> impl Iterator<Item = (CallId, &S::Key, u64)> {
         let committed = self.committed.iter();
         committed.map(|(call, put)| (*call, &put.key, put.value))
     }
 
-    /// Returns whether the put of this committed call waits for [`Input::Flush`].
+    /// Returns whether this call is committed locally, and its store write waits for [`Input::Flush`].
     pub fn is_committed(&self, call: CallId) -> bool {
         self.committed.contains(&call)
     }
 
-    /// Returns the publication in progress, as its call and block.
+    /// Returns the call and the block whose announcement to peers is in progress, if any.
     pub fn publication(&self) -> Option<(CallId, S::Address)> {
         let holder = self.holder.as_ref()?;
         Some((holder.call, holder.block?))

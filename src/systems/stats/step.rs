@@ -68,7 +68,7 @@ fn returned<S: Space>(call: CallId, result: Result<Returns<S::Id>, Failure>) -> 
     Output::Returned { call, result }
 }
 
-/// The effects of a call: its local transaction, its put and its result.
+/// The effects of a call: its local transaction, its write to the replicated store and its result.
 pub(super) struct Plan<S: Space> {
     pub(super) changes: Vec<Change<S::Id>>,
     /// The key and value to publish, if any.
@@ -85,7 +85,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Commits the local change of a call, whose put, if there is one, then waits (STA-8).
+    /// Begins a call by committing its local change. Its write to the replicated store, if any, stays pending (STA-8).
     fn begin(
         &mut self,
         call: CallId,
@@ -310,13 +310,13 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Returns the put that publishes a local counter's new value, or `None` without a store.
+    /// Returns the key and value that publish a local counter in the replicated store, or `None` without a store.
     pub(super) fn publish(&self, stat: Stat, id: &S::Id, count: u64) -> Option<(S::Key, u64)> {
         self.store.as_ref()?;
         Some((self.own_key(stat, id), count))
     }
 
-    /// Returns the failed put of an earlier like or unlike, if it can be detected and repeated.
+    /// Returns the store write to retry for an earlier like or unlike, if its failure is detectable and may be retried.
     fn missing_put(&self, tweet: &S::Id) -> Option<(S::Key, u64)> {
         if self.strategies.put_failure != PutFailure::Repeatable || self.store.is_none() {
             return None;
@@ -326,13 +326,13 @@ impl<S: Space> State<S> {
         (self.entry(&key) != Some(count)).then_some((key, count))
     }
 
-    /// Queues a put for the write lock (STA-4).
+    /// Queues a write to the replicated store until it gets the write lock (STA-4).
     fn enqueue(&mut self, call: CallId, put: Put<S>, outputs: &mut Vec<Output<S>>) {
         self.puts.push_back((call, put));
         self.grant(outputs);
     }
 
-    /// Gives the write lock to the put that has waited longest.
+    /// Gives the write lock, if it is free, to the store write that has waited longest.
     fn grant(&mut self, outputs: &mut Vec<Output<S>>) {
         if self.holder.is_some() {
             return;
@@ -382,7 +382,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Handles the end of a put (CTR-17). `block` is `None` if it could not be stored.
+    /// Requests the announcement of a newly stored block, or fails the write if `block` is `None` (CTR-17).
     fn put_done(&mut self, block: Option<S::Address>, outputs: &mut Vec<Output<S>>) {
         let holder = self.holder.as_mut();
         let holder = holder.expect("a put is made by the holder of the lock");
@@ -396,7 +396,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Handles the end of a publication. An unexpected one is ignored.
+    /// Releases the write lock after a call's block was announced, or failed to be. Ignores any other call.
     fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<S>>) {
         if self.publication().is_some_and(|(of, _)| of == call) {
             let outcome = if ok {
@@ -408,7 +408,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Ends the put that holds the lock, and answers the calls that waited for it.
+    /// Ends the store write that holds the write lock, and resumes the queries and writes that waited for it.
     fn release(&mut self, outcome: Result<(), Failure>, outputs: &mut Vec<Output<S>>) {
         let holder = self.holder.take();
         let Holder { call, result, .. } = holder.expect("only the holder of the lock releases it");
@@ -432,7 +432,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Answers a query once no put holds the lock (STA-5).
+    /// Answers a query, or queues it while a store write holds the write lock (STA-5).
     fn ask(&mut self, call: CallId, question: Question<S::Id>, outputs: &mut Vec<Output<S>>) {
         if self.holder.is_some() {
             self.queries.push_back((call, question));

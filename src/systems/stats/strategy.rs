@@ -1,4 +1,4 @@
-//! The choices in which the correct node differs from upstream's current and former versions, and from seeded bugs.
+//! Switches between correct and defective node behavior: upstream's current and former defects, and seeded bugs.
 //!
 //! The key layout (T-1) is a format, not a strategy: see [`super::Layout`]. The loss of a disk (T-3) has no fix in this
 //! design.
@@ -16,7 +16,7 @@ pub struct Strategies {
     pub query_failure: QueryFailure,
     /// Whether a node's calls overlap (T-4).
     pub calls: Calls,
-    /// The value that a call puts (T-4, T-15; spec section 6, items 2 and 3).
+    /// The value that a call writes to the replicated store (T-4, T-15; spec section 6, items 2 and 3).
     pub put_value: PutValue,
     /// Whether counts made without a store are visible (T-5).
     pub history: History,
@@ -32,15 +32,15 @@ pub struct Strategies {
     pub own_retweet: OwnRetweet,
     /// Whether deleting a tweet removes its author's like (T-12).
     pub deletion: Deletion,
-    /// The handling of a put that fails after the commit (T-13).
+    /// The handling of a store write that fails after the local commit (T-13).
     pub put_failure: PutFailure,
     /// The effect of a repeated like on the store (T-14).
     pub repeated_like: RepeatedLike,
     /// The id under which replies are counted in the store (T-17).
     pub replies_under: RepliesUnder,
-    /// Whether a sum includes the entries of nested ids (T-18).
+    /// Whether a counter's sum includes the entries of other ids that are nested under its key (T-18).
     pub isolation: Isolation,
-    /// How a listing of likers matches the tweet id (T-19).
+    /// How the list of users who like a tweet matches the tweet id (T-19).
     pub listing: Listing,
     /// Whether a local counter stops at 0 (STA-8).
     pub subtraction: Subtraction,
@@ -51,120 +51,121 @@ pub struct Strategies {
 choices! {
     /// The result of a failed store query.
     QueryFailure {
-        /// The query returns 0 without an error (T-2).
+        /// A failed store query returns 0 without an error (T-2).
         TakenForZero,
-        /// The query fails, and a count falls back to the local counter (STA-20).
+        /// A failed store query returns an error, and a count falls back to the local counter (STA-20).
         FallsBack,
     }
     /// Whether calls of one node overlap.
     Calls {
-        /// Calls overlap, so puts can reach the store in a different order than their commits (T-4).
+        /// Calls overlap, so their writes can reach the replicated store out of commit order (T-4).
         Overlap,
-        /// A call begins when the previous call's put has ended.
+        /// A call begins only after the previous call's write to the replicated store has ended.
         OneAtATime,
     }
-    /// Which value a call puts.
+    /// The value that a call writes to the replicated store.
     PutValue {
-        /// The local counter after the change.
+        /// A call writes the local counter's new value to the replicated store.
         LocalCounter,
-        /// The node's stored entry at the commit, plus or minus one; a failed read counts as 0 (upstream 2e2a521b,
-        /// e212f5b4; spec section 6, items 2 and 3).
+        /// A call writes the node's stored entry, as read at the commit, plus or minus one. A failed read counts as 0
+        /// (upstream 2e2a521b, e212f5b4; spec section 6, items 2 and 3).
         ReadModifyWrite,
-        /// A sum that is queried under the write lock, which deadlocks (T-15, upstream 542dfa89).
+        /// A call queries the sum while it holds the write lock, which deadlocks (T-15, upstream 542dfa89).
         SumUnderLock,
     }
     /// Whether counts made while the node had no store are visible.
     History {
-        /// They are hidden until the next action on the tweet (T-5).
+        /// Counts made without a replicated store stay hidden until the next action on the tweet (T-5).
         Hidden,
-        /// A local counter without an entry of this node is added to the sum.
+        /// Counts made without a replicated store are visible: a local counter with no store entry is added to the sum.
         Added,
     }
     /// How a retweet raises the local counter.
     RetweetCounter {
-        /// By one, creating it, and published under the tweet (STA-12).
+        /// A retweet creates the counter or raises it by one, and publishes it under the tweet's id (STA-12).
         Counted,
-        /// By one only if it exists, and published under the retweeter (T-6, v0.5.158).
+        /// A retweet raises the counter only if it exists, and publishes it under the user's id (T-6, v0.5.158).
         OnlyIfExists,
-        /// By two if it exists, and otherwise to 1: 1, 3, 5, … (T-6, d4c6023b and v0.5.165 to v0.6.146).
+        /// A retweet creates the counter or raises it by two: 1, 3, 5, … (T-6, d4c6023b and v0.5.165 to v0.6.146).
         Twice,
     }
     /// The effect of a user's second retweet, and of a repeated reply id.
     Repeats {
-        /// Repeats count again (T-7).
+        /// A repeated retweet or reply is counted again (T-7).
         Counted,
-        /// Repeats change nothing.
+        /// A repeated retweet or reply changes nothing.
         Ignored,
     }
     /// The result of a like or an unlike that changed something.
     LikeResult {
-        /// The local counter, although a call that changed nothing returns the sum (STA-19, T-8).
+        /// A like or unlike returns the local counter, but the sum over all nodes if it changed nothing (STA-19, T-8).
         LocalCount,
-        /// Always the count over all nodes, as upstream's README promises.
+        /// A like or unlike always returns the sum over all nodes, as upstream's README promises.
         Sum,
     }
     /// Which counter a deleted reply lowers.
     ReplyParent {
-        /// The counter of the parent that the caller names (T-9).
+        /// Deleting a reply lowers the counter of the parent that the caller names, even a wrong one (T-9).
         Given,
-        /// The counter of the parent stored with the reply.
+        /// Deleting a reply lowers the counter of the parent that was stored with it.
         Stored,
     }
     /// The id under which a retweet of the user's own tweet is stored.
     OwnRetweet {
-        /// The id prefixed with `RT:`, which an unretweet of the tweet does not find (T-10).
+        /// A retweet of the user's own tweet is stored under `RT:` plus the id, where an unretweet misses it (T-10).
         Prefixed,
-        /// The plain id, as for any other retweet.
+        /// A retweet of the user's own tweet is stored under the tweet's id, like any other retweet.
         Plain,
     }
     /// How deleting a tweet removes its author's like.
     Deletion {
-        /// With tweet and user swapped, so the like stays (T-12).
+        /// Deleting a tweet calls unlike with tweet and user swapped, so the author's like stays (T-12).
         Swapped,
-        /// As an unlike of the tweet by the user.
+        /// Deleting a tweet removes the author's like, as an ordinary unlike does.
         Straight,
     }
-    /// The handling of a put that fails after the commit.
+    /// The handling of a write to the replicated store that fails after the local commit.
     PutFailure {
-        /// The call fails, and repeating a like changes nothing (T-13).
+        /// A failed store write fails the call, and repeating the like does not retry the write (T-13).
         FailsCall,
-        /// The failure is only logged, as in later upstream releases (C-10).
+        /// A failed store write is only logged and the call succeeds, as in later upstream releases (C-10).
         Logged,
-        /// The call fails, and repeating a like retries the put.
+        /// A failed store write fails the call, and repeating the like retries the write.
         Repeatable,
     }
     /// The effect on the store of a like by a user who already likes the tweet.
     RepeatedLike {
-        /// The store is unchanged.
+        /// A repeated like leaves the replicated store unchanged.
         Idle,
-        /// The node's entry is raised by one (T-14, d4c6023b).
+        /// A repeated like raises the node's entry in the replicated store by one (T-14, d4c6023b).
         RaisesEntry,
     }
-    /// Under which id replies are counted in the store.
+    /// The id under which replies are counted in the replicated store.
     RepliesUnder {
-        /// The parent's id, as in the local database.
+        /// The replicated store counts a reply under its parent's id, as the local database does.
         Parent,
-        /// The root's id (T-17, d4c6023b and 2e2a521b).
+        /// The replicated store counts a reply under the conversation's root tweet (T-17, d4c6023b and 2e2a521b).
         Root,
     }
     /// Which entries under the read prefix a sum includes, and whether ids are escaped.
     Isolation {
-        /// Entries at any depth, including those of other ids; ids are not escaped (T-18).
+        /// A sum includes entries at any depth below its prefix, even those of other ids; ids are not escaped (T-18).
         AnyDepth,
-        /// Only entries exactly one segment below the prefix; ids are escaped.
+        /// A sum includes only entries exactly one segment below its key prefix; ids are escaped.
         OwnEntries,
     }
-    /// How a listing of a tweet's likers matches the tweet id.
+    /// How the list of users who like a tweet matches the tweet id.
     Listing {
-        /// By string prefix, so it includes the likes of other tweets (T-19).
+        /// Tweet ids are matched by prefix, so the likes listed for `t1` include those of `t10` (T-19).
         StringPrefix,
+        /// Tweet ids are matched exactly, so only the likes of that tweet are listed.
         Exact,
     }
     /// The result of decrementing a local counter of 0.
     Subtraction {
-        /// The counter stays 0 (STA-8).
+        /// Decrementing a local counter of 0 leaves it at 0 (STA-8).
         StopsAtZero,
-        /// The counter wraps to 2^64 - 1. A seeded bug.
+        /// Decrementing a local counter of 0 wraps it to 2^64 - 1. A seeded bug.
         Wraps,
     }
 }

@@ -22,7 +22,7 @@ pub type Ids = Text<u32>;
 
 type Write = disk::Write<Ids>;
 
-/// The call id of every step that does not defer its put, and so ends within the step.
+/// The call id of every call that does not defer its store write, and so ends within one trace step.
 const UNDEFERRED: CallId = CallId::MAX;
 
 /// Replays a trace on the reference implementation, with in-memory disks.
@@ -242,8 +242,8 @@ fn query(query: Query<Arc<str>>, args: &Args<'_>) -> Result<Action, Flaw> {
 struct Replay<B> {
     layout: Layout,
     nodes: Vec<Replica<State<Ids>, B>>,
-    /// For each node, a second copy of its store's image, left by its last incarnation. The next one needs two, and
-    /// copying at every start would take quadratic time.
+    /// For each node, a spare copy of its store's image, left by its last incarnation. A running node needs two copies,
+    /// and cloning at every start would take quadratic time.
     left: Vec<Option<merkle::Disk<Ids>>>,
     blocks: Interner<Ids>,
 }
@@ -342,7 +342,7 @@ impl<B: Backend<Disk<Ids>, Write>> Replay<B> {
         Ok(Answer::Returns(Value::Null))
     }
 
-    /// Runs one call to its end; if it is `deferred`, to its commit.
+    /// Runs one call to its end, or only to its local commit if it is `deferred`.
     fn run(
         &mut self,
         node: usize,

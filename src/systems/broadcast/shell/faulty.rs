@@ -5,7 +5,7 @@ use crate::sync::MutexGuard;
 
 use super::{Broadcaster, Inbox, Inner, PubSub};
 
-/// Publishes a message while every Receive waits.
+/// Publishes a message while holding the mutex, which blocks all incoming messages (defect B-H6).
 pub(super) fn broadcast_locked<P: PubSub<M>, M>(
     broadcaster: &Broadcaster<P, M>,
     message: M,
@@ -29,7 +29,7 @@ fn unlock_mutex<M>(inbox: &Inbox<M>) {
     inbox.finish(inner, false);
 }
 
-/// With [`Waiting::SpunUnchecked`], sleeps after spinning without checking again.
+/// With [`Waiting::SpunUnchecked`], puts a thread to sleep after spinning, without checking for a message again.
 pub(super) fn sleep_unchecked<'a, M>(
     inbox: &'a Inbox<M>,
     inner: MutexGuard<'a, Inner<M>>,

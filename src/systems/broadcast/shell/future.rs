@@ -16,7 +16,7 @@ pub struct NextMessage<'a, M> {
     inbox: &'a Inbox<M>,
     caller: Option<&'a Signal<M>>,
     next: Next,
-    /// The task's number in the list of waiters, once registered.
+    /// The task's ID in the list of waiters, once registered.
     number: Option<u64>,
 }
 
@@ -59,7 +59,7 @@ impl<M> Future for NextMessage<'_, M> {
 }
 
 impl<M> Inner<M> {
-    /// Registers a waiting task, or updates its waker. Returns its number and the replaced waker.
+    /// Registers a waiting task, or updates its waker. Returns the task's ID and the replaced waker.
     fn enlist(&mut self, number: Option<u64>, waker: &Waker) -> (u64, Option<Waker>) {
         let mut tasks = self.tasks.iter_mut();
         if let Some((number, known)) = tasks.find(|(known, _)| Some(*known) == number) {
