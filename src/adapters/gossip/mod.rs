@@ -261,7 +261,7 @@ fn closed(topic: &str) -> GossipError {
 /// The callback for the messages of a subscription.
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
-/// A connection to a publisher and its permit.
+/// A connection to a publisher, and the permit that counts it among the open sockets.
 type Publisher = (TcpStream, Permit);
 
 impl Service for Shared {

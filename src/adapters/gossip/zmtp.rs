@@ -10,7 +10,7 @@ const MORE: u8 = 1;
 const LONG: u8 = 2;
 const COMMAND: u8 = 4;
 
-/// Maximum bytes of the context that a PONG repeats.
+/// The maximum number of bytes of a PING's context that the PONG reply echoes.
 const MAX_CONTEXT: usize = 16;
 
 /// The greeting that both sides send first: signature, version 3.0, no security.
@@ -96,7 +96,7 @@ fn read(from: &mut impl Read) -> io::Result<Frame> {
     })
 }
 
-/// Greets the other side as a socket of type `own`; it must be of one of the types `others`.
+/// Performs the ZMTP handshake as socket type `own`. Fails unless the peer's socket type is in `others`.
 pub(super) fn shake_hands(
     socket: &mut (impl Read + Write),
     own: &str,
@@ -136,7 +136,7 @@ fn property(name: &str, value: &str, out: &mut Vec<u8>) {
     out.extend(value.as_bytes());
 }
 
-/// Returns the value of a property. Names are case-insensitive.
+/// Returns the value of the handshake property named `wanted`. Names are case-insensitive.
 fn find<'a>(wanted: &str, mut properties: &'a [u8]) -> Option<&'a [u8]> {
     loop {
         let (length, rest) = properties.split_first()?;

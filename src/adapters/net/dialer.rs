@@ -53,7 +53,7 @@ fn is_loopback(address: &SocketAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    /// Addresses are only looked at here.
+    /// Checks that non-loopback addresses are reported. Opens no connection.
     #[test]
     fn what_others_may_reach_is_named() {
         let exposed = |listens: &str, peers: &[&str]| {

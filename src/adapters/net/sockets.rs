@@ -34,7 +34,7 @@ struct Open {
     closed: bool,
 }
 
-/// Keeps a connection registered in [`Sockets`] until it is dropped.
+/// A guard that keeps a connection registered in [`Sockets`] until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
     sockets: Arc<Sockets>,

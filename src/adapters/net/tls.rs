@@ -28,7 +28,7 @@ use super::dialer::connect;
 pub struct Peer {
     /// Host and port.
     pub address: String,
-    /// The name that its certificate must have.
+    /// The name that the peer's certificate must contain.
     pub server_name: String,
 }
 
@@ -140,7 +140,7 @@ pub enum ConnectionError {
         /// The expected name.
         expected: String,
     },
-    /// The peer did not store the bulk.
+    /// The peer refused to store a bulk (a batch of `causal` messages), and replied with this status.
     #[error("the peer refused the bulk with status {0}, expected 0")]
     Refused(u32),
 }

@@ -27,7 +27,7 @@ impl Calls {
         locked(&self.heard).contains(peer)
     }
 
-    /// Marks a peer as subscribed to, until the result is dropped.
+    /// Records that this node is subscribed to `peer`, until the returned guard is dropped.
     pub(super) fn heard<'a>(&'a self, peer: &'a str) -> impl Drop + 'a {
         struct SubscriptionGuard<'a>(&'a Calls, &'a str);
         impl Drop for SubscriptionGuard<'_> {
@@ -41,7 +41,7 @@ impl Calls {
 }
 
 impl Link {
-    /// Writes the answer to a question.
+    /// Writes a response frame that carries the answer to a peer's request.
     pub(crate) fn answer(&mut self, answer: &[u8]) -> Result<(), ConnectionError> {
         self.write(&[&[FOUND], answer].concat())
     }
@@ -89,7 +89,7 @@ impl Shared {
         }
     }
 
-    /// Sends a listener all messages on `topic`, and heartbeats.
+    /// Sends all messages on `topic`, and heartbeats, to the subscriber on `link`.
     fn speak(&self, mut link: Link, topic: &str) -> Result<(), ConnectionError> {
         let listener = self.listeners.admit(topic);
         if let Some(greeting) = self.served.greeting() {

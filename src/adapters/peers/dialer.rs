@@ -30,7 +30,7 @@ impl<'a> Attempt<'a> {
         Ok((link, permit))
     }
 
-    /// Connects and asks one question. If the peer has an answer, returns it with the connection.
+    /// Connects and sends one request to switch protocols. If the peer answers, returns the answer and the connection.
     pub(crate) fn upgrade(
         &self,
         question: &[u8],
@@ -43,7 +43,8 @@ impl<'a> Attempt<'a> {
         Ok(answer.map(|answer| (answer.to_vec(), (link, permit))))
     }
 
-    /// Marks the attempt as successful. If it is reported, the peer counts as heard until the result is dropped.
+    /// Marks the attempt as successful. If the attempt emits events, emits `Event::Reached` and returns a guard that
+    /// lists this node as subscribed to the peer until it is dropped.
     pub(crate) fn succeeded(&mut self) -> Option<impl Drop + use<'a>> {
         self.has_succeeded = true;
         self.is_reported.then(|| {

@@ -23,9 +23,9 @@ const PROTOCOL: &str = "concord-peers/1";
 /// The purpose of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Hello<'a> {
-    /// Subscribe to a topic.
+    /// The dialing node subscribes to this topic.
     Listen(&'a str),
-    /// Send requests.
+    /// The dialing node sends requests and reads their answers.
     Ask,
 }
 

@@ -30,9 +30,9 @@ struct Queue {
 /// The result of waiting for a listener's next message.
 pub(super) enum Next {
     Message(Arc<Vec<u8>>),
-    /// The wait timed out.
+    /// No message arrived before the timeout.
     Silence,
-    /// The node stops.
+    /// The node is stopping, so no more messages will come.
     End,
 }
 
@@ -45,7 +45,7 @@ impl Listeners {
         }
     }
 
-    /// Registers a listener until the returned [`Listener`] is dropped.
+    /// Registers a subscriber to `topic` until the returned [`Listener`] is dropped.
     pub(super) fn admit(&self, topic: &str) -> Listener<'_> {
         let mut state = locked(&self.state);
         let number = state.next;

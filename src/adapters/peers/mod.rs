@@ -63,7 +63,7 @@ pub struct Limits {
     pub pause: Duration,
     /// The maximum pause between attempts to reach a peer.
     pub longest_pause: Duration,
-    /// The maximum number of queued messages per listener. The oldest are dropped first.
+    /// The maximum number of queued messages per subscriber. The oldest are dropped first.
     pub queue: usize,
 }
 
@@ -129,20 +129,20 @@ pub trait Served: Send + Sync + 'static {
     /// Returns the answer to a peer's request, if there is one.
     fn answer(&self, question: &[u8]) -> Option<Vec<u8>>;
 
-    /// Returns the first message for a new listener, if there is one.
+    /// Returns the first message to send to a new subscriber, if there is one.
     fn greeting(&self) -> Option<Vec<u8>>;
 }
 
-/// Takes over connections whose question asks for another protocol.
+/// A handler that takes over a connection when a request asks to switch to another protocol.
 pub(crate) trait Upgrade: Send + Sync + 'static {
-    /// If `question` is such a question, serves the connection to its end and returns `true`.
+    /// If `question` asks for this handler's protocol, serves the connection to its end and returns `true`.
     fn take_over(&self, question: &[u8], link: &mut Link) -> bool;
 }
 
 type EventHandler = dyn Fn(Event<'_>) + Send + Sync;
 type Handler = dyn Fn(Vec<u8>) + Send + Sync;
 
-/// The connections of a node, until [`Peers::stop`].
+/// A node's connections to and from its peers, which are kept open until [`Peers::stop`].
 pub struct Peers {
     shared: Arc<Shared>,
     listener: Listener,
@@ -233,22 +233,22 @@ impl Peers {
         self.shared.ask(peer, question)
     }
 
-    /// Queues a message for all current listeners of `topic`, without blocking.
+    /// Queues a message for all current subscribers to `topic`, without blocking.
     pub fn say(&self, topic: &str, message: Vec<u8>) {
         self.shared.listeners.publish(topic, &Arc::new(message));
     }
 
-    /// Returns the number of current listeners, and the number of messages dropped because a listener read too slowly.
+    /// Returns the number of current subscribers, and the number of messages dropped because one read too slowly.
     pub fn listeners(&self) -> (usize, u64) {
         self.shared.listeners.counts()
     }
 
-    /// Returns whether `topic` has any listeners.
+    /// Returns whether `topic` has any subscribers.
     pub(crate) fn has_listeners(&self, topic: &str) -> bool {
         self.shared.listeners.has_any(topic)
     }
 
-    /// Counts one more listener of a topic, until the result is dropped.
+    /// Counts one more subscriber to `topic`, until the returned guard is dropped.
     pub(crate) fn count_listener(&self, topic: &str) -> impl Drop + use<'_> {
         self.shared.listeners.admit(topic)
     }
@@ -294,7 +294,7 @@ impl PubSub<Vec<u8>> for Peers {
         Ok(())
     }
 
-    /// As [`Peers::say`].
+    /// Queues a message for all current subscribers to `topic`, as [`Peers::say`] does. Never fails.
     fn publish(&self, topic: &str, message: Vec<u8>) -> io::Result<()> {
         self.say(topic, message);
         Ok(())
