@@ -14,7 +14,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CertificateError {
-    /// A file could not be written. Earlier files remain.
+    /// A certificate or key file could not be written. Files written before it remain.
     #[error("{file}: could not be written: {source}; files written before it were kept")]
     Write { file: PathBuf, source: io::Error },
     /// A node name is not a valid file name.

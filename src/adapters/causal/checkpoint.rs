@@ -57,7 +57,7 @@ fn with_checksum(mut out: Vec<u8>) -> Vec<u8> {
     out
 }
 
-/// Verifies checksum and header. Returns the generation and a reader of the rest.
+/// Verifies a checkpoint's checksum and header. Returns its generation, and a reader of the bytes after the header.
 fn open<'a>(
     file: &'a [u8],
     magic: &[u8],
@@ -70,7 +70,7 @@ fn open<'a>(
     Ok((generation, reader))
 }
 
-/// Returns whether a checkpoint is of version 2.
+/// Returns whether a checkpoint is of version 2, which holds a replica's [`Store`].
 pub(super) fn has_store(file: &[u8]) -> bool {
     file.starts_with(STORE_MAGIC)
 }

@@ -81,7 +81,7 @@ pub struct Folder {
     path: PathBuf,
     /// The files that are open for appending.
     open: BTreeMap<String, File>,
-    /// The lock is released on drop, or when the process exits.
+    /// The open lock file. The lock is released on drop, or when the process exits.
     _lock: File,
 }
 

@@ -1,4 +1,4 @@
-//! A core with its files and its trace, in the earlier directory format.
+//! Runs the node state machine on files of the earlier directory format, and records its trace.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use super::error::StoreError;
 use super::files::{Files, Opened};
 use super::recorder::{Found, Recorder};
 
-/// A node of the framed profile whose steps are durable, and recorded on request, before their results are returned.
+/// A node of the framed profile that persists each step, and optionally traces it, before returning its result.
 ///
-/// This is the earlier format, whose handshake misses some restored directories (spec 6.8). Nodes run
-/// [`DurableReplica`](super::DurableReplica).
+/// It uses the earlier directory format, whose handshake misses some restored directories (spec 6.8). Production nodes
+/// run [`DurableReplica`](super::DurableReplica).
 ///
 /// A failed write counts as a crash (spec 6.1): drop this value, and open the directory again to continue.
 #[derive(Debug)]
@@ -95,12 +95,12 @@ impl<D: Directory> Durable<D> {
         (self.member, self.files, self.recorder)
     }
 
-    /// Returns the core's state.
+    /// Returns the state of the node's state machine.
     pub fn state(&self) -> &State {
         self.member.state()
     }
 
-    /// Returns the core with its record of incarnations.
+    /// Returns the node's state machine, with its record of incarnations.
     pub fn member(&self) -> &Member {
         &self.member
     }
@@ -133,7 +133,7 @@ impl<D: Directory> Durable<D> {
         Ok(answer.expect("every path of `State::step` pushes an answer"))
     }
 
-    /// Answers a query.
+    /// Answers a read-only query of the node's state, and records it in the trace.
     ///
     /// # Errors
     /// If the trace cannot be written.
@@ -146,7 +146,7 @@ impl<D: Directory> Durable<D> {
         Ok(answer)
     }
 
-    /// Compacts the files if that is due. Call it between steps, when no caller is waiting.
+    /// Compacts the files if they hold more garbage than live data. Call it between steps, when no caller is waiting.
     ///
     /// # Errors
     /// If a write fails.
@@ -172,7 +172,7 @@ impl<D: Directory> Durable<D> {
         self.files.save_lives(self.member.incarnations(), true)
     }
 
-    /// Answers a peer's greeting, after saving the state that the answer depends on.
+    /// Answers a peer's greeting (handshake request), after saving the state that the answer depends on.
     ///
     /// # Errors
     /// If a write fails, or the greeting cannot be answered.
@@ -182,8 +182,8 @@ impl<D: Directory> Durable<D> {
         Ok(welcome)
     }
 
-    /// Handles the reply to a greeting, which is `None` if the peer does not support greetings. Returns whether the
-    /// node adopted its peers' state.
+    /// Handles a peer's handshake reply, which is `None` if the peer does not support the handshake. Returns whether
+    /// the node adopted its peers' state.
     ///
     /// # Errors
     /// If a write fails, or the peers' state cannot be adopted.
@@ -271,7 +271,7 @@ pub enum Relief {
     NotDue,
     /// The backlog was dropped. These peers will get the node's state instead.
     Given(Vec<Name>),
-    /// The backlog was kept, because this peer was never reached.
+    /// The backlog was kept, because `peer` was never reached and may not accept a state transfer.
     Impossible {
         peer: Name,
         /// The backlog's size in bytes.

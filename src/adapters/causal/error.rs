@@ -41,7 +41,7 @@ pub enum StoreError {
         /// A description of the expected node.
         expected: String,
     },
-    /// The state is older than the clock file, so it was replaced with an old copy (D10).
+    /// The saved state is older than the clock file, so it must have been replaced with an old copy (defect D10).
     #[error(
         "{file}: the clock of {node:?} had reached {reached}, but the saved state only has {found}, \
          so it is an older copy; nothing was changed"
@@ -56,7 +56,7 @@ pub enum StoreError {
         /// The entry in the recovered state.
         found: u64,
     },
-    /// The core's recovery rejected the files' contents.
+    /// Crash recovery rejected the files' contents.
     #[error("{directory}: {source}; nothing was changed")]
     Unrecoverable {
         directory: String,
@@ -85,10 +85,10 @@ pub enum StoreError {
         offset: u64,
         source: io::Error,
     },
-    /// An earlier write or sync failed.
+    /// The operation was refused, because an earlier write or sync failed.
     #[error("{directory}: stopped by an earlier failure; nothing was changed; open it again")]
     Stopped { directory: String },
-    /// The core requested a write that only its faulty variants make.
+    /// The node requested a kind of write that only seeded bugs make, and that these files do not support.
     #[error("{directory}: unsupported write: {found}; nothing was changed")]
     Unsupported {
         directory: String,

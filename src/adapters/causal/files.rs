@@ -34,7 +34,7 @@ use super::scan::{LiveLog, Scanned, path, scan};
 use super::writer::Writer;
 use super::{checkpoint, layout};
 
-/// The bytes of journal and removed records that are always tolerated before a checkpoint.
+/// The amount of garbage (journal and removed log records), in bytes, up to which no checkpoint is due.
 pub(super) const SPARE_BYTES: u64 = 1 << 20;
 
 /// A position in a directory's files. Within one generation, later writes come after it.
@@ -50,7 +50,7 @@ pub struct Mark {
     pub journal: u64,
 }
 
-/// The writes found after a [`Mark`], left by an operation that may have been interrupted.
+/// A summary of the writes found after a [`Mark`], made by an operation that a crash may have interrupted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Since {
     /// Bytes appended to the send log.
@@ -59,9 +59,9 @@ pub struct Since {
     pub sent_whole: bool,
     /// Bytes appended to the receive log.
     pub received: u64,
-    /// The number of delivered or submitted messages applied to the state record.
+    /// The number of delivered or submitted messages that were applied to the state record after the mark.
     pub delivered: u64,
-    /// The number of ack cursor updates.
+    /// The number of peer acknowledgements that were saved after the mark.
     pub cursors: u64,
     /// Whether log entries were removed after the last change of the state record.
     pub removed: bool,
@@ -72,7 +72,7 @@ pub struct Since {
 struct IncarnationFile {
     #[serde(flatten)]
     incarnations: Incarnations,
-    /// The end of the files at the last graceful shutdown, or `None` while they are in use.
+    /// The file lengths at the last graceful shutdown, or `None` while the files are in use.
     closed: Option<Mark>,
 }
 
@@ -83,7 +83,7 @@ pub struct Opened {
     pub disk: Disk,
     /// Whether the directory was just initialized.
     pub is_new: bool,
-    /// The writes after the requested mark, or `None` if a checkpoint followed it.
+    /// The writes after the position passed to [`Files::open`], or `None` if a checkpoint was written since.
     pub since: Option<Since>,
 }
 
@@ -108,7 +108,7 @@ pub struct Files<D> {
     checkpoint: u64,
 }
 
-/// The positions of the send log's records.
+/// The file offsets of the send log's records.
 #[derive(Debug, Default)]
 struct SendLog {
     /// The lengths of the remaining records, oldest first.
@@ -119,12 +119,12 @@ struct SendLog {
     end: u64,
 }
 
-/// The positions of the receive log's records.
+/// The file offsets of the receive log's records.
 #[derive(Debug, Default)]
 struct ReceiveLog {
     /// The byte ranges of the remaining records, by record number.
     records: BTreeMap<u64, Range<u64>>,
-    /// The number of the next record.
+    /// The number that the next appended record gets.
     next: u64,
     /// The total size of the remaining records.
     live: u64,
@@ -168,7 +168,7 @@ impl<D: Directory> Files<D> {
         }
     }
 
-    /// Returns the current end of the files.
+    /// Returns the current checkpoint generation, and the lengths of the logs and the journal.
     pub fn mark(&self) -> Mark {
         Mark {
             generation: self.generation,
@@ -280,7 +280,8 @@ impl<D: Directory> Files<D> {
         self.writer.replace(LIVES, LIVES_NEW, &content)
     }
 
-    /// Replaces the whole image atomically. The records of its receive log must be numbered from 0 without gaps.
+    /// Replaces the node's whole disk image atomically. The records of the new receive log must be numbered from 0
+    /// without gaps.
     ///
     /// # Errors
     /// As [`Files::write`].
@@ -402,7 +403,7 @@ impl<D: Directory> Files<D> {
         Ok((files, opened))
     }
 
-    /// Returns the handle for generation 0, which has no files.
+    /// Returns the handle for a directory before its first checkpoint (generation 0), which has no files.
     fn empty(directory: D, settings: Arc<Settings>) -> Self {
         Self {
             writer: Writer::new(directory),

@@ -17,11 +17,11 @@ const HEAD: usize = 12;
 /// One change within a journal entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Item {
-    /// These byte ranges of the receive log are removed.
+    /// Removes these byte ranges from the receive log.
     Purged(Vec<(i64, i64)>),
-    /// The send log now begins at this offset.
+    /// Removes all records before this offset from the send log.
     Truncated(u64),
-    /// The state record changes.
+    /// Changes the state record (clock, OR-sets and ack cursors).
     Change(Change),
 }
 
@@ -58,7 +58,7 @@ pub(super) fn encode(item: &Item, group: &Group, body: &mut Vec<u8>) -> Result<(
     Ok(())
 }
 
-/// Prepends the header to a nonempty body.
+/// Builds a journal entry by prepending length and checksum to a nonempty body.
 pub(super) fn seal(body: &[u8]) -> Vec<u8> {
     let mut entry = Vec::with_capacity(HEAD + body.len());
     entry.extend((body.len() as u64).to_be_bytes());
@@ -77,7 +77,8 @@ pub(super) fn first(bytes: &[u8]) -> Option<(&[u8], usize)> {
     (crc32fast::hash(body) == sum).then_some((body, HEAD + body.len()))
 }
 
-/// Returns whether a valid entry follows the invalid one that `bytes` begin with. A crash only tears the last.
+/// Returns whether a valid entry follows the invalid entry at the start of `bytes`. That indicates corruption, because
+/// a crash tears only the last entry.
 pub(super) fn has_later_entry(bytes: &[u8]) -> bool {
     let rest = bytes.split_first_chunk().and_then(|(len, _)| {
         let len = usize::try_from(u64::from_be_bytes(*len)).ok()?;

@@ -36,14 +36,14 @@ pub struct Recorder {
     running: Option<Intent>,
 }
 
-/// The end of the previous run, according to the trace and its intent file.
+/// How the node's previous run ended, according to its trace and the `.intent` file beside it.
 #[derive(Debug)]
 pub struct Past {
     /// The operation of the last step, or `None` if the trace has no steps.
     last: Option<String>,
-    /// The operation that began last, if it is known.
+    /// The write-ahead record of the operation that began last, if there is one.
     intent: Option<Intent>,
-    /// Whether the step of `intent` is missing from the trace.
+    /// Whether the operation that began last is missing from the trace.
     is_open: bool,
 }
 
@@ -54,9 +54,9 @@ struct Intent {
     at: u64,
     op: String,
     args: Value,
-    /// The end of the node's files before the operation.
+    /// The lengths of the node's files before the operation.
     mark: Mark,
-    /// For a recovery, the torn bytes that it removes from both logs, even if it is interrupted.
+    /// For a recovery, the number of torn bytes that it removes from both logs. Kept in case it is interrupted.
     #[serde(default)]
     discarded: u64,
 }
@@ -199,9 +199,9 @@ pub enum Found {
     /// The directory holds the group's initial state.
     Unused,
     Used {
-        /// The writes of the last operation, or `None` if a checkpoint followed it.
+        /// The writes of the last operation, or `None` if a checkpoint was written after it began.
         since: Option<Since>,
-        /// Torn bytes at the end of both logs.
+        /// The total number of bytes in incomplete records at the ends of both logs.
         tails: u64,
     },
 }
@@ -212,8 +212,8 @@ impl Past {
         matches!(last, Some("crash" | "shutdown" | "lose_data" | "restore"))
     }
 
-    /// Returns whether the trace can explain the files of a replica, which end at `mark`. It cannot if it is empty,
-    /// or if the files lack one of its writes.
+    /// Returns whether the trace is consistent with a replica's files that end at `mark`. It is not if the trace is
+    /// empty, or if the files lack a write that it records.
     pub(super) fn leads_to(&self, mark: Mark) -> bool {
         let Some(intent) = &self.intent else {
             return self.last.is_some();
@@ -232,7 +232,7 @@ impl Past {
             && matches!(found, Found::Used { since: None, .. })
     }
 
-    /// Returns the position at which an unfinished last operation began, for opening the files.
+    /// Returns the file positions at which the last operation began, or `None` if its step is in the trace.
     pub fn mark(&self) -> Option<Mark> {
         let intent = self.intent.as_ref().filter(|_| self.is_open);
         intent.map(|intent| intent.mark)
@@ -317,7 +317,7 @@ impl Recorder {
         self.recover(0, mark)
     }
 
-    /// Records that the directory was replaced by another, whose store is `checkpoint` in hexadecimal.
+    /// Records that the directory was restored from a backup. `checkpoint` is the restored store in hexadecimal.
     pub(super) fn restore(&mut self, past: &mut Past, checkpoint: &str) -> Result<(), StoreError> {
         let args = json!({"node": self.node, "checkpoint": checkpoint});
         self.replace_disk(past, "restore", args)?;
@@ -482,7 +482,7 @@ fn crash_point(intent: &Intent, since: Since) -> CrashPoint {
     }
 }
 
-/// Returns the length of the bulk in a receive's arguments.
+/// Returns the number of bytes transferred, given the trace arguments of a `receive` step.
 fn wire_len(args: &Value) -> u64 {
     args["wire"].as_str().map_or(0, |hex| hex.len() as u64 / 2)
 }

@@ -1,4 +1,4 @@
-//! A replica with its files and its trace (spec 6.9).
+//! Runs a replica on the files of a directory, and records its trace (spec 6.9).
 //!
 //! | file | content |
 //! |---|---|
@@ -33,7 +33,7 @@ use super::scan::Scan;
 use super::writer::Writer;
 use super::{checkpoint, journal};
 
-/// A [`Replica`] whose steps are durable, and recorded on request, before their results are returned.
+/// A [`Replica`] that persists each step, and optionally traces it, before returning its result.
 ///
 /// A failed write counts as a crash: every later step fails until the directory is opened again.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub struct DurableReplica<D> {
     generation: u64,
     journal_bytes: u64,
     checkpoint_bytes: u64,
-    /// The peers of [`Commit::late`] that were not yet taken.
+    /// The peers whose backlog overflowed ([`Commit::late`]) since the last call of `take_late`.
     late: BTreeSet<Node>,
 }
 
@@ -100,7 +100,7 @@ impl<D: Directory> DurableReplica<D> {
         }
     }
 
-    /// Starts on a directory without a checkpoint. Generation 0 has no files.
+    /// Creates a replica in a directory that has no checkpoint yet. It starts at generation 0, which has no files.
     fn create(
         mut directory: D,
         settings: Arc<Settings>,
@@ -133,7 +133,7 @@ impl<D: Directory> DurableReplica<D> {
         Ok(opened)
     }
 
-    /// Reads a directory of an earlier release.
+    /// Creates a replica from a directory that an earlier release wrote.
     fn migrate(
         directory: D,
         settings: Arc<Settings>,
@@ -148,8 +148,8 @@ impl<D: Directory> DurableReplica<D> {
         Ok(Self::new(replica, directory, recorder, generation))
     }
 
-    /// Replays the journal. Also returns whether the files must be rewritten: after a kill or a failed sync, the
-    /// journal's content may not be durable.
+    /// Recovers a replica from its checkpoint and journal. Also returns whether the files must be rewritten: after a
+    /// kill or a failed sync, the journal's content may not be durable.
     fn recover(
         mut directory: D,
         settings: Arc<Settings>,
@@ -186,7 +186,7 @@ impl<D: Directory> DurableReplica<D> {
         Ok((opened, has_leftovers || !bytes.is_empty()))
     }
 
-    /// Records how the previous incarnation ended, and the recovery.
+    /// Reopens the trace, and records how the previous run ended and that the node has recovered.
     fn resume_trace(&self, path: &Path) -> Result<Recorder, StoreError> {
         let (settings, now) = (self.replica.settings(), self.mark());
         let (mut recorder, mut past) = Recorder::open(path, settings)?;
@@ -246,7 +246,7 @@ impl<D: Directory> DurableReplica<D> {
         }
     }
 
-    /// Runs a step of the replica other than a submit, and writes its commit.
+    /// Runs a step of the replica other than a submit, and writes the resulting change to the journal.
     ///
     /// # Errors
     /// If a write fails. The step's result must then not be used.
@@ -269,12 +269,12 @@ impl<D: Directory> DurableReplica<D> {
         self.end(|replica| live::updated(replica, Some(commit)))
     }
 
-    /// Returns the peers that have exceeded the backlog since the last call.
+    /// Returns the peers whose backlog of messages overflowed since the last call.
     pub(super) fn take_late(&mut self) -> BTreeSet<Node> {
         mem::take(&mut self.late)
     }
 
-    /// Answers a query.
+    /// Answers a read-only query of the replica's state, and records it in the trace.
     ///
     /// # Errors
     /// If the trace cannot be written.
@@ -288,7 +288,7 @@ impl<D: Directory> DurableReplica<D> {
         Ok(answer)
     }
 
-    /// Writes a checkpoint if the journal has outgrown the last one.
+    /// Writes a checkpoint if the journal is larger than both the last checkpoint and 1 MiB.
     ///
     /// # Errors
     /// If a write fails.
@@ -370,7 +370,7 @@ impl<D: Directory> DurableReplica<D> {
     }
 }
 
-/// Converts a state of the earlier format.
+/// Converts a node state of the earlier directory format to a replica's store.
 fn migrated(
     directory: &mut impl Directory,
     state: &State,
@@ -382,7 +382,7 @@ fn migrated(
     })
 }
 
-/// Returns the files of other generations and of the earlier format.
+/// Returns the names of obsolete files: those of other checkpoint generations, and of the earlier format.
 fn leftovers(mut names: Vec<String>, generation: u64) -> Vec<String> {
     names.retain(|name| {
         let is_outdated =

@@ -17,7 +17,7 @@ use super::layout::{self, CHECKPOINT, CLOCK};
 #[derive(Debug)]
 pub(super) struct Scanned {
     pub(super) generation: u64,
-    /// The state record with the journal applied.
+    /// The checkpoint's state record, with the journal's changes applied.
     pub(super) record: Record,
     pub(super) send: LiveLog,
     pub(super) receive: LiveLog,
@@ -27,14 +27,14 @@ pub(super) struct Scanned {
     /// Length of the checkpoint.
     pub(super) checkpoint: u64,
     pub(super) since: Option<Since>,
-    /// Files of other generations that a crash left behind.
+    /// The files of other checkpoint generations that a crash left behind.
     pub(super) leftovers: Vec<String>,
 }
 
-/// A log without the records that were removed.
+/// The contents of a log file, excluding the records that the journal marks as removed.
 #[derive(Debug)]
 pub(super) struct LiveLog {
-    /// The remaining records, followed by the torn tail.
+    /// The remaining records, followed by the incomplete last record, if any.
     pub(super) bytes: Bytes,
     /// The byte ranges of the remaining records in the file, oldest first.
     pub(super) records: Vec<Range<u64>>,
@@ -47,7 +47,7 @@ pub(super) struct LiveLog {
 }
 
 impl LiveLog {
-    /// Indexes a log file without removed records.
+    /// Indexes the records of a log file from which none were removed.
     pub(super) fn whole(bytes: Bytes) -> Self {
         let mut records = Vec::new();
         let mut end = 0;
@@ -123,7 +123,7 @@ pub(super) struct Scan<'a, D> {
 /// The result of replaying a journal on the state record.
 struct Journal {
     record: Record,
-    /// Ranges removed from the receive log, in order.
+    /// The byte ranges removed from the receive log, in ascending order.
     purged: Vec<(u64, u64)>,
     /// The offset at which the send log begins.
     truncated: u64,

@@ -56,10 +56,10 @@ impl Identity {
 pub struct Outgoing(StreamOwned<ClientConnection, TcpStream>);
 
 impl Outgoing {
-    /// Transfers one bulk and waits until the peer has stored it durably.
+    /// Sends one batch of framed messages, and waits until the peer has stored it durably.
     ///
     /// # Errors
-    /// If the peer did not confirm the bulk. Send it again, on a new connection unless the peer refused it.
+    /// If the peer did not confirm the batch. Send it again, on a new connection unless the peer refused it.
     pub fn transfer(&mut self, bulk: &[u8]) -> Result<(), ConnectionError> {
         self.ask(&framed::encode_bulk(bulk), "sending a bulk")
             .map(drop)
@@ -70,7 +70,7 @@ impl Outgoing {
         names_of_peer(&self.0.conn)
     }
 
-    /// Sends a greeting (spec 6.8). Returns the reply, or `None` if the peer does not support greetings.
+    /// Sends a handshake request (spec 6.8). Returns the reply, or `None` if the peer does not support the handshake.
     ///
     /// # Errors
     /// If the peer does not answer, or refuses.
@@ -81,7 +81,8 @@ impl Outgoing {
         welcome.transpose().map_err(|error| malformed(&error))
     }
 
-    /// Sends a request in fragments of at most `max_bytes`. Returns the reply, or `None` from an earlier release.
+    /// Sends a request in fragments of at most `max_bytes`. Returns the reply, or `None` if the peer runs an earlier
+    /// release.
     pub(super) fn exchange(
         &mut self,
         request: &Update,
@@ -210,9 +211,9 @@ impl From<OtherMember> for ConnectionError {
 pub(super) enum PeerRequest {
     /// An update from a replica.
     Update(Update),
-    /// The greeting that starts a connection of an earlier release.
+    /// The handshake request with which a peer of an earlier release starts a connection.
     Greeting(Greeting),
-    /// The data of a bulk.
+    /// A batch of framed messages from a peer of an earlier release.
     Bulk(Bytes),
 }
 
@@ -224,7 +225,8 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// Returns the data of the next bulk, or `None` once the peer closes the connection or the idle timeout expires.
+    /// Returns the next batch of framed messages, or `None` once the peer closes the connection or the idle timeout
+    /// expires.
     ///
     /// # Errors
     /// If the connection fails, or the frame is malformed.
@@ -286,13 +288,13 @@ impl Incoming {
         write_update(&mut self.stream, reply, max_bytes)
     }
 
-    /// Answers a greeting.
+    /// Sends the reply to a peer's handshake request.
     pub(super) fn welcome(&mut self, welcome: &Welcome) -> Result<(), ConnectionError> {
         let body = framed::encode_welcome(&welcome.to_bytes());
         write_frame(&mut self.stream, &body, "answering a greeting")
     }
 
-    /// Answers the last bulk. Status 0 confirms that it is stored durably.
+    /// Replies to the last batch of messages received. Status 0 confirms that the batch is stored durably.
     ///
     /// # Errors
     /// If the connection fails.

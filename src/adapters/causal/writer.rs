@@ -1,4 +1,4 @@
-//! The writes to a node's directory, for both formats.
+//! Writes to a node's directory. Used by both the current and the earlier directory format.
 
 use std::io;
 
@@ -9,7 +9,7 @@ use super::error::StoreError;
 use super::layout::{CHECKPOINT, CHECKPOINT_NEW, CLOCK, CLOCK_NEW};
 use super::scan::path;
 
-/// Writes to a directory until an operation fails. That counts as a crash, so all later ones are refused.
+/// A writer of a directory's files. A failed operation counts as a crash, so all later operations are refused.
 #[derive(Debug)]
 pub(super) struct Writer<D> {
     pub(super) directory: D,
@@ -74,7 +74,8 @@ impl<D: Directory> Writer<D> {
         self.run(file, "replaced", 0, Directory::sync_names)
     }
 
-    /// Replaces the checkpoint, whose generation's files must be created, and then the clock file (spec 5).
+    /// Replaces the checkpoint file, and then the clock file (spec 5). The files of the checkpoint's generation must
+    /// already exist.
     pub(super) fn checkpoint(
         &mut self,
         content: &[u8],
@@ -90,7 +91,7 @@ impl<D: Directory> Writer<D> {
         self.replace(CLOCK, CLOCK_NEW, text.as_bytes())
     }
 
-    /// Runs an operation. The other arguments describe it in an error.
+    /// Runs a file operation, and stops the writer if it fails. `file`, `task` and `offset` describe it in the error.
     pub(super) fn run<T>(
         &mut self,
         file: &str,

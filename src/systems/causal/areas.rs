@@ -1,5 +1,5 @@
-//! The area file (spec 5): ascending half-open byte ranges, one `start-end` per line, joined by LF. An empty file has
-//! no ranges.
+//! The area file, in which upstream lists the applied parts of its receive log (spec 5). It has ascending half-open
+//! byte ranges, one `start-end` per line, joined by LF. An empty file has no ranges.
 
 use std::fmt::Write;
 

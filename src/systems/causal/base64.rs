@@ -7,7 +7,7 @@ pub fn encode(raw: &[u8], out: &mut String) {
     BASE64.encode_append(raw, out);
 }
 
-/// Returns the length of the encoding of `raw` bytes.
+/// Returns the length of the base64 encoding of an input of `raw` bytes.
 pub fn encoded_len(raw: usize) -> usize {
     BASE64.encode_len(raw)
 }
@@ -41,7 +41,7 @@ pub(crate) fn decode_to(text: &str, out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-/// Ignores CR, LF and unused trailing bits.
+/// A base64 decoder that ignores CR, LF and unused trailing bits.
 const DECODER: data_encoding::Encoding = BASE64_MIME_PERMISSIVE;
 
 /// Returns whether no data follows the padding. The library would accept concatenated padded texts.

@@ -1,4 +1,4 @@
-//! Vector clocks over a fixed group (section 2).
+//! Vector clocks over a fixed group (spec 2).
 
 use std::cmp::Ordering;
 
@@ -36,11 +36,11 @@ pub enum Deliverability {
     Apply,
     /// The message was already delivered.
     Duplicate,
-    /// A dependency is undelivered: the clock is behind the stamp in entry `node`.
+    /// The message must wait, because a message of `node` that it depends on is undelivered.
     Wait {
-        /// A member with an undelivered message that this one depends on.
+        /// The sender of an undelivered message that the waiting message depends on.
         node: Node,
-        /// The last required message of `node`. For the sender, this is the message's predecessor.
+        /// The sequence number up to which the messages of `node` must be delivered first.
         seq: u64,
     },
 }
@@ -77,7 +77,7 @@ impl Clock {
         self.0[node.index()] = value;
     }
 
-    /// Sets this clock to the pairwise maximum of both (spec 2, rule 5). O(n).
+    /// Sets this clock to the entrywise maximum of itself and `other` (spec 2, rule 5). O(n).
     #[inline]
     pub fn merge(&mut self, other: &Self) {
         let (mine, theirs) = (self.0.as_mut_slice(), other.0.as_slice());
@@ -140,8 +140,8 @@ impl Clock {
         }
     }
 
-    /// Returns the first member at index `from` or above, except `sender`, whose entry is below the stamp's, together
-    /// with the stamp's entry.
+    /// Returns the first member, other than `sender` and at index `from` or above, whose entry in this clock is below
+    /// its entry in `stamp`. Also returns the entry in `stamp`.
     #[inline]
     fn unreached(&self, sender: Node, stamp: &Self, from: usize) -> Option<(Node, u64)> {
         let (mine, theirs) = (self.0.as_slice(), stamp.0.as_slice());
@@ -190,7 +190,7 @@ const FEW: usize = 16;
 /// The maximum clock length for which comparing all entries is no slower than branching.
 const FEWEST: usize = 4;
 
-/// The number of entries compared per branch.
+/// The number of clock entries compared in one vectorized, branch-free block.
 const CHUNK: usize = 16;
 
 /// Returns whether any entry of `mine` is below its counterpart in `theirs`, and whether any is above.
@@ -240,7 +240,7 @@ fn first_below(mine: &[u64], theirs: &[u64], but: usize, from: usize) -> Option<
     None
 }
 
-/// Like [`below`], but vectorized.
+/// Returns a mask with bit `i` set if `mine[i] < theirs[i]`. This is the vectorized form of [`below`].
 #[inline(always)]
 fn below_of_many(mine: &[u64; CHUNK], theirs: &[u64; CHUNK]) -> u64 {
     let mut below = 0;

@@ -9,35 +9,35 @@ use super::message::{Change, Output, Write};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CrashPoint {
-    /// Between operations.
+    /// The node crashes between two operations.
     Idle,
-    /// In a submit, while its record is appended to the send log.
+    /// The node crashes while a submit appends its record to the send log.
     SendTorn {
         /// The number of bytes of the record that survive, capped at its length.
         bytes: u64,
     },
-    /// In a submit, after its record is appended to the send log.
+    /// The node crashes after a submit has appended its record to the send log, but before it updates the state.
     SendAfterLog,
-    /// In a submit, after all writes but before the answer.
+    /// The node crashes after all writes of a submit, but before it answers.
     SendAfterState,
-    /// In a receive, while the transfer is appended to the receive log.
+    /// The node crashes while it appends a received transfer to the receive log.
     ReceiveTorn {
         /// The number of bytes of the transfer that survive, capped at its length.
         bytes: u64,
     },
-    /// In a receive, after all writes but before the confirmation.
+    /// The node crashes after storing a received transfer, but before confirming it.
     ReceiveAfterLog,
-    /// In an apply run, before a delivery is written.
+    /// The node crashes while delivering received messages, before delivery `nth` is written.
     ApplyBeforeState {
-        /// The delivery's position in the run, from 1.
+        /// The position of the interrupted delivery among those of the operation, from 1.
         nth: NonZeroU64,
     },
-    /// In an apply run, after a delivery is written to the state record.
+    /// The node crashes after writing delivery `nth` to the state record, but before removing its log entry.
     ApplyAfterState {
-        /// The delivery's position in the run, from 1.
+        /// The position of the interrupted delivery among those of the operation, from 1.
         nth: NonZeroU64,
     },
-    /// In an ack, before the send log is shortened.
+    /// The node crashes after saving a peer's acknowledgement, but before truncating the send log.
     AckBeforeTruncate,
 }
 
@@ -105,9 +105,9 @@ impl CrashPoint {
 /// The effect of a crash on one write.
 enum Verdict {
     Survives,
-    /// The write is the last one that survives.
+    /// The write survives, and all later writes are lost.
     Last,
-    /// Only this number of bytes survives, and no later write.
+    /// Only a prefix of the write survives, with this length in bytes. All later writes are lost.
     Torn(u64),
     /// The write and all later ones are lost.
     Lost,

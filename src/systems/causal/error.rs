@@ -10,7 +10,7 @@ use super::{framed, text};
 #[error("the node is down; recover it first")]
 pub struct Refusal;
 
-/// Why a submit was rejected. The state is unchanged (spec 6.2 and 7.3).
+/// Why a local operation was not submitted. The state is unchanged (spec 6.2 and 7.3).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 #[non_exhaustive]
 pub enum SubmitError {
@@ -30,10 +30,10 @@ pub enum SubmitError {
     /// The mailbox does not exist.
     #[error("mailbox {0:?} is not visible; nothing changed")]
     MailboxNotFound(super::Name),
-    /// A value or pair is absent.
+    /// The mailbox or mail that the operation names does not exist.
     #[error("{0:?} is not there; nothing changed")]
     ElementNotFound(super::Name),
-    /// The operation would have an empty list of elements.
+    /// The rename or copy has no mails, and an empty list cannot be encoded.
     #[error("a list of elements would be empty; nothing changed")]
     EmptyElements,
     /// The number of tags differs from the number of elements.
@@ -42,19 +42,19 @@ pub enum SubmitError {
     /// The node's own clock entry is at its maximum.
     #[error("the clock entry of this node is {0}, the largest; nothing changed")]
     ClockOverflow(u64),
-    /// The backlog of a peer that was never reached is full.
+    /// Too many unconfirmed messages are queued for a peer that was never reached.
     #[error("{bytes} bytes wait for {peer}, which was never reached; nothing changed")]
     Backlog {
         peer: super::Name,
         /// The total size of the messages that the peer has not confirmed.
         bytes: u64,
     },
-    /// The request belongs to the other profile.
+    /// The request is for the text profile but the node runs the framed profile, or vice versa.
     #[error("the request is not part of this profile; nothing changed")]
     WrongProfile,
 }
 
-/// Why a flush was rejected (spec 6.3).
+/// Why a flush, the request for a peer's unconfirmed messages, was rejected (spec 6.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum FlushError {
     /// The node is down.
@@ -65,7 +65,7 @@ pub enum FlushError {
     UnknownPeer,
 }
 
-/// Why an ack was rejected. The state is unchanged (spec 6.3).
+/// Why a peer's acknowledgement was rejected. The state is unchanged (spec 6.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Error, serde::Serialize)]
 pub enum AckError {
     /// The node is down.
@@ -90,10 +90,10 @@ pub enum ReceiveError {
     /// The node is down.
     #[error("the node is down; nothing changed")]
     NodeDown,
-    /// The line cannot be parsed.
+    /// The received message line cannot be parsed (text profile).
     #[error("the message is no line of this format: {0}; nothing was stored")]
     Text(text::Error),
-    /// A frame of the bulk, or its body, is malformed.
+    /// A received frame, or the message in it, is malformed (framed profile).
     #[error("the bulk is not of this format: {0}; nothing was stored")]
     Framed(framed::Error),
     /// The sender is not a member of the group.
@@ -124,7 +124,7 @@ pub enum ReceiveError {
         index: usize,
         name: super::Name,
     },
-    /// The sender's entry in the stamp is absent or 0.
+    /// The sender's own entry in the message's vector clock is absent or 0.
     #[error("message {index}: the sender's own clock entry is missing; nothing was stored")]
     MissingOwnEntry {
         /// The message's index in the transfer.
@@ -159,7 +159,7 @@ pub enum RecoverError {
         log: LogName,
         /// The record's index in the log.
         record: usize,
-        /// The error code, as for a transfer (spec 6.3).
+        /// The code of the validation error, one of those for received messages (spec 6.3).
         code: &'static str,
         /// A description of the records that belong in the log.
         expected: &'static str,

@@ -30,7 +30,7 @@ pub enum TextRequest {
         user: Name,
         /// The mailbox to create. It must not exist.
         mailbox: Name,
-        /// The tag of the new pair.
+        /// The tag of the OR-set element that is added for the mailbox.
         tag: Name,
     },
     /// Deletes a mailbox and its mails.
@@ -46,7 +46,7 @@ pub enum TextRequest {
         mailbox: Name,
         /// The mail's file name.
         value: Name,
-        /// The tag of the new pair.
+        /// The tag of the OR-set element that is added for the mail.
         tag: Name,
         /// The mail's contents.
         contents: Bytes,
@@ -54,7 +54,7 @@ pub enum TextRequest {
     /// Removes a mail.
     Expunge {
         user: Name,
-        /// The mail's mailbox. It must exist.
+        /// The mailbox that contains the mail. It must exist.
         mailbox: Name,
         /// The mail's file name. It must be present.
         value: Name,
@@ -62,13 +62,13 @@ pub enum TextRequest {
     /// Replaces a mail's file name and contents.
     Store {
         user: Name,
-        /// The mail's mailbox. It must exist.
+        /// The mailbox that contains the mail. It must exist.
         mailbox: Name,
         /// The mail's current file name. It must be present.
         value: Name,
         /// The mail's new file name.
         new_value: Name,
-        /// The tag of the new pair.
+        /// The tag of the OR-set element that is added for the new mail.
         tag: Name,
         /// The mail's new contents.
         contents: Bytes,
@@ -78,11 +78,11 @@ pub enum TextRequest {
         user: Name,
         /// The mailbox to rename. It must exist and contain mails.
         mailbox: Name,
-        /// The new name. It must not exist.
+        /// The mailbox's new name. No mailbox of that name may exist.
         new_mailbox: Name,
-        /// The tag of the mailbox's new pair.
+        /// The tag of the OR-set element that is added for the new mailbox name.
         tag: Name,
-        /// The tags of the mails' new pairs, for the mails ordered by value and tag.
+        /// A new OR-set tag for each mail in the mailbox. The mails are ordered by file name and old tag.
         mail_tags: Vec<Name>,
     },
     /// Copies mails to another mailbox.
@@ -94,7 +94,7 @@ pub enum TextRequest {
         to: Name,
         /// The mails' file names. They must be present.
         values: Vec<Name>,
-        /// The tags of the new pairs, one per value.
+        /// A new OR-set tag for each copy, in the order of `values`.
         tags: Vec<Name>,
     },
 }
@@ -109,7 +109,7 @@ pub enum FramedRequest {
         user: Name,
         /// The mailbox to create. It must not exist.
         mailbox: Name,
-        /// The tag of the new pair.
+        /// The tag of the OR-set element that is added for the mailbox.
         tag: Name,
     },
     /// Deletes a mailbox and its mails.
@@ -131,17 +131,17 @@ pub enum FramedRequest {
     /// Removes a mail.
     Expunge {
         user: Name,
-        /// The mail's mailbox. It must exist.
+        /// The mailbox that contains the mail. It must exist.
         mailbox: Name,
         /// The mail's file name. It must be present.
         rmv_tag: Name,
-        /// The tag of a new pair that keeps the mailbox visible.
+        /// The tag of an OR-set element that is added to keep the mailbox visible.
         add_tag: Name,
     },
     /// Replaces a mail's file name and contents.
     Store {
         user: Name,
-        /// The mail's mailbox. It must exist.
+        /// The mailbox that contains the mail. It must exist.
         mailbox: Name,
         /// The mail's current file name. It must be present.
         rmv_tag: Name,
@@ -181,8 +181,8 @@ impl TextRequest {
     /// formed.
     ///
     /// # Errors
-    /// Those of spec 7.3, in order. Then `unrepresentable_field` for a tag received from a peer, which may contain a
-    /// CR. With `Representable::Unchecked` (D20), every field is accepted.
+    /// The first failed precondition (spec 7.3). Then `unrepresentable_field` for a tag received from a peer, which may
+    /// contain a CR. With `Representable::Unchecked` (D20), every field is accepted.
     pub fn payload(
         &self,
         sets: Option<&UserSets>,
@@ -326,12 +326,12 @@ impl FramedRequest {
     /// Checks the preconditions against the user's `sets`, and returns the message without sender and clock.
     ///
     /// # Errors
-    /// Those of spec 7.3, in order.
+    /// The first failed precondition (spec 7.3).
     pub fn msg(&self, sets: Option<&UserSets>) -> Result<framed::Msg, SubmitError> {
         self.msg_for(sets.map_or(Set::EMPTY, |sets| &sets.structure))
     }
 
-    /// Checks the preconditions against the user's set, and returns the unstamped message.
+    /// Checks the preconditions against the user's OR-set, and returns the message without sender and clock.
     pub(super) fn msg_for(&self, structure: &Set<impl AnyDot>) -> Result<framed::Msg, SubmitError> {
         let mut msg = framed::Msg::default();
         match self {
@@ -446,7 +446,7 @@ fn check_invisible(structure: &Set<impl AnyDot>, mailbox: &Name) -> Result<(), S
     }
 }
 
-/// Checks that the mailbox is visible and has a pair with `tag` (framed profile).
+/// Checks that the mailbox exists and has an OR-set element with `tag` (framed profile).
 fn check_pair(structure: &Set<impl AnyDot>, mailbox: &Name, tag: &Name) -> Result<(), SubmitError> {
     check_visible(structure, mailbox)?;
     if structure.has_pair(&Pair::new(mailbox, tag)) {
@@ -462,7 +462,7 @@ fn visible_mails<'a>(sets: &'a UserSets, mailbox: &Name) -> Result<&'a Set, Subm
     Ok(sets.mails_of(mailbox).unwrap_or(Set::EMPTY))
 }
 
-/// Returns the pairs of a value, ordered by tag. Fails if there are none.
+/// Returns the OR-set elements with `value`, ordered by tag. Fails if there are none.
 fn pairs(set: &Set<impl AnyDot>, value: &Name) -> Result<Vec<Pair>, SubmitError> {
     let pairs: Vec<Pair> = set.of_value(value).map(|(pair, _)| pair.clone()).collect();
     if pairs.is_empty() {
@@ -481,7 +481,8 @@ fn retagged(mails: &Set, tags: &[Name]) -> Result<Vec<Triple>, SubmitError> {
     Ok(mails.collect())
 }
 
-/// Returns a copy of each value, with a new tag from `tags` and the contents of its smallest tag.
+/// Returns a copy of each mail named in `values`, with a new tag from `tags`. If a name has several elements, the one
+/// with the smallest tag supplies the contents.
 fn copied(mails: &Set, values: &[Name], tags: &[Name]) -> Result<Vec<Triple>, SubmitError> {
     check_counts(values.len(), tags)?;
     let copies = values.iter().zip(tags).map(|(value, tag)| {

@@ -17,9 +17,9 @@ use crate::map::SortedMap;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum LogName {
-    /// The node's own messages that some peer has not confirmed.
+    /// The log of the node's own messages that some peer has not confirmed.
     Send,
-    /// Received messages that are not yet delivered.
+    /// The log of received messages that are not yet delivered.
     Receive,
 }
 

@@ -1,4 +1,4 @@
-//! Messages, inputs and outputs (section 6).
+//! The messages, inputs and outputs of a node (spec 6).
 
 use std::hash::{Hash, Hasher};
 use std::num::NonZeroU64;
@@ -73,21 +73,22 @@ impl AsRef<Message> for Entry {
 /// write or sync counts as a crash: the state is dropped and recovered from disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Input {
-    /// A caller submits a payload or a local operation (6.2, 7.3).
+    /// Submits a payload or a local operation for broadcast (spec 6.2 and 7.3).
     Submit(Request),
     /// Requests the messages that `peer` has not confirmed (spec 6.3). Does not change the state.
     Flush { peer: Node },
-    /// `peer` has durably stored every message up to `seq` (6.3).
+    /// Reports that `peer` has durably stored this node's messages up to `seq` (spec 6.3).
     Ack {
         peer: Node,
         /// The highest sequence number of this node that the peer confirmed.
         seq: u64,
     },
-    /// The bytes of one connection (text profile) or one bulk (framed profile) arrived (spec 6.3).
+    /// Hands over a transfer from a peer: the bytes of one connection (text profile), or one batch of frames (framed
+    /// profile). See spec 6.3.
     Receive { wire: Bytes },
     /// Delivers all messages whose dependencies are delivered (spec 6.4).
     Apply {
-        /// The maximum number of deliveries. The run ends right after the last one.
+        /// The maximum number of messages to deliver. The step ends right after the last delivery.
         limit: Option<NonZeroU64>,
     },
     /// Shuts down gracefully (spec 6.7).
@@ -101,17 +102,17 @@ pub enum Output {
     Write(Write),
     /// A barrier: all earlier writes must be durable before any later output is performed.
     Sync,
-    /// Answer of [`Input::Submit`].
+    /// The answer to [`Input::Submit`].
     Submitted(Result<Submitted, SubmitError>),
-    /// Answer of [`Input::Flush`].
+    /// The answer to [`Input::Flush`].
     Flushed(Result<Flushed, FlushError>),
-    /// Answer of [`Input::Ack`]: the number of entries left in the send log.
+    /// The answer to [`Input::Ack`]: the number of entries left in the send log.
     Acked(Result<usize, AckError>),
-    /// Answer of [`Input::Receive`]. `Ok` confirms the transfer.
+    /// The answer to [`Input::Receive`]. `Ok` confirms the transfer.
     Received(Result<Received, ReceiveError>),
-    /// Answer of [`Input::Apply`].
+    /// The answer to [`Input::Apply`].
     Applied(Result<Applied, Refusal>),
-    /// Answer of [`Input::Shutdown`].
+    /// The answer to [`Input::Shutdown`].
     Stopped(Result<Stopped, Refusal>),
 }
 
@@ -142,21 +143,21 @@ pub enum Write {
     },
     /// Removes the oldest records of the send log.
     Truncate { count: usize },
-    /// Changes the state record.
+    /// Changes the state record (clock, OR-sets and ack cursors).
     Change(Change),
     /// Removes the torn tail after a log's last complete record (spec 6.6).
     Cut { log: LogName },
-    /// Replaces a log with arbitrary bytes. Faulty variants only (D9).
+    /// Replaces a log with arbitrary bytes. Used only by the seeded bug D9.
     #[doc(hidden)]
     Overwrite {
         log: LogName,
         /// The log's new contents.
         bytes: Bytes,
     },
-    /// Replaces the clock file with arbitrary bytes. Faulty variants only (D10).
+    /// Replaces the clock file with arbitrary bytes. Used only by the seeded bug D10.
     #[doc(hidden)]
     ClockFile(Bytes),
-    /// Marks records of the receive log as processed. Faulty variants only (D17).
+    /// Marks records of the receive log as processed, without removing them. Used only by the seeded bug D17.
     #[doc(hidden)]
     Areas { done: Vec<u64> },
 }
@@ -165,14 +166,14 @@ pub enum Write {
 /// during journal replay. Only nodes with seeded bugs use the hidden variants.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Change {
-    /// Applies the effect and the clock of a delivered or locally submitted message together.
+    /// Applies a delivered or locally submitted message to the OR-sets and the clock together.
     Delivered(Arc<Message>),
-    /// A peer confirmed this node's messages up to `seq`.
+    /// Records that `peer` confirmed this node's messages up to `seq`.
     Cursor { peer: Node, seq: u64 },
-    /// Applies a message's effect without its clock. Faulty variants only.
+    /// Applies a message to the OR-sets, but not to the clock. Used only by seeded bugs.
     #[doc(hidden)]
     Effect(Arc<Message>),
-    /// Sets one clock entry without an effect. Faulty variants only.
+    /// Sets one clock entry, without changing the OR-sets. Used only by seeded bugs.
     #[doc(hidden)]
     Clock { node: Node, value: u64 },
 }
@@ -192,14 +193,15 @@ pub struct Submitted {
 pub struct Flushed {
     /// The sequence number of the last message included, or the peer's ack cursor if there is none.
     pub upto: u64,
-    /// The bytes of each connection (text profile), or at most one bulk (framed profile).
+    /// The data to send: the bytes of one connection per message (text profile), or at most one batch of frames (framed
+    /// profile).
     pub wire: Vec<Bytes>,
 }
 
 /// The result of storing a transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Received {
-    /// The number of messages appended.
+    /// The number of messages appended to the receive log.
     pub stored: usize,
     /// The number of entries now in the receive log.
     pub log: usize,
@@ -214,7 +216,7 @@ pub struct Stopped {
     pub send_log: usize,
 }
 
-/// The result of an apply run.
+/// The result of [`Input::Apply`], which delivers messages from the receive log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Applied {
     /// The delivered messages, in order.
@@ -223,7 +225,7 @@ pub struct Applied {
     pub purged: usize,
     /// The number of entries left in the receive log.
     pub log: usize,
-    /// The node's clock after the run.
+    /// The node's clock after the deliveries.
     pub clock: Clock,
 }
 

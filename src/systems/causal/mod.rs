@@ -56,5 +56,6 @@ pub use strategy::{Dependencies, Duplicates, Strategies};
 /// The name of a node, user, mailbox, value or tag. Short names are stored inline.
 pub type Name = smol_str::SmolStr;
 
-/// The maximum bytes of messages that a node keeps for its peers. A peer that lacks more gets the whole state.
+/// The maximum total size, in bytes, of the messages that a node keeps for its peers. A peer that lacks more gets the
+/// whole state.
 pub const BACKLOG: usize = 64 << 20;

@@ -44,7 +44,8 @@ pub struct Pair {
     pub tag: Name,
 }
 
-/// An OR-set: pairs with their dots. Every pair has at least one dot.
+/// An OR-set, which maps each element to its dots: the identities of the messages that added it. Every element has at
+/// least one dot.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Set<D: AnyDot = Dot> {
     pairs: SortedMap<Pair, SortedMap<D, Contents>>,
@@ -54,7 +55,7 @@ pub struct Set<D: AnyDot = Dot> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, serde::Serialize)]
 pub struct UserSets {
     pub structure: Set,
-    /// Text profile: mail file names by mailbox.
+    /// The set of mail file names of each mailbox. Used only by the text profile.
     pub mails: SortedMap<Name, Set>,
 }
 
@@ -85,12 +86,12 @@ impl Set {
     /// The empty set.
     pub const EMPTY: &Self = &Self::new();
 
-    /// Removes the dots of `pair` that a message with `stamp` observed. O(log n) per dot.
+    /// Removes the adds of `pair` that happened before the message with vector clock `stamp`. O(log n) per add.
     pub fn remove(&mut self, pair: &Pair, stamp: &Clock) {
         self.remove_where(pair, |dot| has_seen(stamp, dot));
     }
 
-    /// Removes every dot that a message with `stamp` observed. O(n).
+    /// Removes all adds, of any element, that happened before the message with vector clock `stamp`. O(n).
     pub fn remove_seen(&mut self, stamp: &Clock) {
         self.pairs.retain(|_, dots| {
             dots.retain(|dot, _| !has_seen(stamp, dot));
@@ -111,7 +112,7 @@ impl<D: AnyDot> Set<D> {
         self.pairs.or_default(pair).insert(dot, contents);
     }
 
-    /// Drops the dots of a pair that the removing message had observed.
+    /// Removes the adds of `pair` that the removing message had observed, according to `is_observed`.
     pub(super) fn remove_where(&mut self, pair: &Pair, is_observed: impl Fn(&D) -> bool) {
         let Some(dots) = self.pairs.get_mut(pair) else {
             return;
@@ -122,7 +123,8 @@ impl<D: AnyDot> Set<D> {
         }
     }
 
-    /// Joins two sets (spec 7.4). Each predicate returns whether its side has delivered a message.
+    /// Merges two replicas of a set (spec 7.4). `ours` and `theirs` return whether that replica has delivered a
+    /// message.
     pub(super) fn joined(
         &self,
         ours: &dyn Fn(&D) -> bool,
@@ -188,7 +190,7 @@ impl<D: AnyDot> Set<D> {
         pairs.map(|(pair, _)| &pair.tag)
     }
 
-    /// Returns the pairs in order, with their dots.
+    /// Returns the elements in order, each with the messages that added it.
     pub fn iter(&self) -> impl Iterator<Item = (&Pair, &SortedMap<D, Contents>)> {
         self.pairs.iter()
     }
@@ -198,8 +200,8 @@ impl<D: AnyDot> Set<D> {
         self.pairs.iter().map(|(pair, dots)| (pair, latest(dots)))
     }
 
-    /// Returns the contents of the pair's dot with the greatest `(seq, node)`, or `None` if the pair is absent. O(log n
-    /// + dots).
+    /// Returns the contents of `pair` from the add with the greatest `(seq, node)`, or `None` if the pair is absent.
+    /// O(log n + dots).
     pub fn contents(&self, pair: &Pair) -> Option<&Contents> {
         self.pairs.get(pair).map(latest)
     }
@@ -264,8 +266,8 @@ impl Sets {
         self.users.iter()
     }
 
-    /// Joins these sets, at `clock`, with `other`, at clock `reached`. An element counts as removed if one side lacks
-    /// it despite having delivered its message.
+    /// Merges these sets, whose replica is at `clock`, with `other`, whose replica is at `reached`. An element counts
+    /// as removed if one replica lacks it despite having delivered the message that added it.
     pub fn joined(&self, clock: &Clock, other: &Self, reached: &Clock) -> Self {
         let nothing = UserSets::default();
         let others = other.users.keys().filter(|user| !self.users.contains(user));
@@ -306,7 +308,7 @@ fn has_seen(stamp: &Clock, dot: &Dot) -> bool {
     dot.seq <= stamp.get(dot.node)
 }
 
-/// Returns the contents of the dot with the greatest rank; among equal ranks, of the greatest dot.
+/// Returns an element's contents from its add with the greatest rank. The greater dot breaks ties.
 fn latest<D: AnyDot>(dots: &SortedMap<D, Contents>) -> &Contents {
     let latest = dots.iter().max_by_key(|(dot, _)| dot.rank());
     latest.map_or(&None, |(_, contents)| contents)

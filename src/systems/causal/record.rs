@@ -1,4 +1,4 @@
-//! The state record: clock, payload state and ack cursors, replaced atomically (6.1).
+//! The state record: a node's clock, OR-sets and ack cursors, which are replaced atomically (spec 6.1).
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ impl Record {
         self.clock.merge(clock);
     }
 
-    /// Merges a message's stamp into the clock (spec 2, rule 5).
+    /// Merges a message's vector clock into the node's clock (spec 2, rule 5).
     fn merge(&mut self, message: &Message, strategies: &Strategies) {
         match strategies.dependencies {
             Dependencies::All => self.clock.merge(&message.stamp),

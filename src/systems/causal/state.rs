@@ -38,10 +38,10 @@ pub struct Disk {
     pub send_log: Log,
     /// Received messages that are not yet delivered.
     pub receive_log: Log,
-    /// The separate clock file, once written. Faulty variants only (D10).
+    /// The contents of the separate clock file, once written. Used only by the seeded bug D10.
     #[doc(hidden)]
     pub clock_file: Option<Bytes>,
-    /// The numbers of the processed records of the receive log. Faulty variants only (D17).
+    /// The numbers of the processed records that stay in the receive log. Used only by the seeded bug D17.
     #[doc(hidden)]
     pub areas: SortedSet<u64>,
 }
@@ -51,10 +51,10 @@ pub struct Disk {
 pub enum Halt {
     /// The node shut down gracefully.
     Stopped,
-    /// The node crashed on received or stored data. Faulty variants only (D6, D8, D10, D19, D29).
+    /// The node crashed on received or stored data. Only seeded bugs cause this (D6, D8, D10, D19, D29).
     #[doc(hidden)]
     Died,
-    /// The node loops forever on one entry. Faulty variants only (D16).
+    /// The node loops forever on one entry of its receive log. Only the seeded bug D16 causes this.
     #[doc(hidden)]
     Spins,
 }
@@ -77,14 +77,14 @@ pub struct Recovered {
 pub struct State {
     pub(super) settings: Arc<Settings>,
     pub(super) disk: Disk,
-    /// Index of the receive log.
+    /// An index of the receive log's entries by their missing dependency.
     pub(super) pending: Pending<Entry>,
     /// The records of the send log, decoded.
     pub(super) sent: VecDeque<Entry>,
     pub(super) halt: Option<Halt>,
-    /// Volatile state that only faulty strategies use.
+    /// In-memory state that only seeded bugs use.
     pub(super) volatile: Volatile,
-    /// The records at which a faulty scan stops.
+    /// The records of the receive log at which a node with a seeded bug crashes or hangs.
     pub(super) obstacles: Obstacles,
 }
 

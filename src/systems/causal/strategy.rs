@@ -7,209 +7,220 @@ use crate::choices::choices;
 /// The correct or defective behaviors that a node uses. Production nodes use [`Strategies::CORRECT`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// How duplicates are detected (D1).
+    /// How already delivered messages are recognized (upstream defect D1).
     pub duplicates: Duplicates,
     /// Which messages must be delivered before another (spec 2, rule 4).
     pub dependencies: Dependencies,
-    /// The order of a submit's writes (D2, D31).
+    /// The order of the disk writes when a message is submitted (upstream defects D2, D31).
     pub submit_order: SubmitOrder,
-    /// When messages are stamped (D3).
+    /// When a message gets its vector clock (upstream defect D3).
     pub stamping: Stamping,
-    /// When a message counts as confirmed (D4).
+    /// When a message counts as stored by a peer (upstream defect D4).
     pub confirmation: Confirmation,
-    /// The order of a delivery's writes (D5).
+    /// The order of the disk writes when a message is delivered (upstream defect D5).
     pub delivery_order: DeliveryOrder,
-    /// How undecodable input is handled (D6).
+    /// How undecodable input is handled (upstream defect D6).
     pub malformed: Malformed,
-    /// How recovery handles a torn log tail (D7, D8).
+    /// How recovery handles an incomplete record at the end of a log (upstream defects D7, D8).
     pub torn_tail: TornTail,
-    /// How entries are removed from a log (D9).
+    /// Whether entries are removed from a log atomically (upstream defect D9).
     pub removal: Removal,
-    /// How the clock is saved (D10).
+    /// Whether the clock is saved atomically (upstream defect D10).
     pub clock_save: ClockSave,
-    /// The number of receivers per node (D11).
+    /// Whether a node has one receiver, or one per peer (upstream defect D11).
     pub receivers: Receivers,
-    /// Whether peers are served independently (D12).
+    /// Whether one unresponsive peer blocks transfers to the others (upstream defect D12).
     pub sending: Sending,
-    /// How the scan handles a waiting entry (D16).
+    /// How the scan of the receive log handles an entry that is not yet deliverable (upstream defect D16).
     pub waiting_entry: WaitingEntry,
-    /// Whether delivered entries are removed (D17).
+    /// Whether delivered entries are removed from the receive log (upstream defect D17).
     pub delivered_entries: DeliveredEntries,
-    /// How clock overflow is handled (D18).
+    /// How clock overflow is handled (upstream defect D18).
     pub overflow: Overflow,
-    /// How a rename's contents are parsed (D19).
+    /// How the mail contents in a rename operation are parsed (upstream defect D19).
     pub rename: RenameContents,
-    /// Whether formatters validate fields (D20).
+    /// Whether fields are checked for separators before they are written (upstream defect D20).
     pub representable: Representable,
-    /// The effect of a create on existing mails (D25).
+    /// The effect of creating a mailbox on the mails already in it (upstream defect D25).
     pub create: CreateEffect,
-    /// The effect of a delete on existing mails (D26).
+    /// Which mails are removed when a mailbox is deleted (upstream defect D26).
     pub delete: DeleteEffect,
-    /// How an OR-set add is identified (D27, D28).
+    /// How an OR-set add is identified (upstream defects D27, D28).
     pub identity: Identity,
-    /// The effect of removing an absent pair (D29).
+    /// The effect of removing an OR-set element that is absent (upstream defect D29).
     pub absent: Absent,
-    /// Whether received messages are checked for group membership (D33).
+    /// Whether received messages are checked for group membership (upstream defect D33).
     pub membership: Membership,
 }
 
 choices! {
     /// The condition under which a message is a duplicate.
     Duplicates {
-        /// Its sequence number is at most the sender's clock entry (spec 2, rule 4).
+        /// A message is a duplicate if its sequence number is at most the receiver's clock entry for its sender (spec
+        /// 2, rule 4).
         AtOrBelow,
-        /// Its sequence number equals the sender's clock entry, and all its dependencies are delivered (D1).
+        /// A message is a duplicate only if its sequence number equals the receiver's clock entry for its sender, and
+        /// all its dependencies are delivered (upstream defect D1).
         EqualOnly,
     }
     /// The messages that must be delivered before a message.
     Dependencies {
-        /// All messages that its stamp covers (spec 2, rule 4).
+        /// A message waits for all messages that its vector clock covers (spec 2, rule 4).
         All,
-        /// Only the sender's earlier messages, which gives FIFO order. A seeded bug that upstream does not have.
+        /// A message waits only for its sender's earlier messages, which gives FIFO order. A seeded bug that upstream
+        /// does not have.
         OwnOnly,
     }
-    /// The order of a submit's writes.
+    /// The order of the disk writes when a message is submitted.
     SubmitOrder {
-        /// The send log, then the state record (spec 6.2).
+        /// A submit writes the send log first, then the clock and the OR-sets (spec 6.2).
         LogFirst,
-        /// The node's clock entry, then the send log, then the effect (D2).
+        /// A submit writes the node's clock entry first, then the send log, then the OR-sets (upstream defect D2).
         ClockFirst,
-        /// The effect and the clock, then the send log (D31).
+        /// A submit writes the clock and the OR-sets first, then the send log (upstream defect D31).
         StateFirst,
     }
-    /// When a message gets its stamp.
+    /// When a message gets its vector clock.
     Stamping {
-        /// At submit time.
+        /// A message gets its vector clock when it is submitted.
         AtSubmit,
-        /// At send time, so the log holds unstamped messages (D3). Text profile only.
+        /// A message gets its vector clock when it is sent, so the send log holds bare payloads (upstream defect D3).
+        /// Text profile only.
         AtSend,
     }
     /// When a message counts as stored by a peer.
     Confirmation {
-        /// The peer confirms it after syncing.
+        /// A peer confirms a message after syncing it to disk.
         AfterSync,
-        /// The peer confirms it before syncing. A seeded bug that upstream does not have.
+        /// A peer confirms a message before syncing it to disk. A seeded bug that upstream does not have.
         BeforeSync,
-        /// The sender has written it to the network (D4).
+        /// The sender treats a message as confirmed once it has written it to the network (upstream defect D4).
         OnWrite,
     }
-    /// The order of a delivery's writes.
+    /// The order of the disk writes when a message is delivered.
     DeliveryOrder {
-        /// Effect and clock atomically, then the entry's removal (spec 6.4).
+        /// A delivery writes the OR-sets and the clock atomically, then removes the log entry (spec 6.4).
         Together,
-        /// Effect, then clock, then the entry's removal (D5).
+        /// A delivery writes the OR-sets, then the clock separately, then removes the log entry (upstream defect D5).
         EffectFirst,
     }
     /// The handling of received bytes that cannot be decoded.
     Malformed {
-        /// The transfer is refused (6.3).
+        /// A transfer with undecodable bytes is refused (spec 6.3).
         Refused,
-        /// The bytes are stored, and crash the node when it applies them, as does an opaque payload (D6).
+        /// Undecodable bytes are stored, and crash the node when it tries to deliver them. So does a payload that is
+        /// not a valid operation (upstream defect D6).
         Fatal,
     }
     /// How recovery handles an incomplete record at the end of a log.
     TornTail {
-        /// The torn tail is removed (spec 6.6).
+        /// Recovery removes an incomplete record at the end of a log (spec 6.6).
         Cut,
-        /// The torn tail stays, and the next append is concatenated to it (D7, D8).
+        /// Recovery keeps an incomplete record at the end of a log, so the next append is concatenated to it (upstream
+        /// defects D7, D8).
         Kept,
     }
     /// How entries are removed from a log.
     Removal {
-        /// In one atomic write (spec 6.1).
+        /// Log entries are removed in one atomic write (spec 6.1).
         Atomic,
-        /// In two writes: the rest is copied to the front, then the file is truncated (D9).
+        /// Log entries are removed in two writes: the remaining ones are copied to the front, then the file is
+        /// truncated (upstream defect D9).
         InPlace,
     }
     /// How the clock is saved.
     ClockSave {
-        /// Atomically, with the rest of the state record.
+        /// The clock is saved atomically, together with the OR-sets and the ack cursors.
         Atomic,
-        /// In a separate file that is overwritten in place, so a crash may leave only a prefix (D10).
+        /// The clock is saved in a separate file that is overwritten in place, so a crash may leave only a prefix
+        /// (upstream defect D10).
         InPlace,
     }
     /// How many receivers a node has.
     Receivers {
-        /// One receiver, which uses the node's clock.
+        /// The node has one receiver for all peers, which uses the node's clock.
         One,
-        /// One receiver per peer, each with its own clock. They share a socket and get transfers in turn (D11).
+        /// The node has one receiver per peer, each with its own clock. They share a socket and get transfers in turn,
+        /// regardless of the sender (upstream defect D11).
         PerPeer,
     }
     /// How a node schedules transfers to its peers.
     Sending {
-        /// Each peer is served independently.
+        /// Messages are sent to each peer independently of the other peers.
         Independent,
-        /// Peers are served in sequence, so one that never confirms blocks the later ones (D12).
+        /// Messages are sent to one peer after another, so a peer that never confirms blocks the later ones (upstream
+        /// defect D12).
         InTurn,
     }
-    /// How the scan handles an entry with an undelivered dependency.
+    /// How the scan of the receive log handles an entry with an undelivered dependency.
     WaitingEntry {
-        /// The scan continues with the next entry.
+        /// The scan of the receive log skips an entry that is not yet deliverable.
         Passed,
-        /// The scan retries the entry forever (D16).
+        /// The scan of the receive log retries an undeliverable entry forever (upstream defect D16).
         LookedAtForever,
     }
     /// Whether a delivered entry is removed from the receive log.
     DeliveredEntries {
-        /// The entry is removed.
+        /// A delivered entry is removed from the receive log.
         Removed,
-        /// The entry stays in the log (D17).
+        /// A delivered entry stays in the receive log (upstream defect D17).
         Kept,
     }
     /// The result of a submit at the maximum clock value.
     Overflow {
-        /// The submit fails with a clock overflow (spec 2, rule 3).
+        /// A submit fails if the node's clock entry is at its maximum (spec 2, rule 3).
         Refused,
-        /// The clock entry wraps to 0 (D18).
+        /// A submit wraps the node's clock entry from its maximum to 0 (upstream defect D18).
         Wraps,
     }
     /// The source of a mail's contents when a rename is parsed.
     RenameContents {
-        /// The mail's own triple.
+        /// The rename parser reads each mail's contents from that mail's `value;tag;contents` triple.
         SameTriple,
-        /// The wrong list, which always panics (D19).
+        /// The rename parser reads mail contents from the wrong list, and always panics (upstream defect D19).
         WrongList,
     }
     /// Whether formatters check names and payloads.
     Representable {
-        /// Unrepresentable fields are rejected.
+        /// A field that could not be parsed back, such as one with a separator, is rejected.
         Checked,
-        /// Any field is written, even if it cannot be parsed again (D20).
+        /// Any field is written, even if it cannot be parsed back (upstream defect D20).
         Unchecked,
     }
-    /// The effect of a create on the mailbox's existing mails.
+    /// The effect of creating a mailbox on the mails already in it.
     CreateEffect {
-        /// The mails are kept.
+        /// Creating a mailbox keeps the mails already in it.
         LeavesMails,
-        /// The mails are removed (D25).
+        /// Creating a mailbox removes the mails already in it (upstream defect D25).
         ResetsMails,
     }
-    /// The effect of a delete on the mailbox's mails.
+    /// The effect of deleting a mailbox on its mails.
     DeleteEffect {
-        /// Only the mails that the sender had observed are removed.
+        /// Deleting a mailbox removes only the mails that the deleting node had observed.
         DropsSeen,
-        /// All mails are removed (D26).
+        /// Deleting a mailbox removes all its mails, even concurrently added ones (upstream defect D26).
         DropsAll,
     }
     /// The identity of an OR-set add.
     Identity {
-        /// An add is identified by its message.
+        /// An OR-set add is identified by the sender and sequence number of its message.
         Dot,
-        /// An add is identified by its tag (D27, D28).
+        /// An OR-set add is identified only by its tag, which may be reused (upstream defects D27, D28).
         Tag,
     }
-    /// The effect of removing an absent pair.
+    /// The effect of removing an OR-set element that is absent.
     Absent {
-        /// The removal is ignored.
+        /// Removing an absent OR-set element has no effect.
         Ignored,
-        /// The node crashes (D29).
+        /// Removing an absent OR-set element crashes the node (upstream defect D29).
         Fatal,
     }
     /// Whether a receive checks that the sender and the clock's names belong to the group.
     Membership {
-        /// Unknown names are rejected (spec 6.3).
+        /// A message that names a node outside the group is rejected (spec 6.3).
         Checked,
-        /// A dependency on an unknown member waits forever, and a missing sender entry counts as 0 (D33).
+        /// Messages are accepted without a membership check. One that depends on an unknown node waits forever, and a
+        /// missing sender entry counts as 0 (upstream defect D33).
         Unchecked,
     }
 }

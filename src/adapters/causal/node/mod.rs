@@ -1,4 +1,4 @@
-//! A running node: one thread owns the core, one serves each incoming connection, and one sends to each peer.
+//! A running node: one thread owns the replica, one serves each incoming connection, and one sends to each peer.
 //!
 //! Guarantee: a dead or slow peer delays no other peer. A transport error ends only one connection, which is retried. A
 //! peer's heads are recorded only after it has synced their messages. Assumption: the live members are eventually
@@ -41,7 +41,7 @@ use owner::Job;
 pub use crate::net::tls::Peer;
 pub use owner::{PeerStatus, Status};
 
-/// The maximum number of requests queued for the owner.
+/// The maximum number of requests queued for the thread that owns the replica.
 const MAX_REQUESTS: NonZeroUsize = NonZeroUsize::new(64).expect("64 is not 0");
 
 /// The minimum interval between two exchanges with an idle peer.
@@ -73,12 +73,12 @@ pub struct Limits {
     pub timeouts: Timeouts,
     /// The maximum number of concurrent incoming connections. Further ones are closed.
     pub connections: usize,
-    /// The initial retry delay for an unreachable peer, which doubles after each failure. Idle peers exchange their
-    /// heads at five times this interval.
+    /// The initial retry delay for an unreachable peer, which doubles after each failure. The heartbeat interval is
+    /// five times this value.
     pub pause: Duration,
     /// The maximum retry delay.
     pub longest_pause: Duration,
-    /// Maximum bytes of a transfer. A larger one is split.
+    /// The maximum size of a transfer, in bytes. Larger transfers are split.
     pub bulk: usize,
 }
 
@@ -111,19 +111,19 @@ pub enum Event<'a> {
         peer: &'a Name,
         error: &'a ConnectionError,
     },
-    /// A lost peer has confirmed a transfer again.
+    /// A peer that was reported as unreachable has confirmed a transfer again.
     Reached { peer: &'a Name },
-    /// The messages kept for a peer exceeded 64 MiB. It will get a snapshot instead.
+    /// The backlog of messages for a peer exceeded 64 MiB. The peer will get a snapshot instead.
     Late { peer: &'a Name },
     /// This node's certificate names no group member, so any holder of a certificate from the same root can impersonate
     /// it.
     Unnamed,
-    /// A peer has messages of this member that the directory lacks: it was lost, restored or cloned. The node keeps
-    /// serving requests while it fetches them.
+    /// A peer has messages from this node that the node's directory lacks, so the directory was lost, restored or
+    /// cloned. The node keeps serving requests while it fetches the messages.
     Behind,
     /// The node has fetched the messages that it lacked at [`Event::Behind`].
     CaughtUp {
-        /// Always 0: a message keeps its identity, so none is submitted again.
+        /// The number of messages that were resubmitted. Always 0, because messages keep their identity.
         submitted: usize,
     },
     /// A peer of an earlier release gets no more messages until it is upgraded.
@@ -158,7 +158,7 @@ pub enum NodeError {
          was changed"
     )]
     Certificate {
-        /// The members that the certificate names.
+        /// The names of the members that the certificate was issued for.
         found: String,
         /// The name of the node.
         expected: String,
@@ -166,7 +166,7 @@ pub enum NodeError {
     /// A thread could not be spawned.
     #[error("could not start a thread: {0}; the next start recovers as from a crash")]
     Thread(io::Error),
-    /// The thread that owns the core panicked. This is a bug.
+    /// The thread that owns the replica panicked. This is a bug.
     #[error(
         "the core's thread panicked; the next start recovers as from a crash; please report this bug"
     )]
@@ -224,7 +224,7 @@ impl Node {
         Self::start_dyn(config, Box::new(tell))
     }
 
-    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    /// Implements [`Self::start`] without generics, so that it is compiled once rather than in every calling crate.
     fn start_dyn(config: Config, tell: Box<EventHandler>) -> Result<Self, NodeError> {
         config.check_peers()?;
         let settings = &config.settings;
@@ -339,10 +339,10 @@ impl Requests {
         Ok(shared.ask(move |owned, shared| owned.submit(shared, &request))?)
     }
 
-    /// Returns the node's state relative to its peers.
+    /// Returns the node's incarnation, its latest delivered messages, and the status of each peer.
     ///
     /// # Errors
-    /// If the node has ended.
+    /// If the node has stopped.
     pub fn status(&self) -> Result<Status, RequestError> {
         Ok(self.0.ask(|owned, _| Ok(owned.status()))?)
     }
@@ -350,7 +350,7 @@ impl Requests {
     /// Answers a query about the node's state.
     ///
     /// # Errors
-    /// If the node has ended.
+    /// If the node has stopped.
     pub fn look(&self, look: Look) -> Result<replay::Answer, RequestError> {
         Ok(self.0.ask(move |owned, _| owned.durable.look(&look))?)
     }
@@ -378,7 +378,7 @@ impl Config {
 }
 
 impl Shared {
-    /// Wakes the senders periodically, so that relayed and restored peers catch up without new messages.
+    /// Wakes the sender threads periodically, so that peers catch up even when no new message is submitted.
     fn beat(&self) {
         let interval = self.limits.pause.saturating_mul(5).max(MIN_HEARTBEAT);
         self.wake_senders();
@@ -388,7 +388,8 @@ impl Shared {
     }
 }
 
-/// Spawns a thread. On an error, the running ones exit with the shell, which closes when its owner is dropped.
+/// Spawns a named thread of the node. After an error, the threads already running exit, because dropping the shell's
+/// owner closes the shell.
 fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,

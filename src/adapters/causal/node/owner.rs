@@ -11,17 +11,17 @@ use super::super::error::StoreError;
 use super::super::replica::DurableReplica;
 use super::{Event, Shared};
 
-/// A job for the owner. An error ends the node.
+/// A closure to run on the thread that owns the replica. An error stops the node.
 pub(super) type Job = Box<dyn FnOnce(&mut OwnerState, &Shared) -> Result<(), StoreError> + Send>;
 
 pub(super) struct OwnerState {
     pub(super) durable: DurableReplica<Folder>,
-    /// The latest contact with each member, indexed by member.
+    /// The result of the latest exchange with each member, indexed by member.
     pub(super) contacts: Vec<Contact>,
     recovery: Recovery,
 }
 
-/// The result of the latest exchange with a peer in this incarnation.
+/// The result of the latest exchange with a peer since this node started.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Contact {
     None,
@@ -29,7 +29,7 @@ pub(super) enum Contact {
     Incompatible,
 }
 
-/// How far the node has recovered its member's messages from peers. Each stage is reported once.
+/// The node's progress in refetching its own messages from peers after a data loss. Each stage is reported once.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Recovery {
     NotNeeded,
@@ -41,7 +41,7 @@ enum Recovery {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Status {
-    /// The number of the running incarnation.
+    /// The random number that identifies this run of the node's process.
     pub incarnation: u64,
     /// The latest delivered messages of each member. Nodes with equal heads have delivered the same messages.
     pub heads: Vec<MessageId>,
@@ -49,7 +49,7 @@ pub struct Status {
     pub peers: BTreeMap<Name, PeerStatus>,
 }
 
-/// A node's knowledge of one peer.
+/// The synchronization status of one peer, as far as this node knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -65,7 +65,7 @@ pub enum PeerStatus {
 }
 
 impl Shared {
-    /// Runs a job on the owner's thread, and waits for its result.
+    /// Runs a job on the thread that owns the replica, and waits for its result.
     pub(super) fn ask<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut OwnerState, &Self) -> Result<T, StoreError> + Send + 'static,

@@ -15,10 +15,10 @@ use super::{Event, Shared};
 use crate::net::listener::Service;
 use crate::threads::Stop;
 
-/// Status of a transfer that is stored durably.
+/// The reply status for a transfer that is stored durably.
 const STORED: u32 = 0;
 
-/// Status of a refused transfer. None of its messages are stored.
+/// The reply status for a refused transfer, none of whose messages are stored.
 const REFUSED: u32 = 1;
 
 impl Service for Shared {
@@ -45,7 +45,7 @@ impl Service for Shared {
     }
 }
 
-/// Answers requests in order, each once its effect is durable.
+/// Serves one incoming connection: answers its requests in order, each once its effect is durable.
 fn receive(shared: &Shared, socket: TcpStream, from: SocketAddr) -> Result<(), LinkError> {
     let incoming = shared.identity.welcome(socket, shared.limits.timeouts)?;
     let mut session = Session {
@@ -72,7 +72,7 @@ struct Session<'a> {
     incoming: Incoming,
     /// The names in the peer's certificate.
     names: Vec<String>,
-    /// The latest greeting of a peer of an earlier release, without its holdings.
+    /// The latest handshake request from a peer of an earlier release, without the state snapshot in it.
     greeting: Option<Greeting>,
 }
 

@@ -1,4 +1,4 @@
-//! Exchanges with one peer, on a connection that this node dials.
+//! The sender thread, which dials one peer and exchanges updates with it.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -71,7 +71,7 @@ struct Link<'a> {
     peer: Member,
     /// The most recently used connection.
     open: Option<Connection>,
-    /// Whether the peer has confirmed a transfer since the last check.
+    /// Whether the peer has confirmed a transfer since the last connection error. If so, the retry delay is reset.
     progressed: bool,
 }
 
@@ -80,9 +80,9 @@ struct Connection {
     used: Instant,
     /// Whether the peer has answered on this connection, so that its release is known.
     has_answered: bool,
-    /// Set if the peer runs an earlier release.
+    /// The state of the legacy protocol, if the peer runs an earlier release.
     bridge: Option<Bridge>,
-    /// Released after the connection is dropped.
+    /// The socket's registration for shutdown. Declared last, so that it is released after the connection is dropped.
     _permit: Permit,
 }
 
@@ -131,7 +131,7 @@ impl Link<'_> {
         Ok(())
     }
 
-    /// Sends the own messages to a peer of an earlier release.
+    /// Sends this node's messages to a peer of an earlier release.
     fn serve_legacy(
         &mut self,
         outgoing: &mut Outgoing,
@@ -176,7 +176,8 @@ impl Link<'_> {
         }
     }
 
-    /// Returns whether the exchange can continue before the next heartbeat.
+    /// Performs the handshake with a peer of an earlier release. Returns whether the exchange can continue before the
+    /// next heartbeat.
     fn greet(
         &self,
         outgoing: &mut Outgoing,

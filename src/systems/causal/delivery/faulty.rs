@@ -17,8 +17,8 @@ pub(super) fn look(rules: Rules, message: &Message, reached: &mut u16, clock: &C
 }
 
 impl<T: AsRef<Message>> Pending<T> {
-    /// Returns whether the scan reaches a waiting entry before the entry that `next` would return, or before the end if
-    /// there is none (D16). O(n).
+    /// Returns whether a scan of the receive log would get stuck at a waiting entry, before it finds one to deliver or
+    /// purge or reaches the end (defect D16). O(n).
     #[doc(hidden)]
     pub fn blocked(&self, clock: &Clock) -> bool {
         // The first entry at or after the position, wrapping around to the next pass.

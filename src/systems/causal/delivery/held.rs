@@ -1,13 +1,14 @@
-//! Waiting entries, indexed by the message that each one is missing.
+//! A hash table of undeliverable log entries, keyed by the message that each one waits for.
 
 use std::mem;
 
 use super::super::clock::Node;
 
-/// The end of a chain.
+/// The slot index that marks the end of a hash chain.
 const END: u32 = u32::MAX;
 
-/// Waiting entries in arrival order. Their slot indices are stable until [`Self::make_room`].
+/// The log entries that wait for an undelivered message, in arrival order. Their slot indices are stable until
+/// [`Self::make_room`].
 #[derive(Debug)]
 pub(super) struct Held<T> {
     slots: Vec<Slot<T>>,
@@ -23,16 +24,17 @@ pub(super) struct Held<T> {
 #[derive(Clone, Debug)]
 pub(super) struct Slot<T> {
     pub(super) id: u64,
-    /// `None` once the entry is removed.
+    /// The waiting entry, or `None` once it is removed.
     pub(super) item: Option<T>,
     /// The sequence number of the awaited message, or 0 if there is none.
     seq: u64,
     node: Node,
     pub(super) sender: Node,
-    /// The clock covers the stamp's entries below this index, except perhaps the sender's.
+    /// The member index at which the dependency check resumes. Dependencies on lower members, except perhaps the
+    /// sender, are delivered.
     pub(super) reached: u16,
     is_in_line: bool,
-    /// The next slot in the chain.
+    /// The index of the next slot in the hash chain.
     next: u32,
 }
 
@@ -122,7 +124,7 @@ impl<T> Held<T> {
         self.slots.binary_search_by_key(&id, |slot| slot.id).ok()
     }
 
-    /// Returns a removed entry to its slot.
+    /// Reinserts a removed entry into its slot.
     pub(super) fn put_back(&mut self, place: usize, item: T) {
         self.len += 1;
         self.slots[place].item = Some(item);
@@ -139,8 +141,8 @@ impl<T> Held<T> {
         slot.chain(place, &mut self.chains);
     }
 
-    /// Detaches the chain of message `seq` of `node`, and returns its first slot. [`Self::wake`] returns the following
-    /// ones.
+    /// Detaches the hash chain of the entries that may wait for message `seq` of `node`, and returns its first slot.
+    /// [`Self::wake`] returns the following slots.
     #[inline]
     pub(super) fn unchain(&mut self, node: Node, seq: u64) -> Option<usize> {
         if self.chains.is_empty() {
@@ -150,8 +152,8 @@ impl<T> Held<T> {
         some(mem::replace(&mut self.chains[chain], END))
     }
 
-    /// Wakes an entry of a detached chain if `is_meant` accepts it, and otherwise chains it again. Returns the next
-    /// slot, and whether the entry was woken.
+    /// Ends the wait of an entry in a detached hash chain if `is_meant` accepts it, and otherwise links it in again.
+    /// Returns the chain's next slot, and whether the wait ended.
     #[inline]
     pub(super) fn wake(
         &mut self,
@@ -170,14 +172,14 @@ impl<T> Held<T> {
         (behind, is_meant)
     }
 
-    /// Returns whether the next message of `sender` is here, waiting for another member's message.
+    /// Returns whether the table holds the next message of `sender`, waiting for another member's message.
     #[inline]
     pub(super) fn is_in_line(&self, sender: Node) -> bool {
         let in_line = self.in_line.get(sender.index());
         in_line.is_some_and(|count| *count > 0)
     }
 
-    /// Wakes the entries that are next in the sequence of `sender`, and returns their slot indices. O(n).
+    /// Ends the wait of the entries that hold the next message of `sender`, and returns their slot indices. O(n).
     #[cold]
     pub(super) fn wake_in_line(&mut self, sender: Node) -> Vec<usize> {
         let is_meant = |slot: &Slot<T>| slot.is_in_line && slot.sender == sender;
@@ -210,7 +212,7 @@ impl<T> Slot<T> {
     }
 }
 
-/// Does not allocate if there are no entries.
+/// Cloning an empty table does not allocate.
 impl<T: Clone> Clone for Held<T> {
     fn clone(&self) -> Self {
         if self.len == 0 {
@@ -246,7 +248,7 @@ mod tests {
 
     use super::*;
 
-    /// Appends an entry of member 0, and returns its place and whether places changed.
+    /// Appends an entry of member 0. Returns its slot index, and whether the table was compacted first.
     fn push(held: &mut Held<()>, id: u64) -> (usize, bool) {
         let was_full = held.is_full();
         if was_full {

@@ -10,7 +10,7 @@ const WIDTH: usize = 64;
 #[derive(Clone, Debug)]
 pub(super) struct IndexQueue {
     root: u64,
-    /// The levels below the root, ending with the leaves.
+    /// The bitmap levels below the root word, ending with the leaves.
     levels: Vec<Vec<u64>>,
 }
 

@@ -23,26 +23,28 @@ pub enum Scan {
     Sweep,
 }
 
-/// An entry that [`Pending::next`] removed from the index, and the action to take on it.
+/// A log entry that [`Pending::next`] removed from the index, and whether to deliver or discard it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Found<T> {
-    /// Deliver the entry. Raise its sender's clock entry and call [`Pending::delivered`] before calling `next` again.
+    /// The entry is deliverable. Raise its sender's clock entry and call [`Pending::delivered`] before calling `next`
+    /// again.
     Apply {
-        /// The entry's number.
+        /// The entry's record number in the receive log.
         id: u64,
         /// The item passed to [`Pending::push`].
         item: T,
     },
-    /// The message was already delivered: purge the entry.
+    /// The entry's message was already delivered, so the entry must be removed from the log.
     Duplicate {
-        /// The entry's number.
+        /// The entry's record number in the receive log.
         id: u64,
         /// The item passed to [`Pending::push`].
         item: T,
     },
 }
 
-/// Undelivered entries in arrival order. Each is new or waits for one missing message.
+/// An index of the undelivered entries of a receive log, in arrival order. Each entry is unexamined or waits for one
+/// missing message.
 ///
 /// Yields the same sequence as the scan in spec 6.4, but examines only entries that are new or whose missing message
 /// has been delivered. Clocks only grow, so the check of a stamp resumes where it stopped. Memory is proportional to
@@ -53,14 +55,14 @@ pub enum Found<T> {
 pub struct Pending<T> {
     scan: Scan,
     rules: Rules,
-    /// Entries not yet examined, with their numbers. All held entries are older.
+    /// The entries not yet examined, with their record numbers. They are newer than all entries in `held`.
     new: VecDeque<(u64, T)>,
     held: Held<T>,
-    /// The number of the entry at which a sweep continues. Always 0 for [`Scan::Restart`].
+    /// The record number at which the current pass over the log continues. Always 0 for [`Scan::Restart`].
     position: u64,
-    /// Held entries to reexamine, at or after `position`.
+    /// The slots of formerly waiting entries to reexamine in the current pass: those at or after `position`.
     ahead: IndexQueue,
-    /// Held entries to reexamine, before `position`.
+    /// The slots of formerly waiting entries to reexamine in the next pass: those before `position`.
     behind: IndexQueue,
 }
 
@@ -70,10 +72,10 @@ struct Rules {
     dependencies: Dependencies,
 }
 
-/// The value of `reached` once the clock covers a whole stamp.
+/// The value of a slot's `reached` index once all its dependencies on other members are delivered.
 const ALL: u16 = u16::MAX;
 
-/// The scan's decision for an entry.
+/// Whether a log entry is to be delivered, discarded as a duplicate, or kept waiting.
 enum Decision {
     Apply,
     Duplicate,
@@ -153,7 +155,7 @@ impl<T: AsRef<Message>> Pending<T> {
         }
     }
 
-    /// Reinserts the entry that [`Self::next`] returned last. The next run examines it again. O(log n).
+    /// Reinserts the entry that [`Self::next`] returned last. The next scan examines it again. O(log n).
     pub fn put_back(&mut self, id: u64, item: T) {
         let place = match self.held.place(id) {
             Some(place) => {
@@ -217,8 +219,8 @@ impl<T: AsRef<Message>> Pending<T> {
 }
 
 impl Rules {
-    /// Classifies a message (spec 2, rule 4). The clock is known to cover the stamp's entries below `reached`, except
-    /// the sender's.
+    /// Classifies a message as deliverable, duplicate or waiting (spec 2, rule 4). Its dependencies on members below
+    /// index `reached`, except the sender, are known to be delivered.
     #[inline(always)]
     fn look(self, message: &Message, reached: &mut u16, clock: &Clock) -> Decision {
         let sender = message.sender;
@@ -285,7 +287,7 @@ impl<T> Pending<T> {
         self.len() == 0
     }
 
-    /// Restarts the scan at the oldest entry. For a sweep, this begins a new pass.
+    /// Restarts the scan at the oldest entry. With [`Scan::Sweep`], this begins a new pass.
     pub fn rewind(&mut self) {
         self.position = 0;
         while let Some(place) = self.behind.pop() {
@@ -299,7 +301,7 @@ impl<T> Pending<T> {
         self.held.iter().chain(new)
     }
 
-    /// Advances a sweep past entry `id`.
+    /// Moves the position of a [`Scan::Sweep`] past entry `id`.
     fn pass(&mut self, id: u64) {
         if self.scan == Scan::Sweep {
             self.position = id + 1;

@@ -45,7 +45,7 @@ pub enum Reason {
     /// A field has the invalid number 0.
     #[error("expected a field number from 1, found 0")]
     FieldZero,
-    /// The wire type is a group, 6 or 7, which proto3 does not allow.
+    /// A field has a wire type that proto3 does not allow: 3 or 4 (groups), 6 or 7.
     #[error("expected wire type 0, 1, 2 or 5, found {0}")]
     WireType(u8),
     /// A known field has the wrong wire type.
@@ -53,7 +53,7 @@ pub enum Reason {
     OtherWireType {
         /// The wire type in the schema.
         expected: u8,
-        /// The wire type in the key.
+        /// The wire type found in the input.
         found: u8,
     },
     /// A value extends past the end of the enclosing message or map entry.

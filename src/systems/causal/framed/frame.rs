@@ -1,4 +1,4 @@
-//! Frames: decimal length, `;`, body (4.1).
+//! Length-prefixed frames: the decimal length, `;`, and the body (spec 4.1).
 
 use std::ops::Range;
 

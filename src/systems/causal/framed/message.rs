@@ -1,4 +1,4 @@
-//! `Msg` and its sub-messages (4.2).
+//! The protobuf message `Msg`, and its sub-messages for the mailbox operations (spec 4.2).
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub struct Create {
     pub user: Name,
     /// Field 2: the mailbox's name.
     pub mailbox: Name,
-    /// Field 3: tag of the pair that is added.
+    /// Field 3: the tag of the OR-set element that is added for the mailbox.
     pub add_tag: Name,
 }
 
@@ -48,7 +48,7 @@ pub struct Delete {
     pub user: Name,
     /// Field 2: the mailbox's name.
     pub mailbox: Name,
-    /// Field 3: tags of the pairs that are removed, in order, repetitions and empty ones included.
+    /// Field 3: the tags of the OR-set elements to remove, in wire order, including repeated and empty ones.
     pub rmv_tags: Vec<Name>,
     /// Field 4: the names of the deleted mails. Informational only.
     pub rmv_mails: Vec<Name>,
@@ -61,7 +61,7 @@ pub struct Append {
     pub user: Name,
     /// Field 2: the mailbox's name.
     pub mailbox: Name,
-    /// Field 3: tag of the pair that is added: the name of the mail.
+    /// Field 3: the mail's name, which is the tag of the added OR-set element.
     pub add_tag: Name,
     /// Field 4: the mail's contents.
     pub add_content: Bytes,
@@ -74,9 +74,9 @@ pub struct Expunge {
     pub user: Name,
     /// Field 2: the mailbox's name.
     pub mailbox: Name,
-    /// Field 3: tag of the pair that is removed: the name of the mail.
+    /// Field 3: the mail's name, which is the tag of the removed OR-set element.
     pub rmv_tag: Name,
-    /// Field 4: tag of the pair that is added.
+    /// Field 4: the tag of an OR-set element that is added to keep the mailbox visible.
     pub add_tag: Name,
 }
 
@@ -87,9 +87,9 @@ pub struct Store {
     pub user: Name,
     /// Field 2: the mailbox's name.
     pub mailbox: Name,
-    /// Field 3: tag of the pair that is removed: the name of the old mail.
+    /// Field 3: the old mail's name, which is the tag of the removed OR-set element.
     pub rmv_tag: Name,
-    /// Field 4: tag of the pair that is added: the name of the new one.
+    /// Field 4: the new mail's name, which is the tag of the added OR-set element.
     pub add_tag: Name,
     /// Field 5: the new mail's contents.
     pub add_content: Bytes,
@@ -277,7 +277,7 @@ fn entry(field: &Field<'_>) -> Result<(Name, u32), Error> {
     Ok((name, value))
 }
 
-/// Writes a string unless it is empty.
+/// Writes a string field unless the string is empty.
 fn put_given(number: u32, text: &str, out: &mut Vec<u8>) {
     if !text.is_empty() {
         proto::put_bytes(number, text.as_bytes(), out);
@@ -296,7 +296,8 @@ fn given<'a>(
     }
 }
 
-/// Returns the distinct senders in the readable prefix of a bulk. Other fields are not decoded.
+/// Returns the distinct senders of a batch of framed messages, up to the first malformed frame. Other fields are not
+/// decoded.
 pub fn senders(bulk: &Bytes) -> Vec<Name> {
     let mut senders: Vec<Name> = Vec::new();
     let mut at = 0;

@@ -6,7 +6,7 @@ use super::Error;
 use super::wire::Reader;
 use crate::proto;
 
-/// Encodes the frames of a bulk as a `BinMsgs`.
+/// Wraps a batch of framed messages in a `BinMsgs` request.
 pub fn encode_bulk(data: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(data.len() + 11);
     if !data.is_empty() {
@@ -15,7 +15,7 @@ pub fn encode_bulk(data: &[u8]) -> Bytes {
     out.into()
 }
 
-/// Returns the data of a `BinMsgs` as a slice of `raw`, which is empty if there is none.
+/// Returns the batch of framed messages in a `BinMsgs` request, as a slice of `raw`. It is empty if there is none.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -23,14 +23,14 @@ pub fn decode_bulk(raw: &Bytes) -> Result<Bytes, Error> {
     Ok(last_bytes(raw, 1)?.unwrap_or_default())
 }
 
-/// Encodes a `BinMsgs` with a greeting and no data (spec 6.8).
+/// Wraps an encoded greeting (handshake request) in a `BinMsgs` request without data (spec 6.8).
 pub fn encode_greeting(greeting: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(greeting.len() + 11);
     proto::put_bytes(2, greeting, &mut out);
     out.into()
 }
 
-/// Returns the greeting in a `BinMsgs`, if any.
+/// Returns the encoded greeting (handshake request) in a `BinMsgs` request, if any.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -38,12 +38,12 @@ pub fn decode_greeting(raw: &Bytes) -> Result<Option<Bytes>, Error> {
     last_bytes(raw, 2)
 }
 
-/// Encodes a `Conf` with status 0 and the reply to a greeting (spec 6.8).
+/// Wraps an encoded handshake reply in a `Conf` reply with status 0 (spec 6.8).
 pub fn encode_welcome(welcome: &[u8]) -> Bytes {
     encode_greeting(welcome)
 }
 
-/// Returns the reply to a greeting in a `Conf`, or `None` if the peer does not support greetings.
+/// Returns the encoded handshake reply in a `Conf` reply, or `None` if the peer does not support the handshake.
 ///
 /// # Errors
 /// `invalid_protobuf`.
@@ -81,7 +81,7 @@ fn last_bytes(raw: &Bytes, number: u64) -> Result<Option<Bytes>, Error> {
     Ok(found)
 }
 
-/// Encodes a `Conf`. Status 0 means that the bulk is stored durably; any other is a refusal.
+/// Encodes a `Conf` reply. Status 0 confirms that the messages are stored durably; any other status is a refusal.
 pub fn encode_confirmation(status: u32) -> Bytes {
     let mut out = Vec::new();
     if status != 0 {

@@ -15,7 +15,7 @@ pub(super) type Field<'a> = proto::Field<'a, true>;
 pub(super) trait Fields: Default {
     /// Merges one decoded field. Unknown fields are ignored.
     fn merge(&mut self, field: &Field<'_>) -> Result<(), Error>;
-    /// Passes the number and bytes of each field to encode to `give`, in ascending order.
+    /// Calls `give` with the number and bytes of each field that must be encoded, in ascending order.
     fn each<'a>(&'a self, give: &mut dyn FnMut(u32, &'a [u8]));
 }
 

@@ -18,29 +18,29 @@ use crate::machine::Machine;
 pub struct Member {
     state: State,
     incarnations: Incarnations,
-    /// For each member, whether it welcomed this incarnation on the current connection.
+    /// For each member, whether it accepted this node's handshake on the current connection.
     welcomed: Vec<bool>,
-    /// For each member, whether it ever answered a greeting of this incarnation.
+    /// For each member, whether it has answered any handshake of this node's current incarnation.
     answered: Vec<bool>,
-    /// For each member, the incarnation that greeted last.
+    /// For each member, the incarnation from its latest handshake, or 0 if its transfers are not accepted.
     speaking: Vec<u64>,
-    /// Each member's reply since this node learned that it is behind. `None` unless it is behind.
+    /// Each member's reply to this node's request for state. `None` unless the node knows that it has lost messages.
     behind: Option<Vec<Answer>>,
-    /// The highest own sequence number that this incarnation sent to any peer.
+    /// The highest sequence number of this node's messages that the current incarnation has sent to any peer.
     transferred: u64,
 }
 
-/// A member's reply to a node that is behind.
+/// A member's reply to a request for its state, sent by a node that has lost messages.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Answer {
     /// The member has not replied yet.
     Awaited,
-    /// The member is also behind.
+    /// The member has lost messages too, so it has no state to send.
     EmptyHanded,
     Held {
-        /// The member's encoded [`Holdings`].
+        /// The member's state snapshot, as encoded [`Holdings`].
         holdings: Bytes,
-        /// The incarnation of this node that the member last met.
+        /// The latest incarnation of this node that the member knows.
         met: u64,
     },
 }
@@ -48,9 +48,9 @@ enum Answer {
 /// State that must be saved atomically and durably before the node continues.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Save {
-    /// All of [`State::disk`], which this rejoin replaced.
+    /// The whole disk image ([`State::disk`]), which was replaced by adopting the state of peers.
     Disk(Rejoin),
-    /// The value of [`Member::incarnations`].
+    /// The node's record of incarnations ([`Member::incarnations`]).
     Incarnations,
 }
 
@@ -59,9 +59,9 @@ pub enum Save {
 pub enum Rejoin {
     /// Replaces the node's own state, which was lost or restored from a backup.
     TakeOver {
-        /// Each peer with its encoded holdings.
+        /// Each peer with its encoded state snapshot.
         peers: Vec<(Node, Bytes)>,
-        /// The last own message submitted before the loss.
+        /// The sequence number of the last message that the node submitted before it lost its state.
         common: u64,
     },
     /// Joins a peer's state into the node's own, because the missing messages are no longer available.
@@ -90,16 +90,16 @@ pub enum TakeOverError {
     /// A peer runs a release without greetings, so it cannot send its state.
     #[error("{peer} runs an older release, which hands over nothing")]
     OlderRelease { peer: Name },
-    /// A peer's holdings are invalid.
+    /// A peer's state snapshot is invalid.
     #[error("what {peer} holds cannot be read: {source}")]
     Unreadable { peer: Name, source: Unreadable },
-    /// The resulting state is invalid for this node.
+    /// The state that results from the peers' snapshots is invalid for this node.
     #[error(transparent)]
     Recover(#[from] RecoverError),
 }
 
 impl Rejoin {
-    /// Returns whether the holdings of `peer` include the messages of member `name` up to `last`.
+    /// Returns whether the state snapshot from `peer` includes the messages of member `name` up to `last`.
     fn has(&self, peer: Node, name: &str, last: u64) -> bool {
         let Self::TakeOver { peers, .. } = self else {
             return false;
@@ -124,10 +124,10 @@ impl TakeOverError {
 }
 
 impl State {
-    /// Returns this node's state after it adopts the holdings in `rejoin`.
+    /// Returns this node's state after it adopts the peers' state snapshots in `rejoin`.
     ///
     /// # Errors
-    /// If the holdings are from another group, or cannot be adopted.
+    /// If a snapshot is from another group, or cannot be adopted.
     pub fn rejoined(&self, rejoin: &Rejoin) -> Result<Self, TakeOverError> {
         let settings = self.settings();
         let read = |peer: Option<Node>, bytes: &Bytes| -> Result<Held, TakeOverError> {
@@ -179,7 +179,7 @@ impl Member {
         &self.state
     }
 
-    /// Returns the node's own incarnations and those that it met.
+    /// Returns the record of the node's own incarnations, and of its peers' latest known ones.
     pub const fn incarnations(&self) -> &Incarnations {
         &self.incarnations
     }
@@ -202,7 +202,7 @@ impl Member {
         }
     }
 
-    /// Returns whether the next request to `peer` must be a greeting.
+    /// Returns whether the next request to `peer` must be a greeting (handshake request).
     pub fn must_greet(&self, peer: Node) -> bool {
         match &self.behind {
             None => !self.welcomed[peer.index()] || self.incarnations.owed[peer.index()],
@@ -215,8 +215,8 @@ impl Member {
         incarnation != 0 && self.speaking[peer.index()] == incarnation
     }
 
-    /// Returns the answer to an input that is suppressed while the node is behind, when it neither transfers nor
-    /// applies. Returns `None` if the input is executed.
+    /// Returns the empty answer to a flush or apply input while the node has lost messages and must neither send nor
+    /// deliver. Returns `None` if the input is to be executed.
     pub fn held_back(&self, input: &Input) -> Option<Output> {
         if !self.is_behind() {
             return None;
@@ -238,7 +238,7 @@ impl Member {
         }
     }
 
-    /// Returns the greeting to send to `peer`.
+    /// Returns the greeting (handshake request) to send to `peer`.
     pub fn greeting(&self, peer: Node) -> Greeting {
         let owes = self.incarnations.owed[peer.index()] && !self.is_behind();
         let settings = self.settings();
@@ -255,10 +255,10 @@ impl Member {
         }
     }
 
-    /// Answers a greeting. Perform the returned saves before sending the answer.
+    /// Answers a peer's greeting (handshake request). Perform the returned saves before sending the answer.
     ///
     /// # Errors
-    /// If the greeting is from another group, or its holdings cannot be adopted.
+    /// If the greeting is from another group, or its state snapshot cannot be adopted.
     pub fn greeted(&mut self, greeting: &Greeting) -> Result<(Welcome, Vec<Save>), TakeOverError> {
         let peer = self.peer(&greeting.node)?;
         let present = greeting.incarnations.last().copied().unwrap_or_default();
@@ -301,8 +301,8 @@ impl Member {
         Ok((welcome, saves))
     }
 
-    /// Schedules this node's holdings for `peer` in place of its unconfirmed messages, which can be dropped once this
-    /// is saved durably. Returns false if the peer's release may not accept holdings.
+    /// Schedules a state snapshot for `peer` in place of the messages that it has not confirmed. They can be dropped
+    /// once the incarnations are saved durably. Returns false if the peer's release may not accept snapshots.
     pub fn owe(&mut self, peer: Node) -> bool {
         let is_known = self.incarnations.met[peer.index()] != 0;
         self.incarnations.owed[peer.index()] |= is_known;
@@ -314,11 +314,11 @@ impl Member {
         self.welcomed[peer.index()] = false;
     }
 
-    /// Handles the reply of `peer` to a greeting, which is `None` if it does not support greetings. Perform the
+    /// Handles the handshake reply of `peer`, which is `None` if the peer does not support the handshake. Perform the
     /// returned saves before continuing.
     ///
     /// # Errors
-    /// If the node is behind and cannot adopt its peers' state.
+    /// If the node has lost messages and cannot adopt its peers' state.
     pub fn welcomed(
         &mut self,
         peer: Node,

@@ -1,7 +1,7 @@
 //! Incarnation numbers, which let peers detect a node whose directory was lost or restored from a backup (spec 6.8).
 //!
-//! This is the handshake of release ce9eec1. It misses a copy of a running node, and a loss that is first heard by a
-//! peer that never met the lost directory. Nodes run [`Replica`](super::replica::Replica) instead.
+//! This is the handshake of release ce9eec1. It does not detect a copy of a running node, or a data loss when the first
+//! peer reached never knew the lost directory. Nodes run [`Replica`](super::replica::Replica) instead.
 
 mod member;
 mod wire;
@@ -14,8 +14,8 @@ pub use wire::{Element, Greeting, Holdings, Unreadable, Welcome};
 
 use super::clock::Node;
 
-/// The number of recent own incarnations that a node keeps. A peer that met none of them considers the node behind,
-/// which costs a state transfer.
+/// The number of its own recent incarnations that a node remembers. A peer that knows only an older one assumes a data
+/// loss, which costs a state transfer.
 const REMEMBERED: usize = 64;
 
 /// A node's durable record of its own incarnations and those of its peers.
@@ -23,18 +23,18 @@ const REMEMBERED: usize = 64;
 pub struct Incarnations {
     /// The node's own incarnations, ending with the current one.
     pub own: Vec<u64>,
-    /// For each member, the last incarnation met, or 0.
+    /// For each member, its latest known incarnation, or 0.
     pub met: Vec<u64>,
-    /// The last own message submitted by an incarnation that peers know.
+    /// The sequence number of this node's last message from an earlier incarnation that peers know.
     pub common: u64,
-    /// Whether any peer welcomed the current incarnation.
+    /// Whether any peer has accepted a handshake of the current incarnation.
     pub welcomed: bool,
-    /// For each member, whether it needs this node's holdings because its missing messages are no longer kept.
+    /// For each member, whether it needs a state snapshot because the messages that it lacks are no longer kept.
     pub owed: Vec<bool>,
 }
 
 impl Incarnations {
-    /// Creates the record of a node that has met no peer, in a group of size `members`.
+    /// Creates the record of a node that has contacted no peer yet, in a group of size `members`.
     pub fn new(members: usize) -> Self {
         Self {
             own: Vec::new(),
@@ -50,7 +50,7 @@ impl Incarnations {
         self.met.len() == members && self.owed.len() == members
     }
 
-    /// Starts an incarnation. `last` is the number of own messages submitted so far.
+    /// Starts an incarnation. `last` is the number of messages that the node has submitted so far.
     fn begin(&mut self, incarnation: u64, last: u64) {
         if self.welcomed {
             self.common = last;
@@ -60,7 +60,7 @@ impl Incarnations {
         self.forget_oldest();
     }
 
-    /// Adds own incarnations that peers remember but the directory did not.
+    /// Adds earlier incarnations of this node that peers remember but its directory had lost.
     fn recall(&mut self, lives: impl IntoIterator<Item = u64>) {
         let present = self.own.pop();
         for life in lives {

@@ -12,7 +12,7 @@ use crate::causal::message::Entry;
 use crate::causal::orset::{Dot, Pair, Sets, UserSets};
 use crate::causal::state::{Settings, State};
 
-/// The first message that a node sends on a connection that it opened.
+/// The handshake request: the first message that a node sends on a connection that it opened.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Greeting {
     /// The sender's name.
@@ -21,16 +21,17 @@ pub struct Greeting {
     /// The sender's incarnations according to its directory, ending with the current one.
     #[prost(uint64, repeated, tag = "2")]
     pub incarnations: Vec<u64>,
-    /// The receiver's last incarnation that the sender met, or 0.
+    /// The receiver's latest incarnation that the sender knows, or 0.
     #[prost(uint64, tag = "3")]
     pub met: u64,
-    /// Whether the sender is behind and requests the receiver's holdings.
+    /// Whether the sender has lost messages and requests a snapshot of the receiver's state.
     #[prost(bool, tag = "4")]
     pub asks: bool,
     /// The sender's state, for a receiver whose missing messages are no longer kept.
     #[prost(message, optional, tag = "5")]
     pub holdings: Option<Holdings>,
-    /// The sender's highest sequence number that any peer can have, according to its directory.
+    /// The highest sequence number of the sender's messages that any peer can have, according to the sender's
+    /// directory.
     #[prost(uint64, tag = "6")]
     pub given: u64,
 }
@@ -41,19 +42,19 @@ pub struct Welcome {
     /// The current incarnation of the replying node.
     #[prost(uint64, tag = "1")]
     pub incarnation: u64,
-    /// The greeting node's incarnation that the replying node last met, or 0.
+    /// The requester's latest incarnation that the replying node knew before this handshake, or 0.
     #[prost(uint64, tag = "2")]
     pub met: u64,
-    /// Whether the greeting node's directory predates `met`.
+    /// Whether the requester's directory is outdated: it was lost or restored from a backup.
     #[prost(bool, tag = "3")]
     pub behind: bool,
-    /// Whether the replying node is itself behind, and so has no state to send.
+    /// Whether the replying node has lost messages itself, and so has no state to send.
     #[prost(bool, tag = "4")]
     pub empty_handed: bool,
-    /// The replying node's state, for a greeting node that is behind.
+    /// A snapshot of the replying node's state, for a requester that has lost messages.
     #[prost(message, optional, tag = "5")]
     pub holdings: Option<Holdings>,
-    /// Whether the replying node adopted the holdings in the greeting.
+    /// Whether the replying node adopted the state snapshot in the request.
     #[prost(bool, tag = "6")]
     pub took_over: bool,
 }
@@ -72,7 +73,7 @@ pub struct Holdings {
     pub log: Vec<Bytes>,
 }
 
-/// An OR-set element with one of its dots.
+/// An OR-set element, with the identity (dot) of one message that added it.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Element {
     #[prost(string, tag = "1")]
@@ -93,7 +94,7 @@ pub struct Element {
     pub contents: Option<Bytes>,
 }
 
-/// Why a greeting, welcome or holdings message is invalid for this group.
+/// Why a handshake message or a state snapshot is invalid for this group.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Unreadable {
     /// The bytes are not valid protobuf for the message type.
@@ -107,7 +108,7 @@ pub enum Unreadable {
     Entry(usize),
 }
 
-/// [`Holdings`] with names resolved to members.
+/// A state snapshot ([`Holdings`]) with its names resolved to group members.
 #[derive(Clone, Debug)]
 pub(in crate::causal) struct Held {
     pub(in crate::causal) clock: Clock,
@@ -138,8 +139,8 @@ macro_rules! codec {
 codec!(Greeting Welcome Holdings);
 
 impl Greeting {
-    /// Returns whether the sender's directory is outdated. `met` is its last known incarnation. If that is 0, `last`
-    /// returns its highest message from before it had incarnations.
+    /// Returns whether the sender's directory is outdated. `met` is the sender's latest known incarnation. If it is 0,
+    /// `last` supplies the highest sequence number received from the sender instead.
     pub(in crate::causal) fn is_behind(&self, met: u64, last: impl FnOnce() -> u64) -> bool {
         match met {
             0 => last() > self.given,

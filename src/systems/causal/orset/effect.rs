@@ -11,7 +11,7 @@ use crate::causal::strategy::{Identity, Strategies};
 use crate::causal::text::{Action, Triple};
 use crate::causal::{Name, framed, text};
 
-/// The message being applied.
+/// The identity and vector clock of the message being applied, with the node's strategies.
 struct Cause<'a> {
     dot: Dot,
     stamp: &'a Clock,
@@ -123,7 +123,7 @@ impl Cause<'_> {
         }
     }
 
-    /// Removes the listed pairs and the mails that the message had seen.
+    /// Deletes a mailbox: removes the `listed` elements of its name, and the mails that the sender had observed.
     fn delete(&self, sets: &mut UserSets, mailbox: &Name, listed: &[Pair]) {
         self.remove_all(&mut sets.structure, listed);
         faulty::delete(sets, mailbox, self.strategies.delete);
@@ -171,7 +171,7 @@ fn change_mails(sets: &mut UserSets, mailbox: &Name, change: impl FnOnce(&mut Se
     }
 }
 
-/// Copies contents, because a slice would keep the whole bulk in memory.
+/// Copies a mail's contents, because a slice would keep the whole received batch in memory.
 fn own(contents: &Bytes) -> Bytes {
     Bytes::copy_from_slice(contents)
 }

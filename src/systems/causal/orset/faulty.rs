@@ -7,7 +7,7 @@ use crate::causal::strategy::{Absent, CreateEffect, DeleteEffect, RenameContents
 use crate::causal::text::Action;
 use crate::causal::{Name, framed};
 
-/// A placeholder dot that every message has observed.
+/// A placeholder message identity (dot) with sequence number 0, which every message has therefore observed.
 const NOBODY: Dot = Dot {
     node: Node(0),
     seq: 0,

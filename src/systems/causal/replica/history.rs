@@ -18,9 +18,10 @@ use crate::map::SortedMap;
 pub struct MessageId {
     /// The member that submitted the message.
     pub member: Node,
-    /// The sequence number. It exceeds that of every message of the member that the incarnation started from.
+    /// The sequence number. It exceeds that of every message of the member that the incarnation had when it first
+    /// submitted.
     pub seq: u64,
-    /// The incarnation that submitted the message, or 0 for an earlier release.
+    /// The incarnation (process run) that submitted the message, or 0 if an earlier release did.
     pub incarnation: u64,
 }
 
@@ -32,7 +33,7 @@ pub(super) type Origin = (Node, u64);
 pub(super) struct Span {
     pub(super) first: u64,
     pub(super) last: u64,
-    /// The member's heads before `first`. All are delivered, and their numbers are below `first`.
+    /// The member's latest messages before `first`. All are delivered, and their sequence numbers are below `first`.
     pub(super) parents: Vec<MessageId>,
 }
 
@@ -40,11 +41,11 @@ pub(super) struct Span {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct History {
     spans: SortedMap<Origin, Span>,
-    /// The last message of each span, unless it is a parent. Sorted.
+    /// The last message of each incarnation, unless another incarnation continues from it. Sorted.
     heads: Vec<MessageId>,
     /// The number of messages of each member.
     counts: Clock,
-    /// Whether a span has several parents.
+    /// Whether any incarnation continues from several messages, and so merges a fork.
     #[serde(skip)]
     has_merge: bool,
 }
@@ -70,7 +71,8 @@ impl AnyDot for MessageId {
 }
 
 impl History {
-    /// Returns `None` if a span is empty or has an invalid parent.
+    /// Builds a history from each incarnation's range of messages. Returns `None` if a range is empty or has an invalid
+    /// parent.
     pub(super) fn new(members: usize, spans: SortedMap<Origin, Span>) -> Option<Self> {
         let mut history = Self::empty(members);
         history.spans = spans;
@@ -121,7 +123,7 @@ impl History {
         &self.counts
     }
 
-    /// Returns the number of the last message of an incarnation, or 0.
+    /// Returns the sequence number of an incarnation's last delivered message, or 0.
     pub(super) fn last(&self, origin: Origin) -> u64 {
         self.spans.get(&origin).map_or(0, |span| span.last)
     }
@@ -131,7 +133,7 @@ impl History {
         span.is_some_and(|span| (span.first..=span.last).contains(&id.seq))
     }
 
-    /// Returns whether no two messages have the same member and number.
+    /// Returns whether no two messages have the same member and sequence number.
     pub(super) fn is_linear(&self) -> bool {
         let mut heads = self.heads.iter();
         // A fork leaves two heads, or two parents once a later incarnation has merged it.
@@ -146,7 +148,7 @@ impl History {
         MessageId::new(origin, last + 1)
     }
 
-    /// Returns whether a message with these dependencies can be delivered now.
+    /// Returns whether message `id`, which depends on the messages `past`, can be delivered now.
     pub(super) fn admits(&self, id: MessageId, past: &[MessageId]) -> bool {
         let continues = match self.spans.get(&id.origin()) {
             Some(span) => id.seq == span.last + 1,
@@ -180,7 +182,7 @@ impl History {
         self.counts.set(id.member, self.counts.get(id.member) + 1);
     }
 
-    /// Returns the union, or `None` if the two disagree on where an incarnation began.
+    /// Returns the union of two histories, or `None` if they disagree on where an incarnation began.
     pub(super) fn union(&self, other: &Self) -> Option<Self> {
         let mut union = self.clone();
         for (origin, theirs) in other.spans.iter() {
@@ -195,8 +197,8 @@ impl History {
         Some(union.summarized())
     }
 
-    /// Returns the messages with a given member and number in the causal past of `heads`, inclusive. Visits the
-    /// incarnations after that number.
+    /// Returns the messages of `member` with sequence number `seq` that are among `heads` or in their causal past.
+    /// Visits only the incarnations that reach that number.
     pub(super) fn numbered<'a>(
         &'a self,
         heads: &[MessageId],
@@ -265,12 +267,13 @@ mod tests {
 
     use super::*;
 
-    /// A history and its messages, which are kept independently.
+    /// A test replica: a history, and a plain set of the same messages as the reference.
     #[derive(Clone)]
     struct Copy(History, BTreeSet<MessageId>);
 
     proptest! {
-        /// Each step extends some earlier copy by a message or by a union with another copy.
+        /// Checks histories against plain sets. Each step extends an earlier copy by a message, or by a union with
+        /// another copy.
         #[test]
         fn heads_determine_the_set(steps in prop::collection::vec(any::<(u8, u8, u8)>(), 1..30)) {
             let mut copies = vec![Copy(History::empty(2), BTreeSet::new())];

@@ -1,8 +1,9 @@
-//! Directories and peers of earlier releases, which identify a message by member and number alone (spec 6.10).
+//! Compatibility with directories and peers of earlier releases, which identify a message by member and sequence number
+//! alone (spec 6.10).
 //!
-//! Such a peer drops the incarnations of the messages that it delivers. So that they are known again when the peer is
-//! upgraded or hands over its state, they are stored there as annotations: messages that wait in its receive log
-//! forever. They are not sent as holdings, because release ce9eec1 fails at its next delivery after a join.
+//! Such a peer drops the incarnations of the messages that it delivers. They are needed again when it is upgraded or
+//! sends its state, so they are stored at the peer as annotations: messages that wait in its receive log forever. They
+//! are not sent in a state snapshot, because release ce9eec1 fails at its next delivery after adopting one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,8 @@ use super::{Commit, Replica, Store};
 use crate::causal::incarnation::{Element, Greeting, Holdings, Welcome};
 use crate::causal::{Name, Node, ReceiveError, Settings, State, framed};
 
-/// The start of an annotation's operation word.
+/// The prefix of the `operation` field of an annotation: a dummy message that stores an incarnation number at a peer of
+/// an earlier release.
 const ANNOTATION: &str = "concord:incarnation ";
 
 /// The state of one connection to a peer of an earlier release.
@@ -23,20 +25,20 @@ const ANNOTATION: &str = "concord:incarnation ";
 pub struct Bridge {
     peer: Node,
     stage: Stage,
-    /// The incarnation of this member that the peer expects in a greeting.
+    /// The incarnation of this node that the peer expects in a handshake request.
     expected: u64,
-    /// The own incarnations that were annotated at the peer when its holdings were fetched.
+    /// The incarnations of this node that the peer had stored as annotations when its state was fetched.
     annotated: BTreeSet<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {
-    /// The peer's state is unknown. Only its holdings reveal it.
+    /// The peer's state is unknown, and must be fetched as a snapshot.
     Fetch,
-    /// The peer accepts bulks after another greeting.
+    /// The peer's state is fetched, and it will accept messages after another handshake.
     Greet,
     Ready,
-    /// The peer's release predates greetings.
+    /// The peer's release predates the handshake.
     Plain,
 }
 
@@ -44,12 +46,12 @@ enum Stage {
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum LegacyRequest {
-    /// A greeting to send. Pass the answer to [`Bridge::welcomed`].
+    /// A handshake request. Pass the reply to [`Bridge::welcomed`].
     Greeting(Greeting),
-    /// Frames of own messages. Once they are confirmed, call [`Bridge::confirmed`].
+    /// A batch of this node's messages, as frames. Once the peer confirms it, call [`Bridge::confirmed`].
     Bulk {
         frames: Bytes,
-        /// The last message in the bulk.
+        /// The last message in the batch.
         last: MessageId,
     },
 }
@@ -58,12 +60,12 @@ pub enum LegacyRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Incompatible {
-    /// Two messages have the same member and number.
+    /// A member's history has forked: two of its messages have the same sequence number.
     #[error(
         "it runs an earlier release, which cannot follow a member that wrote on a lost, restored or cloned directory"
     )]
     Forked,
-    /// The peer needs a snapshot, and its release predates them.
+    /// The peer needs a snapshot, but its release does not support snapshots.
     #[error("it runs an earlier release, which cannot receive a snapshot")]
     NoSnapshots,
     /// The peer sent invalid data.
@@ -106,7 +108,7 @@ impl Store {
 }
 
 impl Replica {
-    /// Answers the greeting of a peer of an earlier release, by the rules of spec 6.8.
+    /// Answers the handshake request of a peer of an earlier release (spec 6.8).
     ///
     /// # Errors
     /// If the greeting is invalid, or the peer needs a state that it cannot represent.
@@ -140,17 +142,17 @@ impl Replica {
         Ok((commit, welcome))
     }
 
-    /// Returns whether bulks are accepted from the incarnation that sent `greeting`.
+    /// Returns whether batches of messages are accepted from the peer incarnation that sent `greeting`.
     pub fn accepts_bulks(&self, greeting: &Greeting) -> bool {
         let speaking =
             wire::peer(&self.settings, &greeting.node).map(|it| self.speaking[it.index()]);
         speaking.is_ok_and(|it| it != 0 && greeting.incarnations.last() == Some(&it))
     }
 
-    /// Stores and delivers a bulk from a peer of an earlier release.
+    /// Stores and delivers a batch of framed messages from a peer of an earlier release.
     ///
     /// # Errors
-    /// Those of spec 6.3. Nothing changes.
+    /// If a message fails the validation of spec 6.3. Nothing changes.
     pub fn receive_bulk(&mut self, frames: &Bytes) -> Result<Option<Commit>, UpdateError> {
         let records = framed::unframe(frames).map_err(ReceiveError::Framed)?;
         if framed::senders(frames).contains(self.settings.group.name(self.settings.me)) {
@@ -163,7 +165,7 @@ impl Replica {
         self.store.peers[peer.index()].legacy.unwrap_or(0)
     }
 
-    /// Records a peer's incarnation, and joins its holdings.
+    /// Records a peer's incarnation, and merges its state snapshot if one is given.
     fn record_peer(
         &mut self,
         peer: Node,
@@ -181,7 +183,7 @@ impl Replica {
         self.apply(update)
     }
 
-    /// Returns the whole state in the form of an earlier release.
+    /// Returns a snapshot of the replica's state, in the format of earlier releases.
     fn holdings(&self) -> Result<Holdings, Incompatible> {
         if !self.store.is_linear() {
             return Err(Incompatible::Forked);
@@ -210,7 +212,8 @@ impl Replica {
         })
     }
 
-    /// Returns the annotation that precedes a message, if it is the first of its incarnation.
+    /// Returns the dummy message (annotation) that announces the incarnation of `id` to a peer of an earlier release.
+    /// Returns `None` unless `id` is its incarnation's first message.
     fn annotation(&self, id: MessageId) -> Option<Bytes> {
         let span = self.store.snapshot.history.spans().get(&id.origin())?;
         if id.incarnation == 0 || id.seq != span.first {
@@ -245,8 +248,8 @@ impl Bridge {
         }
     }
 
-    /// Returns the next request, or `None` if the peer has all own messages. A bulk exceeds `max_bytes` only if it
-    /// has a single message.
+    /// Returns the next request, or `None` if the peer has all of this node's messages. A batch exceeds `max_bytes`
+    /// only if it has a single message.
     ///
     /// # Errors
     /// If the peer cannot be served until it is upgraded.
@@ -295,7 +298,7 @@ impl Bridge {
         }))
     }
 
-    /// Returns a greeting without holdings. On an idle connection, it detects a restart of the peer.
+    /// Returns a handshake request without a state snapshot. On an idle connection, it detects a restart of the peer.
     pub fn greeting(&self, replica: &Replica) -> Greeting {
         let settings = replica.settings();
         Greeting {
@@ -309,10 +312,11 @@ impl Bridge {
         }
     }
 
-    /// Handles the answer to `greeting`, which is `None` if the peer's release predates greetings.
+    /// Handles the reply to the handshake request `greeting`. It is `None` if the peer's release predates the
+    /// handshake.
     ///
     /// # Errors
-    /// If the peer's holdings are invalid.
+    /// If the peer's state snapshot is invalid.
     pub fn welcomed(
         &mut self,
         replica: &mut Replica,
@@ -342,7 +346,7 @@ impl Bridge {
         replica.record_peer(self.peer, welcome.incarnation, holdings)
     }
 
-    /// Records that the peer stored the own messages up to `last`.
+    /// Records that the peer has stored this node's messages up to `last`.
     ///
     /// # Errors
     /// If the bridge's peer is not another member of the replica's group.
@@ -367,7 +371,8 @@ fn report(settings: &Settings, peer: Node, heads: &[MessageId], incarnation: u64
     }
 }
 
-/// Returns an incarnation's member, first sequence number and number, if the record is an annotation.
+/// Decodes a record that announces an incarnation (an annotation) as its member, its first sequence number and the
+/// incarnation number. Returns `None` for other records.
 pub(in crate::causal) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u64)> {
     let msg = framed::Msg::decode(record).ok()?;
     let incarnation = msg.operation.strip_prefix(ANNOTATION)?.parse().ok()?;
@@ -377,7 +382,7 @@ pub(in crate::causal) fn read_annotation(record: &Bytes) -> Option<(Name, u64, u
     is_unreachable.then_some((msg.replica, first, incarnation))
 }
 
-/// Returns each member's annotated incarnations by their first sequence number.
+/// Returns the incarnations that a snapshot's receive log announces, by member and first sequence number.
 fn annotations_of(holdings: &Holdings) -> BTreeMap<Name, BTreeMap<u64, u64>> {
     let mut members: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
     for (member, first, incarnation) in holdings.log.iter().filter_map(read_annotation) {
@@ -387,13 +392,13 @@ fn annotations_of(holdings: &Holdings) -> BTreeMap<Name, BTreeMap<u64, u64>> {
     members
 }
 
-/// Returns the waiting messages without the annotations.
+/// Returns the messages in a snapshot's receive log, except the dummy messages that announce incarnations.
 fn messages_of(holdings: &Holdings) -> Vec<Bytes> {
     let records = holdings.log.iter().cloned();
     records.filter(|it| read_annotation(it).is_none()).collect()
 }
 
-/// Labels the messages of an earlier release's state with their incarnations.
+/// Converts a state snapshot of an earlier release to the current format, restoring the messages' incarnations.
 fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
     let starts = annotations_of(holdings);
     let id = |member: &String, seq: u64| {
@@ -430,7 +435,7 @@ fn snapshot_of(holdings: &Holdings) -> wire::Snapshot {
     wire::Snapshot { spans, elements }
 }
 
-/// Returns the last message of each member. The spans of a member must be in order.
+/// Returns each member's last message in a snapshot. The message ranges of a member must be in order.
 fn heads_of(snapshot: &wire::Snapshot) -> Vec<wire::Id> {
     let members = (snapshot.spans).chunk_by(|one, other| one.first.member == other.first.member);
     let heads = members.filter_map(<[_]>::last).map(|span| wire::Id {

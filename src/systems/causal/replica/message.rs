@@ -13,7 +13,8 @@ use crate::causal::{self, Clock, Operation, Settings, framed};
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Message {
     pub(super) id: MessageId,
-    /// The sender's heads before the message. An earlier release sends only the stamp.
+    /// The message's direct dependencies, or `None` if it comes from an earlier release, which sends only a vector
+    /// clock.
     past: Option<Vec<MessageId>>,
     /// The message without incarnations, as earlier releases read it.
     pub(super) plain: causal::Message,
@@ -21,7 +22,7 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Stamps a payload. No number may exceed the profile's 32 bits.
+    /// Builds message `id` from a payload and its dependencies `past`. All sequence numbers must fit in 32 bits.
     pub(super) fn new(
         settings: &Settings,
         id: MessageId,
@@ -75,7 +76,7 @@ impl Message {
         })
     }
 
-    /// Returns the dependencies if the message can be delivered after `history`.
+    /// Returns the message's dependencies if it can be delivered after `history`, and otherwise `None`.
     pub(super) fn satisfied_past(&self, history: &History) -> Option<Cow<'_, [MessageId]>> {
         let past = match &self.past {
             Some(past) => Cow::Borrowed(&past[..]),
@@ -84,7 +85,7 @@ impl Message {
         history.admits(self.id, &past).then_some(past)
     }
 
-    /// Finds the messages that the stamp's numbers refer to.
+    /// Derives the message's dependencies from its vector clock. Returns `None` if one is not found in `history`.
     fn resolve_stamp(&self, history: &History) -> Option<Vec<MessageId>> {
         let entries = (0..).map(causal::Node).zip(self.plain.stamp.entries());
         let past = entries.filter_map(|(member, &seq)| match member == self.id.member {

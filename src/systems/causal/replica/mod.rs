@@ -37,7 +37,7 @@ pub struct Replica {
     settings: Arc<Settings>,
     incarnation: u64,
     store: Store,
-    /// For each member of an earlier release, the incarnation whose bulks are accepted, or 0.
+    /// For each peer of an earlier release, the incarnation from which messages are accepted, or 0.
     speaking: Vec<u64>,
 }
 
@@ -47,9 +47,9 @@ pub struct Replica {
 pub struct Commit {
     /// The update that repeats the change when passed to [`Store::apply`].
     pub update: Update,
-    /// Whether the write must be synced. A crash may lose one that only records a peer's heads.
+    /// Whether the write must be synced. It need not be if it only records which messages a peer has.
     pub needs_sync: bool,
-    /// The delivered messages in order, excluding those of a snapshot.
+    /// The messages that the step delivered, in order, excluding those adopted through a snapshot.
     pub delivered: Vec<Delivery>,
     /// The peers whose backlog overflowed in this step. They will get a snapshot instead.
     pub late: Vec<Node>,
@@ -71,7 +71,7 @@ impl Replica {
         &self.settings
     }
 
-    /// Returns the number of this incarnation.
+    /// Returns the number that identifies this run (incarnation) of the replica.
     pub const fn incarnation(&self) -> u64 {
         self.incarnation
     }
@@ -84,7 +84,7 @@ impl Replica {
     /// Checks a request's preconditions, and delivers its message locally.
     ///
     /// # Errors
-    /// Those of spec 7.3. Nothing changes.
+    /// The first failed precondition (spec 7.3). Nothing changes.
     pub fn submit(&mut self, request: &FramedRequest) -> Result<(Submitted, Commit), SubmitError> {
         let message = self.draft(request)?;
         let submitted = Submitted {
@@ -123,14 +123,14 @@ impl Replica {
         self.draft(request).ok().map(|message| message.plain)
     }
 
-    /// Returns a request that carries only this replica's heads.
+    /// Returns a request for `peer` that names this replica's latest messages (its heads), but carries no messages.
     pub fn probe(&self, peer: Node) -> Update {
         self.store
             .update_for(&self.settings, self.incarnation, peer, Kind::Request)
     }
 
-    /// Returns a request with the heads and the own messages that `peer` lacks. Liveness requires that requests are
-    /// repeated for every peer, even without new messages.
+    /// Returns a request with this replica's heads, and those of its own messages that `peer` lacks. Liveness requires
+    /// that requests are repeated for every peer, even without new messages.
     pub fn offer(&self, peer: Node) -> Update {
         let mut update = self.probe(peer);
         let own = self.store.own_records(&self.settings, peer);
@@ -138,9 +138,10 @@ impl Replica {
         update
     }
 
-    /// Handles a request or reply of a peer. Returns the commit, and the update to send back after it.
+    /// Handles a request or reply from a peer. Returns the change to persist, and the update to send back afterwards.
     ///
-    /// A reply carries all that the requester lacks. If the replier still lacks messages, one more request carries them.
+    /// A reply carries all messages that the requester lacks. If the replier still lacks messages, one more request
+    /// carries them.
     ///
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.
@@ -166,7 +167,7 @@ impl Replica {
         Ok((commit, Some(answer)))
     }
 
-    /// Applies an update, and returns the commit if it changed the store.
+    /// Applies an update, and returns the change to persist if the store changed.
     ///
     /// # Errors
     /// If the update is malformed or from another group. Nothing changes.

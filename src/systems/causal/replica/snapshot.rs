@@ -15,7 +15,7 @@ const EMPTY: &Set<MessageId> = &Set::new();
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Snapshot {
     pub(super) history: History,
-    /// The set of each user. None is empty.
+    /// The OR-set of each user. Empty sets are not stored.
     pub(super) sets: SortedMap<Name, Set<MessageId>>,
 }
 
@@ -57,7 +57,8 @@ impl Snapshot {
         }
     }
 
-    /// Returns the result of delivering the messages of both (spec 7.4), or `None` if `other` has no new ones.
+    /// Merges two snapshots into the state after delivering the messages of both (spec 7.4). Returns `None` if `other`
+    /// has no new messages.
     pub(super) fn join(&self, other: &Self) -> Result<Option<Self>, UpdateError> {
         let history = self.history.union(&other.history);
         let history = history.ok_or(UpdateError::Inconsistent("incarnations"))?;
@@ -97,7 +98,7 @@ impl Snapshot {
         }
     }
 
-    /// Returns the user, element, message and contents of each dot.
+    /// Returns every add in the OR-sets: its user, element, adding message and contents.
     pub(super) fn dots(&self) -> impl Iterator<Item = (&Name, &Pair, MessageId, Option<&Bytes>)> {
         self.sets.iter().flat_map(|(user, set)| {
             set.iter().flat_map(move |(pair, dots)| {

@@ -18,42 +18,43 @@ use crate::map::SortedMap;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Store {
     pub(super) snapshot: Snapshot,
-    /// The latest delivered messages of each incarnation, as far as a peer lacks them.
+    /// The latest delivered messages of each incarnation, kept while some peer lacks them.
     log: SortedMap<Origin, VecDeque<Bytes>>,
     log_bytes: usize,
     /// Received messages with an undelivered dependency, by sequence number.
     waiting: SortedMap<Origin, BTreeMap<u64, Message>>,
-    /// The latest report of each peer, indexed by member.
+    /// The messages that each peer last reported having, indexed by member.
     pub(super) peers: Vec<Peer>,
 }
 
-/// The latest report of a peer. That of another incarnation replaces it, because a restored peer goes backwards.
+/// A peer's latest report of the messages that it has. A report from another incarnation always replaces it, because a
+/// peer restored from a backup goes backwards.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct Peer {
     pub(super) heads: Vec<MessageId>,
-    /// Heads of this replica that the peer has, and that its own heads may not reveal.
+    /// The latest messages of this replica that the peer has confirmed, and that its `heads` may not reveal.
     confirmed: Vec<MessageId>,
     /// For a peer of an earlier release, its last known incarnation, or 0.
     pub(super) legacy: Option<u64>,
-    /// The reporting incarnation, or 0 for an earlier release.
+    /// The peer's incarnation that sent the report, or 0 for an earlier release.
     incarnation: u64,
     /// The number of messages that the peer had delivered. It orders the reports of one incarnation.
     delivered: u64,
 }
 
-/// The most important change that an update made.
+/// The most significant kind of change that an update made to a store.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub enum Progress {
     /// The store is unchanged.
     None,
-    /// A peer reported other heads.
+    /// The only change is that a peer reported different heads (latest delivered messages).
     Heads,
-    /// The store has new messages, or has met a new incarnation of a peer of an earlier release.
+    /// The store has new messages, or has learned of a new incarnation of a peer of an earlier release.
     Data,
 }
 
-/// The results of a change, as in [`Commit`](super::Commit).
+/// The messages that a change delivered, and the peers whose backlog overflowed. See [`Commit`](super::Commit).
 #[derive(Default)]
 pub(super) struct UpdateResult {
     pub(super) delivered: Vec<Delivery>,
@@ -89,7 +90,7 @@ impl Store {
         Ok((progress, settled.delivered))
     }
 
-    /// Like [`Self::apply`], but also returns the late peers.
+    /// Like [`Self::apply`], but also returns the peers whose backlog overflowed.
     pub(super) fn update(
         &mut self,
         settings: &Settings,
@@ -128,7 +129,7 @@ impl Store {
         })
     }
 
-    /// Has the effect of [`Self::apply`] for one own message.
+    /// Delivers a message that this replica submitted. Equivalent to [`Self::apply`] with only that message.
     pub(super) fn submit(&mut self, settings: &Settings, message: Message) -> UpdateResult {
         self.enqueue(message);
         self.settle(settings)
@@ -208,7 +209,8 @@ impl Store {
         timely.into_iter().map(|(peer, _)| peer).collect()
     }
 
-    /// Returns the first message of each incarnation that `peer` lacks. An earlier release takes no relayed messages.
+    /// Returns the first message of each incarnation that `peer` lacks. For a peer of an earlier release, which accepts
+    /// no relayed messages, only this node's incarnations count.
     fn missing(&self, settings: &Settings, peer: Node) -> Vec<MessageId> {
         let peer = &self.peers[peer.index()];
         let theirs = peer.heads.iter().chain(&peer.confirmed).copied();
@@ -223,7 +225,7 @@ impl Store {
         missing
     }
 
-    /// Returns `from` and its incarnation's later messages, or `None` if the log does not reach back that far.
+    /// Returns the message `from` and the later ones of its incarnation, or `None` if the log no longer has them all.
     fn records(&self, from: MessageId) -> Option<impl ExactSizeIterator<Item = &Bytes>> {
         let records = self.log.get(&from.origin())?;
         let count = self.snapshot.history.last(from.origin()) + 1 - from.seq;
@@ -246,7 +248,7 @@ impl Store {
         Some(ranges.collect::<Option<Vec<_>>>()?.into_iter().flatten())
     }
 
-    /// Returns the own messages that `peer` lacks, in order, or `None` if the log no longer has them all.
+    /// Returns this node's messages that `peer` lacks, in order, or `None` if the log no longer has them all.
     pub(super) fn own_records(
         &self,
         settings: &Settings,
@@ -255,7 +257,7 @@ impl Store {
         self.all_records(self.missing_own(settings, peer))
     }
 
-    /// Returns an update with this replica's heads and no data.
+    /// Returns an update that names this replica's latest messages (its heads), but carries no messages or snapshot.
     pub(super) fn update_for(
         &self,
         settings: &Settings,
@@ -283,7 +285,7 @@ impl Store {
         })
     }
 
-    /// Adds all that `peer` lacks to an update: messages if the log has them, otherwise a snapshot.
+    /// Adds the messages that `peer` lacks to an update, or a snapshot if the log no longer has them all.
     pub(super) fn add_missing(&self, settings: &Settings, peer: Node, Update(update): &mut Update) {
         match self.all_records(self.missing(settings, peer)) {
             Some(records) => update.messages = records.map(|it| it.1.clone()).collect(),
@@ -302,7 +304,7 @@ impl Store {
         heads.any(|head| !self.contains(*head))
     }
 
-    /// Returns whether `peer` lacks own messages that are no longer in the log.
+    /// Returns whether `peer` lacks messages of this node that are no longer in the log.
     pub fn is_late(&self, settings: &Settings, peer: Node) -> bool {
         !self.has_records(&self.missing_own(settings, peer))
     }
@@ -323,7 +325,7 @@ impl Store {
         self.snapshot.history.heads()
     }
 
-    /// Returns the heads that `peer` last reported.
+    /// Returns the latest delivered messages (heads) of `peer`, as it last reported them.
     pub fn heads_of(&self, peer: Node) -> &[MessageId] {
         &self.peers[peer.index()].heads
     }
@@ -349,7 +351,7 @@ impl Store {
         messages.map(|message| message.id)
     }
 
-    /// Returns the sequence numbers of the own messages that are kept for a peer, in ascending order.
+    /// Returns the sequence numbers of this node's messages that are kept for some peer, in ascending order.
     pub fn unconfirmed(&self, settings: &Settings) -> Vec<u64> {
         let own = self
             .log
@@ -364,7 +366,7 @@ impl Store {
         seqs
     }
 
-    /// Returns the number of own messages that `peer` has confirmed.
+    /// Returns the number of this node's messages that `peer` has confirmed.
     pub fn acked(&self, settings: &Settings, peer: Node) -> u64 {
         let missing = self.missing_own(settings, peer).into_iter();
         let counts = missing.map(|from| self.snapshot.history.last(from.origin()) + 1 - from.seq);

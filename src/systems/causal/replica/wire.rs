@@ -27,18 +27,18 @@ pub enum UpdateError {
     /// A message is invalid.
     #[error(transparent)]
     Message(#[from] ReceiveError),
-    /// The named part contradicts the rest, or the receiver's state.
+    /// A part of the update or checkpoint, named by the string, contradicts its other parts or the receiver's state.
     #[error("inconsistent {0}")]
     Inconsistent(&'static str),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, prost::Enumeration)]
 pub(super) enum Kind {
-    /// Made by the replica itself: a submitted message, or input from a peer of an earlier release.
+    /// An update that the replica made itself, from a submitted message or from input of a peer of an earlier release.
     Local = 0,
     Request = 1,
     Reply = 2,
-    /// A reply whose sender still lacks messages of the requester's heads.
+    /// A reply whose sender still lacks messages that the requester has.
     IncompleteReply = 3,
 }
 
@@ -80,7 +80,8 @@ pub(super) struct Id {
     pub(super) seq: u64,
 }
 
-/// The field that a replica adds to `Msg`. Earlier releases skip it.
+/// The protobuf field that a replica appends to `Msg`, with the message's incarnation and dependencies. Earlier
+/// releases skip it.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(super) struct Extension {
     #[prost(message, optional, tag = "15")]

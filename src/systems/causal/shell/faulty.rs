@@ -19,7 +19,7 @@ pub(super) fn hand_over<R>(shell: &Shell<R>, build: impl FnOnce() -> R) -> Resul
     }
 }
 
-/// Locks the state for the owner's step, if the strategy makes callers take that lock too.
+/// Takes the state lock for the processing of one request, if the strategy makes callers take that lock too.
 pub(super) fn hold_state<R>(shared: &Shared<R>) -> Option<MutexGuard<'_, ()>> {
     (shared.handover != Handover::Queued).then(|| lock(&shared.state))
 }

@@ -38,11 +38,11 @@ use crate::sync::{Arc, Mutex, on_drop};
 
 use requests::RequestQueue;
 
-/// The handle through which callers, senders and the applier reach a node. Dropping it closes the node.
+/// The handle through which other threads send requests to a node and wait for wake-ups. Dropping it closes the node.
 pub struct Shell<R>(Arc<Shared<R>>);
 
-/// The receiving end of a [`Shell`], for the thread that owns the core. Dropping it, even in a panic, wakes all
-/// waiters.
+/// The receiving end of a [`Shell`], for the thread that owns the node's state machine. Dropping it, even in a panic,
+/// wakes all waiters.
 pub struct Owner<R>(Arc<Shared<R>>);
 
 struct Shared<R> {
@@ -50,7 +50,7 @@ struct Shared<R> {
     senders: Box<[Wake]>,
     applier: Wake,
     handover: Handover,
-    /// Stands in for a lock on the core. Only the faulty handover strategies take it.
+    /// A stand-in for upstream's lock on the node's state. Only the defective [`Handover`] strategies take it.
     state: Mutex<()>,
 }
 
@@ -78,7 +78,8 @@ impl From<Abandoned> for Unanswered {
 }
 
 impl<R> Shell<R> {
-    /// Creates a shell with `senders` senders, numbered from 0, and a queue of at most `limit` requests.
+    /// Creates a shell with a queue of at most `limit` requests, and wake-up signals for `senders` sender threads,
+    /// numbered from 0.
     pub fn with_limit(limit: NonZeroUsize, senders: usize) -> (Self, Owner<R>) {
         Self::new(limit, senders, Strategies::CORRECT)
     }
@@ -115,7 +116,8 @@ impl<R> Shell<R> {
         Ok(ticket.wait()?)
     }
 
-    /// Like [`Self::ask`], for a local operation. `build` may block, for example to read from a client.
+    /// Queues a local operation and waits for its answer, like [`Self::ask`]. `build` may block, for example to read
+    /// from a client.
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -128,7 +130,7 @@ impl<R> Shell<R> {
         Ok(ticket.wait()?)
     }
 
-    /// Returns a sender's wake-up signal.
+    /// Returns the wake-up signal of a sender thread.
     ///
     /// # Panics
     /// If there is no sender with that number.
@@ -136,7 +138,7 @@ impl<R> Shell<R> {
         &self.0.senders[number]
     }
 
-    /// Returns the applier's wake-up signal.
+    /// Returns the wake-up signal of the thread that delivers received messages.
     pub fn applier(&self) -> &Wake {
         &self.0.applier
     }
@@ -162,12 +164,12 @@ impl<R> Owner<R> {
         Ok(())
     }
 
-    /// Returns the wake-up signals of all senders, indexed by number.
+    /// Returns the wake-up signals of all sender threads, indexed by their number.
     pub fn senders(&self) -> &[Wake] {
         &self.0.senders
     }
 
-    /// Returns the applier's wake-up signal.
+    /// Returns the wake-up signal of the thread that delivers received messages.
     pub fn applier(&self) -> &Wake {
         &self.0.applier
     }

@@ -1,44 +1,45 @@
-//! Switches between the correct shell and upstream's, one per known liveness defect (spec 9).
+//! Switches between correct thread coordination and upstream's known liveness defects (spec 9).
 
 use super::monitor::Monitor;
 
 /// The correct or defective behaviors that a shell uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
-    /// How threads are woken (D13).
+    /// Whether waking a thread can block (upstream defect D13).
     pub waking: Waking,
-    /// The lock held while a local operation is queued (D14, D15).
+    /// Whether a caller holds the state lock while it queues a local operation (upstream defects D14, D15).
     pub handover: Handover,
-    /// Whether closing wakes blocked threads (D24).
+    /// Whether closing the shell wakes blocked threads (upstream defect D24).
     pub closing: Closing,
 }
 
 /// How a thread is woken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Waking {
-    /// Setting the signal never blocks, and repeated wake-ups coalesce into one.
+    /// Waking a thread never blocks, and repeated wake-ups coalesce into one.
     Coalesced,
-    /// Check that a channel of capacity 1 is empty, then send, which blocks if it has filled meanwhile (D13).
+    /// The waker checks that a channel of capacity 1 is empty and then sends, which blocks if the channel has filled
+    /// meanwhile (upstream defect D13).
     CheckThenSend,
 }
 
 /// The lock that a caller holds while it queues a local operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Handover {
-    /// No lock.
+    /// The caller queues its operation without holding a lock.
     Queued,
-    /// The state lock, which deliveries also need (D14).
+    /// The caller queues its operation while holding the state lock, which deliveries also need (upstream defect D14).
     UnderLock,
-    /// The state lock, held even while the operation is still being read (D15).
+    /// The caller holds the state lock even while it still reads the operation from its client (upstream defect D15).
     LockedWhileBuilt,
 }
 
 /// Whether closing the shell wakes blocked threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Closing {
-    /// Blocked threads are woken.
+    /// Closing the shell wakes all blocked threads.
     Wakes,
-    /// Threads that are already blocked stay blocked (D24).
+    /// Closing the shell leaves blocked threads blocked (upstream defect D24).
     Silent,
 }
 

@@ -1,4 +1,4 @@
-//! Apply runs, which deliver messages from the receive log (spec 6.4).
+//! Delivery of messages from the receive log (spec 6.4).
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use crate::causal::message::{Applied, Change, Delivery, Entry, Output, Write};
 use crate::causal::state::State;
 use crate::causal::strategy::{DeliveredEntries, DeliveryOrder, Removal};
 
-/// The results of an apply run so far.
+/// The results so far of one delivery run over the receive log.
 #[derive(Default)]
 struct Run {
     applied: Vec<Delivery>,
     purged: usize,
-    /// Processed entries that stay in the log (D17).
+    /// The record numbers of processed entries that stay in the log (seeded bug D17).
     kept: Vec<u64>,
 }
 
@@ -69,7 +69,7 @@ impl State {
         self.pending.next(&self.disk.record.clock)
     }
 
-    /// Writes a message's effect and clock atomically, then removes its entry.
+    /// Delivers a message: updates the OR-sets and the clock atomically, then removes its entry from the receive log.
     fn deliver(&mut self, id: u64, entry: &Entry, run: &mut Run, outputs: &mut Vec<Output>) {
         let message = &entry.message;
         let opaque = message.operation.is_none();
@@ -94,7 +94,7 @@ impl State {
         self.remove_received(id, run, outputs);
     }
 
-    /// Removes the entry of a delivered or duplicate message.
+    /// Removes the entry of a delivered or duplicate message from the receive log.
     fn remove_received(&mut self, id: u64, run: &mut Run, outputs: &mut Vec<Output>) {
         let strategies = &self.settings.strategies;
         match (strategies.delivered_entries, strategies.removal) {

@@ -68,7 +68,8 @@ impl State {
         torn
     }
 
-    /// Runs apply up to delivery `nth`, whose entry stays in the log. Its state record is written only if `is_written`.
+    /// Simulates a crash at delivery `nth`: performs the earlier deliveries, and leaves that message in the receive
+    /// log. It is applied to the state record only if `is_written`.
     fn apply_up_to(&mut self, nth: NonZeroU64, is_written: bool) {
         let outputs = &mut Vec::new();
         match NonZeroU64::new(nth.get() - 1) {

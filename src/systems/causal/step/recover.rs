@@ -70,7 +70,7 @@ impl State {
         discarded
     }
 
-    /// Applies the logged own messages that the state record lacks (spec 6.6, step 3).
+    /// Applies the messages in the send log that the state record lacks (spec 6.6, step 3).
     fn redo(&mut self, outputs: &mut Vec<Output>) {
         if self.settings.stamps_late() {
             return;

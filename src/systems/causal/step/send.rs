@@ -1,4 +1,5 @@
-//! Submit, flush and ack (6.2, 6.3).
+//! The sending side of a node: submitting messages, transferring them to peers and handling acknowledgements (spec 6.2
+//! and 6.3).
 
 use std::sync::Arc;
 
@@ -17,13 +18,13 @@ use crate::causal::state::{Settings, State};
 use crate::causal::strategy::{Overflow, Removal, SubmitOrder};
 use crate::causal::{framed, text};
 
-/// A payload that passed its preconditions.
+/// The payload of a local operation whose preconditions hold.
 pub(super) enum Payload {
     Text(Bytes, Option<text::Operation>),
     Framed(Box<framed::Msg>),
 }
 
-/// A stamped message and its send log record, without framing.
+/// A message that is ready to be logged, and its send log record without framing.
 pub(super) struct Draft {
     pub(super) message: Arc<Message>,
     pub(super) record: Bytes,
@@ -41,7 +42,7 @@ impl State {
         }
     }
 
-    /// Checks the arguments and preconditions of a request (7.3).
+    /// Checks the arguments and preconditions of a request, and returns its payload (spec 7.3).
     pub(super) fn payload(&self, request: &Request) -> Result<Payload, SubmitError> {
         let user = request.user();
         let sets = user.and_then(|user| self.disk.record.payload.user(user));
@@ -60,7 +61,7 @@ impl State {
         }
     }
 
-    /// Stamps a payload with the incremented clock (spec 2, rules 1 to 3).
+    /// Builds the node's next message from a payload and the incremented clock (spec 2, rules 1 to 3).
     pub(super) fn draft(&self, payload: Payload) -> Result<Draft, SubmitError> {
         let last = self.own().saturating_add(faulty::unstamped(self));
         let mut stamp = self.disk.record.clock.clone();
@@ -68,7 +69,7 @@ impl State {
         self.settings.stamped(payload, stamp)
     }
 
-    /// Makes a message durable, then answers.
+    /// Persists a submitted message, then outputs the answer to the submit.
     fn commit(&mut self, draft: Draft, outputs: &mut Vec<Output>) {
         let submitted = Submitted {
             seq: draft.message.seq(),
@@ -102,7 +103,7 @@ impl State {
         }
     }
 
-    /// Applies a local message's effect and clock to the state record, and syncs it.
+    /// Applies a local message to the OR-sets and the clock in the state record, and syncs the record.
     pub(super) fn take_own(&mut self, message: Arc<Message>, outputs: &mut Vec<Output>) {
         let (me, seq) = (message.sender, message.seq());
         self.deliver_own(message, outputs);
@@ -110,7 +111,7 @@ impl State {
         self.pending.delivered(me, seq, &self.disk.record.clock);
     }
 
-    /// Applies a local message's effect and clock to the state record.
+    /// Applies a local message to the OR-sets and the clock in the state record, without syncing.
     pub(super) fn deliver_own(&mut self, message: Arc<Message>, outputs: &mut Vec<Output>) {
         let seq = message.seq();
         if self.change(Change::Delivered(message), outputs) && self.own() != seq {
@@ -132,7 +133,7 @@ impl State {
         faulty::confirm_on_write(self, peer, upto, outputs);
     }
 
-    /// Returns a transfer with all entries of the send log above `cursor`.
+    /// Returns a transfer with all messages of the send log whose sequence number is above `cursor`.
     fn transfer_above(&self, cursor: u64) -> Flushed {
         let settings = &self.settings;
         let confirmed = |entry: &Entry| !settings.is_above(entry.message.seq(), cursor);
@@ -166,7 +167,8 @@ impl State {
         outputs.push(Output::Acked(Ok(self.disk.send_log.len())));
     }
 
-    /// Advances a peer's cursor, and removes the messages that all peers have confirmed from the send log.
+    /// Records that `peer` confirmed the messages up to `seq`, and removes those that all peers have confirmed from the
+    /// send log.
     pub(super) fn confirm(&mut self, peer: Node, seq: u64, outputs: &mut Vec<Output>) {
         if !self
             .settings
@@ -279,7 +281,7 @@ impl Settings {
         }
     }
 
-    /// Returns the encoding that a submit reports: a line without its terminator, or a frame.
+    /// Returns a submitted message as it is sent: a line without its terminator, or a frame.
     fn wire_of(&self, draft: &Draft) -> Bytes {
         match self.profile {
             Profile::Text => self.line_of(&draft.message, &draft.record),

@@ -1,4 +1,4 @@
-//! Adopting the state of other members (spec 6.8).
+//! State transfer: a node that lacks messages adopts the state of other members (spec 6.8).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::causal::{framed, text};
 use crate::map::SortedSet;
 
 impl State {
-    /// Returns this node's disk after joining another member's holdings into it.
+    /// Returns this node's disk after merging another member's state snapshot into it.
     pub(in crate::causal) fn joined(&self, held: &Held) -> Result<Disk, TakeOverError> {
         let settings = &self.settings;
         let known = held.clock.get(settings.me);
@@ -39,8 +39,8 @@ impl State {
         Ok(disk)
     }
 
-    /// Returns this node's disk after replacing its state with the holdings of `peers`. Received messages are kept. Own
-    /// messages are restamped, except those up to `common` that a peer has.
+    /// Returns this node's disk after replacing its state with the merged snapshots of `peers`. Received messages are
+    /// kept. The node's own messages get new vector clocks, except those up to `common` that a peer has.
     pub(in crate::causal) fn taken_over(
         &self,
         peers: &[(Node, Held)],
@@ -111,7 +111,7 @@ impl State {
         pending.iter().map(|(_, entry)| entry.clone()).collect()
     }
 
-    /// Restamps a local message as if it were submitted now.
+    /// Gives a message of this node a new vector clock, as if it were submitted now.
     fn stamped_anew(&self, entry: &Entry, record: &Record) -> Result<Entry, TakeOverError> {
         const DECODED: &str = "the send log holds messages that were decoded before";
         let settings = &self.settings;

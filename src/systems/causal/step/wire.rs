@@ -27,9 +27,9 @@ pub(super) struct Decoded {
 pub(super) enum Admitted {
     /// A valid message that is eventually deliverable.
     Message(Arc<Message>),
-    /// A message that can never become deliverable. Faulty variants only (D33).
+    /// A message that can never become deliverable. Accepted only with the seeded bug D33.
     Never,
-    /// A record that cannot be decoded. Faulty variants only (D6, D7, D8, D9).
+    /// A record that cannot be decoded. Accepted only with the seeded bugs D6 to D9.
     Undecodable,
 }
 
@@ -41,7 +41,7 @@ pub(super) struct Transfer {
 }
 
 impl Settings {
-    /// Validates the bytes of a connection or bulk, in the order of spec 6.3.
+    /// Decodes and validates the bytes of one transfer from a peer, with the checks of spec 6.3 in their order.
     pub(super) fn transfer(&self, wire: &Bytes) -> Result<Transfer, ReceiveError> {
         if self.strategies.malformed == Malformed::Fatal {
             return faulty::transfer(self, wire);
@@ -120,7 +120,7 @@ impl Settings {
     /// Decodes a record from any member, including this node. Drivers and models use it to inspect logs and transfers.
     ///
     /// # Errors
-    /// Those of spec 6.3, except `from_self`.
+    /// If the record fails a check of spec 6.3 other than `from_self`.
     pub fn message_of(&self, record: &Bytes) -> Result<Message, ReceiveError> {
         let decoded = self.decode(record)?;
         match self.group.node(&decoded.sender) {

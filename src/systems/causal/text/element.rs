@@ -1,4 +1,5 @@
-//! Elements: pairs, triples and lists of them (3.3, 5).
+//! The text encoding of OR-set elements: `value;tag` pairs, `value;tag;contents` triples, and lists of them (spec 3.3
+//! and 5).
 
 use bytes::Bytes;
 
@@ -9,14 +10,14 @@ use crate::causal::{Name, base64};
 /// A mail as it appears in a payload: value, tag and contents.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, serde::Serialize)]
 pub struct Triple {
-    /// Name of a mail file.
+    /// The mail's file name.
     pub value: Name,
     pub tag: Name,
     pub contents: Bytes,
 }
 
-/// Decodes the elements of one text. Invalid UTF-8 in decoded data is reported last, because all other errors take
-/// precedence.
+/// A decoder for the OR-set elements of one payload or file. Invalid UTF-8 in decoded data is reported last, because
+/// all other errors take precedence.
 #[derive(Default)]
 pub(crate) struct Decoder {
     room: Vec<u8>,
@@ -52,19 +53,19 @@ impl Decoder {
         }
     }
 
-    /// Decodes exactly one pair.
+    /// Decodes exactly one `value;tag` pair.
     pub(crate) fn pair(&mut self, text: &str, part: &'static str) -> Result<Pair, Error> {
         let [value, tag] = element(text, part)?;
         self.pair_at(value, tag, part, 0)
     }
 
-    /// Decodes exactly one triple.
+    /// Decodes exactly one `value;tag;contents` triple.
     pub(crate) fn triple(&mut self, text: &str, part: &'static str) -> Result<Triple, Error> {
         let [value, tag, contents] = element(text, part)?;
         self.triple_at(value, tag, contents, part, 0)
     }
 
-    /// Decodes a nonempty list of pairs.
+    /// Decodes a nonempty list of `value;tag` pairs.
     pub(crate) fn pairs(&mut self, text: &str, part: &'static str) -> Result<Vec<Pair>, Error> {
         match count(text, ';') {
             count @ ..2 => Err(Error::new(
@@ -76,7 +77,7 @@ impl Decoder {
         }
     }
 
-    /// Decodes a list of pairs. A single piece is reported as an odd count.
+    /// Decodes a list of `value;tag` pairs. Unlike [`Self::pairs`], reports text without a semicolon as an odd count.
     pub(crate) fn even_pairs(
         &mut self,
         text: &str,
@@ -94,7 +95,7 @@ impl Decoder {
         Ok(pairs)
     }
 
-    /// Decodes a nonempty list of triples.
+    /// Decodes a nonempty list of `value;tag;contents` triples.
     pub(crate) fn triples(&mut self, text: &str, part: &'static str) -> Result<Vec<Triple>, Error> {
         let count = count(text, ';');
         if !count.is_multiple_of(3) {
@@ -165,14 +166,14 @@ pub(crate) fn check_field(text: &str, part: &'static str, place: Place) -> Resul
     }
 }
 
-/// Appends an encoded pair. The tag is written verbatim.
+/// Appends `value;tag`, with the value in base64 and the tag verbatim.
 pub(crate) fn push_pair(out: &mut String, value: &str, tag: &str) {
     base64::encode(value.as_bytes(), out);
     out.push(';');
     out.push_str(tag);
 }
 
-/// Appends an encoded triple. The tag is written verbatim.
+/// Appends `value;tag;contents`, with value and contents in base64 and the tag verbatim.
 pub(super) fn push_triple(out: &mut String, triple: &Triple) {
     push_pair(out, &triple.value, &triple.tag);
     out.push(';');

@@ -1,4 +1,4 @@
-//! Clock entries: `name:number`, joined by semicolons (3.1, 5).
+//! The text encoding of vector clocks: `name:number` entries, joined by semicolons (spec 3.1 and 5).
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};

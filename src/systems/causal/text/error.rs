@@ -4,56 +4,56 @@ use std::fmt;
 
 use thiserror::Error;
 
-/// The check that failed.
+/// The kind of a parsing or formatting error in the text format.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// The input, or its decoded base64, is not UTF-8.
     InvalidUtf8,
-    /// A message of fewer than three parts (3.1).
+    /// A message line has fewer than three `|`-separated parts (spec 3.1).
     InvalidSyncMessage,
-    /// A message with an empty sender (3.1).
+    /// A message line has an empty sender (spec 3.1).
     MissingSender,
-    /// A clock entry without a colon (3.1, 5).
+    /// A clock entry has no colon (spec 3.1 and 5).
     InvalidVclockElement,
-    /// A clock entry whose value is not a number in range (spec 3.1 and 5).
+    /// A clock entry's value is not a number in the allowed range (spec 3.1 and 5).
     InvalidVclockNumber,
-    /// A payload without a bar (3.3).
+    /// A payload has no `|` after its operation name (spec 3.3).
     NotEnoughPipes,
-    /// An operation with the wrong number of parts (spec 3.3).
+    /// An operation has the wrong number of `|`-separated parts (spec 3.3).
     PipeCount,
-    /// A mailbox that is not base64 (3.3).
+    /// A mailbox name is not valid base64 (spec 3.3).
     MailboxBase64,
-    /// A list of pairs of fewer than two pieces (3.3).
+    /// A list of `value;tag` pairs has fewer than two `;`-separated fields (spec 3.3).
     TooFewSemicolons,
-    /// A list of pairs of an odd number of pieces (3.3, 5).
+    /// A list of `value;tag` pairs has an odd number of `;`-separated fields (spec 3.3 and 5).
     OddElementCount,
-    /// A single element with the wrong number of pieces (spec 3.3).
+    /// A single OR-set element has the wrong number of `;`-separated fields (spec 3.3).
     ElementSemicolons,
-    /// A list of triples whose number of pieces is not a multiple of three (spec 3.3).
+    /// The number of fields in a list of `value;tag;contents` triples is not a multiple of three (spec 3.3).
     NotDivisibleByThree,
-    /// A value that is not base64 (3.3, 5).
+    /// An OR-set element's value is not valid base64 (spec 3.3 and 5).
     ValueBase64,
-    /// Contents that are not base64 (3.3).
+    /// A mail's contents are not valid base64 (spec 3.3).
     ContentsBase64,
-    /// An empty list to format (3.3).
+    /// A list of elements to format is empty, which the format cannot represent (spec 3.3).
     EmptyElements,
-    /// A field that would not survive formatting and parsing (spec 3.1, 3.3 and 5).
+    /// A field to format could not be parsed back, for example because it has a separator (spec 3.1, 3.3 and 5).
     UnrepresentableField,
-    /// Ranges that are malformed, negative, reversed or out of order (5).
+    /// A byte range of an area file is malformed, negative, reversed or out of order (spec 5).
     InvalidArea,
 }
 
 /// The position of an error within its part of the text. Indices start at 0.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Place {
-    /// The part as a whole.
+    /// The error concerns the whole part, not one position in it.
     All,
     /// The offset of the first invalid byte.
     Byte(usize),
-    /// The index of a piece between separators or, when formatting, of an element, entry or range.
+    /// The index of the invalid field between separators or, when formatting, of the element, clock entry or range.
     Piece(usize),
-    /// The actual number of pieces, which is wrong.
+    /// The number of separated fields found, when a different number was expected.
     Count(usize),
 }
 
@@ -88,7 +88,7 @@ impl Error {
         self.kind.code()
     }
 
-    /// Returns the check that failed.
+    /// Returns the kind of the error.
     pub const fn kind(&self) -> Kind {
         self.kind
     }
@@ -98,7 +98,7 @@ impl Error {
         self.part
     }
 
-    /// Returns the error's position within its part.
+    /// Returns the error's position within the part that [`Self::part`] names.
     pub const fn place(&self) -> Place {
         self.place
     }

@@ -1,4 +1,4 @@
-//! Message lines (3.1).
+//! Parsing and formatting of message lines, `sender|clock|payload` (spec 3.1).
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -15,9 +15,9 @@ use crate::causal::group::is_legal;
 pub struct Line {
     /// The sender's name. Never empty in a parsed line.
     pub sender: Name,
-    /// The stamp as sent. Names may be unknown, and values negative.
+    /// The sender's vector clock as sent. Names may be unknown, and values negative.
     pub clock: BTreeMap<Name, i64>,
-    /// The bytes after the second bar.
+    /// The payload: all bytes after the line's second `|`.
     pub payload: Bytes,
 }
 
@@ -79,7 +79,7 @@ pub fn check_payload(payload: &[u8]) -> Result<(), Error> {
 /// Parses a message line, with or without its LF.
 ///
 /// # Errors
-/// The first check of 3.1 that fails: `invalid_utf8`, `invalid_sync_message`, `missing_sender`,
+/// The first check of spec 3.1 that fails: `invalid_utf8`, `invalid_sync_message`, `missing_sender`,
 /// `invalid_vclock_element`, `invalid_vclock_number`.
 pub fn parse_message(raw: &[u8]) -> Result<Line, Error> {
     let text = utf8(raw, "message")?;
@@ -102,5 +102,5 @@ pub fn parse_message(raw: &[u8]) -> Result<Line, Error> {
 
 const SENDER: &str = "sender";
 
-/// The capacity reserved for the bars and a small group's clock.
+/// The bytes to reserve in a message line for its `|` separators and a small group's clock.
 const CLOCK_ROOM: usize = 64;

@@ -1,4 +1,4 @@
-//! Text codec (section 3).
+//! The codec of the text profile: message lines, and the mailbox operations in their payloads (spec 3).
 //!
 //! Parsers never panic. They check in the order of the spec and report the first error. Time and memory are linear in
 //! the input.

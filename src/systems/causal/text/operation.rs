@@ -7,7 +7,7 @@ use super::{Decoder, Error, Kind, Place, Triple, utf8};
 use crate::causal::orset::Pair;
 use crate::causal::{Name, base64};
 
-/// A well-formed payload.
+/// A mailbox operation: the parsed payload of a text message.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub struct Operation {
     pub user: Name,
@@ -20,40 +20,40 @@ pub struct Operation {
 /// The change that an operation makes (spec 7.2). Parsed lists are never empty.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize)]
 pub enum Action {
-    /// Makes the mailbox visible.
+    /// Creates the mailbox, by adding its name to the user's OR-set.
     Create { add: Pair },
     /// Removes the mailbox.
     Delete {
-        /// The pairs of the mailbox's name.
+        /// The OR-set elements to remove for the mailbox's name.
         remove: Vec<Pair>,
     },
     /// Puts a mail into the mailbox.
     Append { add: Triple },
     /// Removes mails from the mailbox.
     Expunge {
-        /// The pairs of the removed mails.
+        /// The OR-set elements of the mails to remove.
         remove: Vec<Pair>,
     },
     /// Replaces mails of the mailbox with a single mail.
     Store {
-        /// The pairs of the replaced mails.
+        /// The OR-set elements of the mails to replace.
         remove: Vec<Pair>,
         add: Triple,
     },
     /// Renames the mailbox.
     Rename {
-        /// The pairs of the old name.
+        /// The OR-set elements to remove for the mailbox's old name.
         remove: Vec<Pair>,
-        /// The new name.
+        /// The OR-set element to add for the mailbox's new name.
         add: Pair,
         /// The mails of the new mailbox.
         mails: Vec<Triple>,
     },
-    /// Puts mails into the mailbox.
+    /// Adds copies of mails to the mailbox.
     Copy { mails: Vec<Triple> },
 }
 
-/// Splits a payload at its first bar into the operation word and the rest. Neither is validated.
+/// Splits a payload at its first `|` into the operation name and the rest. Neither is validated.
 ///
 /// # Errors
 /// `invalid_utf8`, `not_enough_pipes`.
@@ -64,10 +64,11 @@ pub fn parse_op(raw: &[u8]) -> Result<(&str, &str), Error> {
 }
 
 impl Operation {
-    /// Parses the operation named `word` from the text after its bar. Returns `None` if the word is unknown.
+    /// Parses the operation named `word` from `rest`, the payload after its first `|`. Returns `None` if the name is
+    /// unknown.
     ///
     /// # Errors
-    /// The first check of the table in 3.3 that fails.
+    /// The first check of the table in spec 3.3 that fails.
     pub fn parse(word: &str, rest: &[u8]) -> Option<Result<Self, Error>> {
         let parse = match word {
             "create" => create,
@@ -82,7 +83,7 @@ impl Operation {
         Some(utf8(rest, "operation").and_then(parse))
     }
 
-    /// Returns the operation word, such as `create`.
+    /// Returns the operation's name in payloads, such as `create`.
     pub const fn word(&self) -> &'static str {
         match self.action {
             Action::Create { .. } => "create",
@@ -95,7 +96,7 @@ impl Operation {
         }
     }
 
-    /// Formats the payload, including the operation word.
+    /// Formats the payload, including the operation name.
     ///
     /// # Errors
     /// `empty_elements` for an empty list, then `unrepresentable_field` for a bar, semicolon, CR or
@@ -157,10 +158,10 @@ const REMOVED: &str = "pairs to remove";
 const ADDED: &str = "element to add";
 const MAILS: &str = "mails to add";
 
-/// The maximum length of the operation word and the bars.
+/// The maximum total length of a payload's operation name and `|` separators.
 const LONGEST_HEAD: usize = "expunge|||||".len();
 
-/// The parts that follow the mailbox, in wire order. Each operation uses a subset.
+/// The parts of a payload that follow the mailbox name, in wire order. Each operation uses a subset.
 #[derive(Default)]
 struct Parts<'a> {
     remove: Option<&'a [Pair]>,

@@ -33,10 +33,10 @@ pub(super) enum Call {
     Backup,
     /// Replaces the node's disk with its backup.
     LoseData,
-    /// Returns the node's holdings.
+    /// Returns a snapshot of the node's state.
     Holdings,
     Rejoin(Rejoin),
-    /// Begins an incarnation.
+    /// Starts the node as a replica, with this incarnation number.
     Start(u64),
     /// Applies an encoded update.
     Update(Bytes),
@@ -48,13 +48,13 @@ pub(super) enum Call {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Look {
     Clock,
-    /// The entries of the receive log.
+    /// Lists the entries of the receive log.
     Log,
-    /// The entries of the send log, and the ack cursors.
+    /// Lists the entries of the send log, and the last message that each peer confirmed.
     SendLog,
-    /// A user's OR-sets, with dots.
+    /// Returns a user's OR-sets, with the messages that added each element.
     Orset(Name),
-    /// A user's mailboxes, or the mails in one of them.
+    /// Lists a user's mailboxes, or the mails in one of them.
     Values {
         user: Name,
         /// The mailbox whose mails to list, or `None` to list the mailboxes.
@@ -62,7 +62,7 @@ pub enum Look {
     },
 }
 
-/// A parser for an operation's arguments, except `node`.
+/// A parser for the arguments of a trace operation, other than `node`.
 pub(super) type Read = fn(&Words, &Args<'_>) -> Result<Call, Flaw>;
 
 /// Returns the parser for `op`, if the profile has that operation.

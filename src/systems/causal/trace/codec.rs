@@ -14,7 +14,7 @@ use crate::replay::{Answer, Args, Flaw};
 
 use super::json::{self, Entries, bytes, hex, name};
 
-/// A call of a codec or a clock rule.
+/// A stateless trace operation, which calls an encoder, a decoder or a vector clock function.
 #[derive(Debug)]
 pub(super) enum Codec {
     FormatMessage(Line),
@@ -180,8 +180,8 @@ fn merge(a: &Entries, b: &Entries) -> Entries {
     names.into_iter().cloned().zip(values).collect()
 }
 
-/// Converts the entries of `names` to a clock, with 0 for absent ones. All values are offset by 2^63, which preserves
-/// order and successors, as rules 4 and 5 require.
+/// Converts the signed entries of `names` to a clock, with 0 for absent ones. All values are offset by 2^63, which
+/// preserves their order and differences.
 fn dense(entries: &Entries, names: &[&Name]) -> Clock {
     let values = names.iter().map(|name| entries.get(*name).copied());
     Clock::from_entries(values.map(|value| above(value.unwrap_or(0))))

@@ -15,7 +15,7 @@ use crate::causal::orset::Pair;
 use crate::causal::text::{Action, Operation, Triple};
 use crate::replay::{Args, Flaw};
 
-/// Entries of a clock by name, as codec ops take them.
+/// A vector clock keyed by node name, as the codec operations of a trace take it.
 pub(super) type Entries = BTreeMap<Name, i64>;
 
 /// Returns the range from `least` to the profile's maximum clock value.
@@ -210,7 +210,7 @@ pub(super) fn read_payload(args: &Args<'_>) -> Result<Msg, Flaw> {
     })
 }
 
-/// Parses all eight fields of a message.
+/// Parses a framed-profile message from JSON, including its sender and clock.
 pub(super) fn read_msg(args: &Args<'_>) -> Result<Msg, Flaw> {
     let replica = name(args, "replica")?;
     let entries = args.object("vclock")?;

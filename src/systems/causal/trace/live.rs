@@ -28,7 +28,7 @@ impl Asked {
     /// Parses a submit or a query. The argument `node` is optional.
     ///
     /// # Errors
-    /// Names the invalid field, which is `op` for any other operation.
+    /// If `op` is neither a submit nor a query, or an argument is invalid. The error names the field.
     pub fn read(words: &Words, op: &str, args: &Map<String, Value>) -> Result<Self, Flaw> {
         let read = call::reader(op, words.profile).ok_or_else(|| Args::unknown_op(op))?;
         match read(words, &Args::new("args", args))? {
@@ -39,7 +39,7 @@ impl Asked {
     }
 }
 
-/// Returns the operation and arguments that record an input, without `node`.
+/// Returns the operation name and arguments of the trace step for `input`, except the argument `node`.
 ///
 /// # Panics
 /// For a request of the text profile.
@@ -55,7 +55,7 @@ pub fn step(group: &Group, input: &Input) -> (&'static str, Value) {
     }
 }
 
-/// Returns the operation and arguments that record a query, without `node`.
+/// Returns the operation name and arguments of the trace step for a query, except the argument `node`.
 pub fn look(look: &Look) -> (&'static str, Value) {
     match look {
         Look::Clock => ("clock", json!({})),
@@ -66,7 +66,7 @@ pub fn look(look: &Look) -> (&'static str, Value) {
     }
 }
 
-/// Returns the recorded result of a step with these outputs.
+/// Returns the result to record in the trace for a step with these outputs.
 ///
 /// # Panics
 /// If the outputs contain no answer. A node answers every input.
@@ -74,7 +74,7 @@ pub fn answer(group: &Group, outputs: &[Output]) -> Answer {
     node::answer(group, outputs)
 }
 
-/// Returns the operation and arguments that record a take-over or join, without `node`.
+/// Returns the operation name and arguments of the trace step for adopting peers' state, except the argument `node`.
 pub fn rejoin(group: &Group, rejoin: &Rejoin) -> (&'static str, Value) {
     match rejoin {
         Rejoin::TakeOver { peers, common } => {
@@ -87,17 +87,17 @@ pub fn rejoin(group: &Group, rejoin: &Rejoin) -> (&'static str, Value) {
     }
 }
 
-/// Returns the recorded result of a take-over or join.
+/// Returns the result to record in the trace after a node adopted its peers' state.
 pub fn rejoined(state: &State) -> Answer {
     node::rejoined(state)
 }
 
-/// Returns the recorded result of a recovery.
+/// Returns the result to record in the trace for a recovery.
 pub fn recovered(group: &Group, recovered: &Recovered) -> Answer {
     Answer::Returns(node::recovered(group, recovered))
 }
 
-/// Returns the operation and arguments that record a submit, without `node`.
+/// Returns the operation name and arguments of the trace step for a submit, except the argument `node`.
 pub fn submit(request: &FramedRequest) -> (&'static str, Value) {
     match request {
         FramedRequest::Send(msg) => ("send", json::msg(msg)),

@@ -23,7 +23,7 @@ use super::Name;
 use super::clock::{Clock, Node};
 use super::group::{Group, Profile};
 
-/// Replays a trace on the correct code.
+/// Replays a trace on the reference implementation.
 ///
 /// # Errors
 /// If reading `source` fails.
@@ -31,7 +31,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     replay::replay(source, |words: &Words| Ok(Replay(Nodes::new(words))))
 }
 
-/// The trace vocabulary for a profile and a group (spec 11.1).
+/// The parser of `causal` trace steps, configured with a profile and a group (spec 11.1).
 #[derive(Clone, Debug)]
 pub struct Words {
     profile: Profile,
@@ -48,7 +48,7 @@ pub struct Step(Op);
 enum Op {
     Codec(Codec),
     Node {
-        /// `None` if the step's node is not in the group.
+        /// The node that takes the step, or `None` if it is not in the group.
         node: Option<Node>,
         call: Call,
     },

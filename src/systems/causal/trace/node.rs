@@ -38,7 +38,7 @@ pub(super) struct Nodes {
 struct Host {
     settings: Arc<Settings>,
     life: Lifecycle,
-    /// The copy that replaces a lost disk.
+    /// The backup that replaces the node's disk when it is lost.
     backup: Disk,
 }
 
@@ -55,14 +55,14 @@ enum Lifecycle {
     },
     /// The node is down, and its disk was replaced with the backup.
     Restored(Disk),
-    /// The node has started an incarnation, and runs as a replica.
+    /// The node runs as a [`Replica`], because the trace had a `start` step for it.
     Started {
         replica: Replica,
         is_up: bool,
     },
 }
 
-/// The state of a node, whether it is up or down.
+/// A reference to a node's state machine, which is either the reference implementation or a replica.
 #[derive(Clone, Copy)]
 pub(super) enum Core<'a> {
     State(&'a State),
@@ -295,7 +295,7 @@ impl Host {
         Answer::Returns(recovered(&self.settings.group, &found))
     }
 
-    /// Crashes the node within `during`. Only the writes before `point` reach the disk.
+    /// Crashes the node during the operation `during`. Only the writes before `point` reach the disk.
     fn crash(&mut self, point: CrashPoint, during: Option<Box<Call>>) {
         self.life = match self.taken() {
             Lifecycle::Up(mut state) => {
@@ -406,7 +406,7 @@ fn applied(group: &Group, run: &Applied) -> Value {
     })
 }
 
-/// Returns the result of a take-over or join.
+/// Returns the trace result of a step in which the node adopted its peers' state.
 pub(super) fn rejoined(state: &State) -> Answer {
     let disk = state.disk();
     Answer::Returns(json!({
@@ -504,7 +504,7 @@ fn values(profile: Profile, sets: Option<&UserSets>, mailbox: Option<Name>) -> A
     }
 }
 
-/// Returns the mailboxes of a set, or the tags with contents of one mailbox.
+/// Returns the names of a user's mailboxes or, if `mailbox` is given, the names of its mails (framed profile).
 pub(super) fn framed_values(set: &Set<impl AnyDot>, mailbox: Option<&Name>) -> Answer {
     match mailbox {
         None => Answer::Returns(distinct(set)),

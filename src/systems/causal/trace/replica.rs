@@ -1,4 +1,4 @@
-//! The steps of a node after `start`, which runs a [`Replica`] (spec 11.3).
+//! Replays the trace steps of a node that runs as a [`Replica`], as it does after a `start` step (spec 11.3).
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::causal::replica::{Commit, Replica, Store, Update};
 use crate::causal::{CrashPoint, Input, Output, Recovered, Request, Settings, SubmitError};
 use crate::replay::Answer;
 
-/// The code of an operation that a replica does not have.
+/// The error code for a trace operation that a replica does not support.
 pub(super) const UNSUPPORTED: &str = "unsupported_operation";
 
 /// Performs a step of a replica that is up. The caller handles `crash`, `shutdown` and `start`.
@@ -35,7 +35,7 @@ pub(super) fn call(replica: &mut Replica, call: Call) -> Answer {
     }
 }
 
-/// Returns whether an interrupted step takes effect. A replica's step is one atomic write.
+/// Returns whether a replica's step takes effect despite a crash at `point`. Each step is one atomic write.
 pub(super) const fn survives(point: CrashPoint) -> bool {
     matches!(
         point,
@@ -43,14 +43,15 @@ pub(super) const fn survives(point: CrashPoint) -> bool {
     )
 }
 
-/// Returns a replica that has not started an incarnation yet.
+/// Decodes a checkpoint into a replica that has not started an incarnation yet.
 pub(super) fn restored(settings: &Arc<Settings>, checkpoint: &Bytes) -> Result<Replica, Answer> {
     let store = Store::from_bytes(settings, checkpoint);
     let store = store.map_err(|_| Answer::Fails("invalid_checkpoint"))?;
     Ok(Replica::new(Arc::clone(settings), store, 0))
 }
 
-/// Returns the result of `update`.
+/// Returns the result of the trace operation `update`: the delivered messages, the count of waiting ones, and the
+/// clock.
 pub fn updated(replica: &Replica, commit: Option<&Commit>) -> Answer {
     let (group, store) = (&replica.settings().group, replica.store());
     let delivered = commit.map_or(&[][..], |commit| &commit.delivered);
@@ -61,7 +62,7 @@ pub fn updated(replica: &Replica, commit: Option<&Commit>) -> Answer {
     }))
 }
 
-/// Returns the result of `start` and of `recover`.
+/// Returns the result of the trace operations `start` and `recover`: the replica's clock and log sizes.
 pub fn started(replica: &Replica) -> Answer {
     let (settings, store) = (replica.settings(), replica.store());
     let recovered = Recovered {
@@ -73,7 +74,7 @@ pub fn started(replica: &Replica) -> Answer {
     Answer::Returns(node::recovered(&settings.group, &recovered))
 }
 
-/// Returns the result of `shutdown`.
+/// Returns the result of the trace operation `shutdown`: the replica's log sizes.
 pub fn stopped(replica: &Replica) -> Answer {
     let store = replica.store();
     Answer::Returns(json!({
@@ -83,7 +84,7 @@ pub fn stopped(replica: &Replica) -> Answer {
 }
 
 impl Look {
-    /// Returns the answer of a replica.
+    /// Evaluates the query on `replica`.
     pub fn answer_of(&self, replica: &Replica) -> Answer {
         let (settings, store) = (replica.settings(), replica.store());
         let group = &settings.group;

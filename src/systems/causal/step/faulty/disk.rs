@@ -14,7 +14,7 @@ use crate::causal::message::{Change, Entry, Message, Output, Write};
 use crate::causal::state::{Disk, Halt, Settings, State};
 use crate::causal::strategy::{ClockSave, Malformed, Overflow, Removal, Representable, TornTail};
 
-/// Applies a write that only faulty nodes make.
+/// Applies a kind of write that only seeded bugs make.
 pub(in crate::causal) fn write(disk: &mut Disk, write: &Write, settings: &Settings) {
     match write {
         Write::Overwrite { log, bytes } => {
@@ -30,7 +30,7 @@ pub(in crate::causal) fn write(disk: &mut Disk, write: &Write, settings: &Settin
     }
 }
 
-/// Removes the oldest records of the send log (D9).
+/// Removes the oldest records of the send log non-atomically (defect D9).
 pub(in crate::causal::step) fn truncate_in_place(
     state: &mut State,
     count: usize,
@@ -44,7 +44,7 @@ pub(in crate::causal::step) fn truncate_in_place(
     );
 }
 
-/// Removes a record of the receive log (D9).
+/// Removes a record of the receive log non-atomically (defect D9).
 pub(in crate::causal::step) fn purge_in_place(
     state: &mut State,
     id: u64,
@@ -53,7 +53,7 @@ pub(in crate::causal::step) fn purge_in_place(
     remove_in_place(state, LogName::Receive, |log| log.remove(id), outputs);
 }
 
-/// Marks the entries that a run processed, since they stay in the log (D17).
+/// Marks the entries in `kept` as processed, because they stay in the receive log (defect D17).
 pub(in crate::causal::step) fn note_kept(
     state: &mut State,
     kept: &mut Vec<u64>,
@@ -167,7 +167,8 @@ impl Settings {
         file.expect("members of a group have legal names").into()
     }
 
-    /// Returns the message for an unstamped payload that will be sent `ahead` messages from now.
+    /// Returns the message for a logged payload without a vector clock, assuming that this node's entry in `clock`
+    /// grows by `ahead` until it is sent.
     fn unstamped(&self, clock: &Clock, ahead: u64, payload: &Bytes) -> Message {
         let mut stamp = clock.clone();
         stamp.set(self.me, clock.get(self.me).saturating_add(ahead));
@@ -178,7 +179,8 @@ impl Settings {
         }
     }
 
-    /// Returns a placeholder for an invalid record, so that it is sent with the previous message.
+    /// Returns a placeholder message for an invalid record of the send log. It has the previous message's vector clock,
+    /// so that both are sent together.
     fn garbage(&self, last: Option<&Message>, clock: &Clock) -> Message {
         let stamp = last.map_or(clock, |message| &message.stamp).clone();
         Message {

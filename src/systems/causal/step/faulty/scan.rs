@@ -18,32 +18,33 @@ use crate::causal::strategy::{Malformed, Overflow, Receivers, WaitingEntry};
 /// The state that a faulty node loses in a crash. Empty in correct nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(in crate::causal) struct Volatile {
-    /// One receiver for each peer (D11).
+    /// A separate receiver for each peer, if the node has defect D11.
     receivers: Vec<PeerReceiver>,
     /// The index of the receiver that gets the next transfer.
     turn: usize,
-    /// The stamps assigned at send time to the oldest entries of the send log (D3).
+    /// The oldest messages of the send log, with the vector clocks that they got at send time (defect D3).
     pub(super) stamps: VecDeque<Arc<Message>>,
 }
 
-/// A receiver with its own clock. After a crash, all receivers start from the node's clock and the first gets the log.
-/// This is milder than upstream, where each has its own log.
+/// One of several receivers in a node, with its own clock (defect D11). After a crash, all receivers start from the
+/// node's clock and the first gets the log. This is milder than upstream, where each has its own log.
 #[derive(Clone, Debug)]
 struct PeerReceiver {
     clock: Clock,
     pending: Pending<Entry>,
-    /// Whether the last found entry belongs to this receiver.
+    /// Whether the entry that the scan returned last belongs to this receiver.
     active: bool,
 }
 
-/// The records at which a faulty scan stops, and the scan's position. Derived from the receive log.
+/// The records at which a defective scan of the receive log crashes or hangs, and the scan's position. Derived from the
+/// log.
 #[derive(Clone, Debug, Default)]
 pub(in crate::causal) struct Obstacles {
-    /// The oldest record that cannot be decoded.
+    /// The number of the oldest record that cannot be decoded.
     undecodable: Option<u64>,
-    /// The oldest message that is never deliverable (D33).
+    /// The record number of the oldest message that can never be delivered (defect D33).
     never: Option<u64>,
-    /// The entry found last in this run.
+    /// The record number of the entry that the current scan returned last.
     position: Option<u64>,
 }
 
@@ -106,7 +107,7 @@ fn obstacle(state: &State) -> Option<u64> {
     state.obstacles.undecodable.or(tail)
 }
 
-/// Returns whether the scan reaches `obstacle` before entry `found`.
+/// Returns whether the scan of the receive log reaches record `obstacle` before record `found`.
 fn passes(state: &State, obstacle: u64, found: Option<u64>) -> bool {
     let Some(found) = found else {
         return true;
@@ -154,13 +155,13 @@ pub(in crate::causal::step) fn dies_of_opaque(state: &mut State) -> bool {
     dies
 }
 
-/// Merges only the sender's entry of a stamp into `clock`, which gives FIFO instead of causal order.
+/// Merges only the sender's entry of a message's vector clock into `clock`, which gives FIFO instead of causal order.
 pub(in crate::causal) fn raise_own(clock: &mut Clock, message: &Message) {
     let seq = clock.get(message.sender).max(message.seq());
     clock.set(message.sender, seq);
 }
 
-/// Writes a message's effect and then its clock, non-atomically (D5).
+/// Applies a message to the OR-sets and then to the clock, in two separate writes (defect D5).
 pub(in crate::causal::step) fn deliver_effect_first(
     state: &mut State,
     message: &Arc<Message>,
@@ -177,8 +178,8 @@ pub(in crate::causal::step) fn deliver_effect_first(
     survives
 }
 
-/// Indexes stored records that differ from the transfer's, because it was appended to a torn tail or has no valid
-/// frames (D6 to D8).
+/// Decodes and indexes the records `ids` of the receive log. Needed when they differ from the received messages,
+/// because the transfer was appended to a torn record or had no valid frames (D6 to D8).
 pub(in crate::causal::step) fn index_again(state: &mut State, ids: Range<u64>) {
     for id in ids {
         let record = state.disk.receive_log.get(id);
@@ -240,7 +241,7 @@ impl Volatile {
 }
 
 impl Obstacles {
-    /// Returns whether no record stops the scan.
+    /// Returns whether the receive log has no undecodable or permanently undeliverable record.
     pub(in crate::causal::step) const fn is_clear(&self) -> bool {
         self.undecodable.is_none() && self.never.is_none()
     }
@@ -249,14 +250,14 @@ impl Obstacles {
         self.position = None;
     }
 
-    /// Records an undecodable record. Calls must be in ascending order of `id`.
+    /// Notes that record `id` cannot be decoded. Calls must be in ascending order of `id`.
     pub(in crate::causal::step) const fn undecodable(&mut self, id: u64) {
         if self.undecodable.is_none() {
             self.undecodable = Some(id);
         }
     }
 
-    /// Records a message that is never deliverable. Calls must be in ascending order of `id`.
+    /// Notes that the message in record `id` can never be delivered. Calls must be in ascending order of `id`.
     pub(in crate::causal::step) const fn never(&mut self, id: u64) {
         if self.never.is_none() {
             self.never = Some(id);

@@ -26,7 +26,8 @@ pub(in crate::causal::step) fn commit(state: &mut State, draft: Draft, outputs: 
     }
 }
 
-/// Writes the node's clock entry, then the message, then its effect (D2).
+/// Persists a submitted message in the wrong order: the node's clock entry, then the send log, then the OR-sets (defect
+/// D2).
 fn commit_clock_first(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {
     let message = Arc::clone(&draft.message);
     let (node, value) = (message.sender, message.seq());
@@ -40,8 +41,8 @@ fn commit_clock_first(state: &mut State, draft: Draft, outputs: &mut Vec<Output>
         .delivered(node, value, &state.disk.record.clock);
 }
 
-/// Writes the unstamped payload and its effect, leaving the clock unchanged. The effect's dots use the expected
-/// sequence number (D3).
+/// Logs a payload without a vector clock and applies it to the OR-sets, leaving the node's clock unchanged (defect D3).
+/// Added elements get the sequence number that the message is expected to have.
 fn commit_unstamped(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) {
     let effect = Change::Effect(Arc::clone(&draft.message));
     if state.settings.strategies.submit_order == SubmitOrder::LogFirst {
@@ -55,7 +56,7 @@ fn commit_unstamped(state: &mut State, draft: Draft, outputs: &mut Vec<Output>) 
     }
 }
 
-/// Returns the number of unstamped entries in the send log (D3).
+/// Returns the number of entries in the send log that have no vector clock yet (defect D3).
 pub(in crate::causal::step) fn unstamped(state: &State) -> u64 {
     match state.settings.stamps_late() {
         true => (state.sent.len() - state.volatile.stamps.len()) as u64,
@@ -63,7 +64,8 @@ pub(in crate::causal::step) fn unstamped(state: &State) -> u64 {
     }
 }
 
-/// Returns an empty flush while an earlier peer has unconfirmed messages (D12).
+/// Returns an empty transfer for `peer` if a peer before it in the group has unconfirmed messages (defect D12). Returns
+/// `None` if the transfer may proceed.
 pub(in crate::causal::step) fn hold_back(
     state: &State,
     peer: Node,
@@ -95,7 +97,8 @@ pub(in crate::causal::step) fn confirm_on_write(
     }
 }
 
-/// Stamps all unstamped entries, raising the node's clock entry for each. The stamps are not persisted (D3).
+/// Assigns vector clocks to the send log entries that have none, incrementing the node's clock entry for each. The
+/// assigned clocks are not persisted (defect D3).
 pub(in crate::causal::step) fn stamp_all(state: &mut State, outputs: &mut Vec<Output>) {
     if !state.settings.stamps_late() {
         return;
@@ -122,7 +125,8 @@ pub(in crate::causal::step) fn stamp_all(state: &mut State, outputs: &mut Vec<Ou
     }
 }
 
-/// Removes the stamps up to `cursor`, and returns their number (D3).
+/// Drops the in-memory vector clocks of the messages up to sequence number `cursor`, and returns their count (defect
+/// D3).
 pub(in crate::causal::step) fn stamped_and_confirmed(state: &mut State, cursor: u64) -> usize {
     let settings = &state.settings;
     let stamps = &mut state.volatile.stamps;
@@ -131,8 +135,8 @@ pub(in crate::causal::step) fn stamped_and_confirmed(state: &mut State, cursor: 
     count
 }
 
-/// Returns a text message's record if it is not a valid line: the bare payload (D3), or a line with an unrepresentable
-/// payload (D20).
+/// Returns the send log record that a seeded bug writes instead of a valid message line: the bare payload (D3), or a
+/// line with an unchecked payload (D20). Returns `None` without these bugs.
 pub(in crate::causal::step) fn record(
     settings: &Settings,
     stamp: &Clock,
@@ -178,7 +182,7 @@ pub(in crate::causal::step) const fn is_above_wrapped(seq: u64, last: u64, large
 }
 
 impl Settings {
-    /// Returns whether messages are stamped at send time (D3).
+    /// Returns whether messages get their vector clock when they are sent, instead of when submitted (defect D3).
     pub(in crate::causal::step) fn stamps_late(&self) -> bool {
         self.profile == Profile::Text && self.strategies.stamping == Stamping::AtSend
     }

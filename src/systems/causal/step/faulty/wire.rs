@@ -65,7 +65,7 @@ pub(in crate::causal::step) fn confirm_before_sync(state: &State, outputs: &mut 
     }
 }
 
-/// Returns whether the sender's entry may be 0, which is valid for a counter that wraps (D18).
+/// Returns whether a message may have sequence number 0, because the sender's counter can wrap around (defect D18).
 pub(in crate::causal::step) fn has_wrapped(settings: &Settings, decoded: &Decoded) -> bool {
     let mut names = decoded.clock.iter().map(|(name, _)| name);
     settings.strategies.overflow == Overflow::Wraps && names.any(|name| *name == decoded.sender)

@@ -10,19 +10,19 @@ use crate::causal::Name;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Rule {
-    /// A log has one node, and a node has one log.
+    /// Each log has the steps of only one node, and each node has only one log.
     OneLogEach,
     /// All logs have the same members and profile.
     OneGroup,
-    /// Equal clocks imply equal sets.
+    /// Nodes with equal vector clocks have equal OR-sets.
     EqualSets,
-    /// Every received message was submitted with that stamp and operation.
+    /// Every received message was submitted by its sender, with the same vector clock and operation.
     Submitted,
     /// Every message that a node considers confirmed was received by the peer.
     Received,
-    /// Some interleaving has every cause before its effect.
+    /// The logs can be interleaved so that every cause precedes its effect.
     Acyclic,
-    /// No log ends before a step that another depends on.
+    /// No log ends before a step that another log depends on.
     Complete,
 }
 
@@ -32,13 +32,13 @@ pub struct Finding {
     pub rule: Rule,
     /// A human-readable description of the violation.
     pub message: &'static str,
-    /// The clock at which the sets differ, as trace JSON.
+    /// For differing OR-sets, the vector clock at which they differ, as trace JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock: Option<Value>,
     pub places: Vec<Place>,
 }
 
-/// A line of a log.
+/// A log line that a finding cites as evidence.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Place {
     pub file: String,

@@ -19,22 +19,23 @@ pub struct History {
     pub(super) node: Node,
     /// The first step of another member, if the log wrongly contains one.
     pub(super) other_node: Option<(Line, Node)>,
-    /// The calls, kept for a second replay. This takes less memory than the sets after each call.
+    /// The node's operations with their line numbers, kept for a second replay. This takes less memory than keeping the
+    /// OR-sets after each operation.
     pub(super) calls: Vec<(Line, Call)>,
-    /// The line at which each clock was reached, since the state was last lost or replaced.
+    /// Each vector clock of the node with the line at which it was reached, since the state was last lost or replaced.
     pub(super) clocks: Vec<(Line, Clock)>,
     /// The node's messages by sequence number. A number can be reused after a disk loss.
     pub(super) submissions: BTreeMap<u64, Vec<Submission>>,
     /// The line at which each message was first submitted or stored.
     pub(super) stored: BTreeMap<Dot, Line>,
-    /// The node's clock after each take-over and join.
+    /// The line and the resulting clock of each step in which the node adopted a peer's state.
     pub(super) rejoins: Vec<(Line, Clock)>,
-    /// The steps that other nodes caused, in order.
+    /// The events that need a cause in another node's log, in line order.
     pub(super) effects: Vec<(Line, Effect)>,
     /// The messages that the node may have had before the log began.
     pub(super) before: Clock,
-    /// Whether the node's sequence numbers may still change: it lost its directory, and has neither taken over nor
-    /// transferred since (spec 6.8).
+    /// Whether the node's sequence numbers may still change: it lost its directory, and has since neither adopted its
+    /// peers' state nor sent a message (spec 6.8).
     pub(super) is_provisional: bool,
     /// Whether the log ends with a shutdown, and so is complete.
     pub(super) is_closed: bool,
@@ -45,7 +46,7 @@ pub struct History {
 pub(super) struct Submission {
     pub(super) message: Arc<Message>,
     pub(super) line: Line,
-    /// The line of the message's first flush.
+    /// The line at which the message was first sent to a peer.
     pub(super) flushed: Option<Line>,
 }
 
@@ -53,7 +54,7 @@ pub(super) struct Submission {
 #[derive(Debug)]
 pub(super) enum Effect {
     Receipt(Message),
-    /// A received stamp or holdings refer to this message.
+    /// A received vector clock or state snapshot depends on this message.
     Mention(Dot),
     /// `peer` confirmed a message of this node.
     Ack {
@@ -82,7 +83,7 @@ impl History {
         }
     }
 
-    /// Returns the line at which the node first had a message, directly or through holdings.
+    /// Returns the line at which the node first had a message, directly or through a peer's state snapshot.
     pub(super) fn first_had(&self, dot: Dot) -> Option<Line> {
         let mut rejoins = self.rejoins.iter();
         let rejoin = rejoins.find(|(_, clock)| clock.get(dot.node) >= dot.seq);

@@ -4,15 +4,16 @@ use super::history::{Effect, History, Line, Submission};
 use super::order::Edge;
 use super::{Finding, Place, Rule};
 
-/// The effects of all logs, matched with their causes.
+/// The receipts and acknowledgements of all logs, matched with the steps that caused them.
 pub(super) struct Matched<'a> {
     /// The cause-effect edges of each log, in line order.
     pub(super) edges: Vec<Vec<Edge<'a>>>,
-    /// The first effect whose cause may lie beyond the end of a log.
+    /// The finding for the first event whose cause may lie beyond the end of another node's log.
     pub(super) beyond_end: Option<Finding>,
 }
 
-/// Finds the cause of each effect, skipping those whose origin's log is not given.
+/// Matches each receipt and acknowledgement with the step that caused it. Skips those whose cause would be in a log
+/// that is not given.
 pub(super) fn matched(logs: &[History]) -> Result<Matched<'_>, Finding> {
     let mut edges = vec![Vec::new(); logs.len()];
     let mut beyond_end = None;
@@ -43,7 +44,8 @@ pub(super) fn matched(logs: &[History]) -> Result<Matched<'_>, Finding> {
     Ok(Matched { edges, beyond_end })
 }
 
-/// Returns the earliest possible cause. If any cause allows an interleaving, this one does.
+/// Returns the earliest line in the log `origin` that can have caused `effect`. If any cause allows a valid
+/// interleaving, the earliest does.
 fn cause(effect: &Effect, origin: &History) -> Option<Line> {
     let Effect::Receipt(message) = effect else {
         return origin.first_had(effect.dot());
@@ -53,7 +55,7 @@ fn cause(effect: &Effect, origin: &History) -> Option<Line> {
     Some(first.flushed.unwrap_or(first.line))
 }
 
-/// Returns the rule that a missing cause violates, and the relevant line of the origin's log.
+/// Returns the rule that is violated if `effect` has no cause in the log `origin`, and the line of that log to cite.
 fn absence(effect: &Effect, origin: &History) -> (Rule, Place) {
     let message = origin.label(effect.dot());
     if let Some(other) = rival(effect, origin) {
@@ -71,7 +73,8 @@ fn absence(effect: &Effect, origin: &History) -> (Rule, Place) {
     )
 }
 
-/// Returns the submission that finally owns a received message's number: it was not lost and will not be restamped.
+/// Returns the message that `origin` submitted under a received message's sequence number, if that assignment is final:
+/// the message was not lost and will not be renumbered.
 fn rival<'a>(effect: &Effect, origin: &'a History) -> Option<&'a Submission> {
     let Effect::Receipt(message) = effect else {
         return None;

@@ -14,7 +14,8 @@ pub use finding::{Finding, Place, Rule};
 pub use history::History;
 pub use recording::replay;
 
-/// Checks the rules across logs that each conform individually. The logs of some members may be missing.
+/// Checks the logs of a group's nodes against each other. Each log must already conform on its own. The logs of some
+/// members may be missing.
 ///
 /// # Errors
 /// The first violated rule, in the order of [`Rule`].

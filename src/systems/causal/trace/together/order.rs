@@ -3,17 +3,18 @@
 use super::history::{Effect, History, Line};
 use super::{Finding, Rule};
 
-/// A step that must wait for a step of some log.
+/// A happened-before edge from line `cause` of one log to line `line` of another.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge<'a> {
-    /// The index of the log with the cause.
+    /// The index of the log that contains the cause.
     pub(super) origin: usize,
     pub(super) cause: Line,
     pub(super) line: Line,
     pub(super) effect: &'a Effect,
 }
 
-/// Greedily advances any log that is not blocked. No step disables another, so there is no backtracking.
+/// Checks that the logs can be interleaved with every cause before its effect, by greedily advancing any log that is
+/// not blocked. No step disables another, so there is no backtracking.
 pub(super) fn interleave(logs: &[History], edges: &[Vec<Edge<'_>>]) -> Result<(), Finding> {
     let mut left: Vec<&[Edge<'_>]> = edges.iter().map(Vec::as_slice).collect();
     while let Some(log) = left.iter().position(|edges| can_go_on(edges, &left)) {

@@ -1,4 +1,4 @@
-//! A replay that records its node's history.
+//! Replays one node's log, and collects the events to check against the other logs.
 //!
 //! A step's effects are read from the core, because a step that a crash interrupts has no result.
 
@@ -79,14 +79,14 @@ impl Interpreter for Recording<'_> {
     }
 }
 
-/// The part of the state before a step that is needed to compute the step's additions.
+/// The parts of a node's state before a step from which the step's new messages and acknowledgements are derived.
 #[derive(Default)]
 struct PreState {
     sent: usize,
     received: usize,
     cursors: Option<Clock>,
     own: u64,
-    /// The message that a replica submits if the step takes effect.
+    /// The message that the step submits if it takes effect. Set only for a replica.
     draft: Option<Arc<Message>>,
 }
 
@@ -122,7 +122,8 @@ struct Recorder {
     history: History,
     /// The cumulative bytes appended to the send log: 0, then one total per record.
     offsets: Vec<usize>,
-    /// The node's last sequence number when the send log exceeded [`BACKLOG`].
+    /// The node's last sequence number when its send log exceeded [`BACKLOG`]. An ack of that number only drops the
+    /// backlog.
     given_up: Option<u64>,
     has_transferred: bool,
 }
@@ -278,7 +279,8 @@ impl Recorder {
         }
     }
 
-    /// Records a transfer. It makes the sequence numbers final, because a node that knows it is behind sends nothing.
+    /// Records that the node has sent messages. This makes its sequence numbers final, because a node that knows that
+    /// it lost messages sends nothing.
     fn transferred(&mut self) {
         self.has_transferred = true;
         self.history.is_provisional = false;

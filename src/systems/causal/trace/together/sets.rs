@@ -12,7 +12,7 @@ use crate::causal::trace::node::{Core, Nodes};
 /// The maximum number of elements that a finding lists per node.
 const SHOWN: usize = 3;
 
-/// Compares the sets of two nodes at each clock that both reach. O(size of the sets) for each.
+/// Checks that two nodes have equal OR-sets at each vector clock that both reach. O(size of the sets) per clock.
 pub(super) fn compare(one: &History, other: &History) -> Result<(), Finding> {
     // Sets start empty whatever the clock is, so only equal starts are comparable.
     let [start, other_start] = [one, other].map(|log| &log.words.clocks[log.node.index()]);
@@ -54,7 +54,7 @@ fn have_same_messages(one: Core<'_>, other: Core<'_>) -> bool {
     }
 }
 
-/// A second replay of a log.
+/// A second replay of a log, which reconstructs the node's state at given lines.
 struct Rerun<'a> {
     log: &'a History,
     nodes: Nodes,
