@@ -60,7 +60,7 @@ impl Bytes for [u8; 32] {
     }
 }
 
-/// Identifiers of a store that can be kept in a database.
+/// The key, value and address types of a Merkle store that can be encoded for a database.
 pub trait Codec: Ids<Key: Bytes, Value: Bytes, Address: Bytes> {
     /// The name of these identifier types, which is part of the file format.
     const NAME: &'static str;
@@ -72,7 +72,7 @@ pub trait Codec: Ids<Key: Bytes, Value: Bytes, Address: Bytes> {
     fn fits(address: &Self::Address, block: &Block<Self>) -> bool;
 }
 
-/// Numbered blocks, as in a replay: any number is valid for any block.
+/// Blocks addressed by a number, as in trace replay. Any number is valid for any block.
 impl Codec for Text<u32> {
     const NAME: &'static str = "text/numbered";
 
@@ -156,7 +156,7 @@ pub fn decode_entry<I: Codec>(bytes: &[u8]) -> Option<Entry<I>> {
     })
 }
 
-/// Joins two byte strings: the length of the first, then both.
+/// Concatenates two byte strings, prefixed with the length of the first.
 pub(crate) fn pair(first: &[u8], second: &[u8]) -> Vec<u8> {
     let mut out = length(first.len()).to_vec();
     out.extend(first);
@@ -265,7 +265,7 @@ mod tests {
         assert_eq!(decode_block::<Hashed>(&bytes), None);
     }
 
-    /// Addresses of stored blocks must never change: this is the format.
+    /// Checks one known block address. Addresses are part of the file format, so they must never change.
     #[test]
     fn the_address_of_a_block_is_pinned() {
         let block = Block::<Hashed> {

@@ -1,4 +1,4 @@
-//! The tables of a replicated store.
+//! The database tables that persist a replica of the Merkle-DAG store.
 
 pub mod codec;
 
@@ -20,7 +20,7 @@ const ENTRIES: Tiered<&[u8]> = Tiered::new("entries", "entries.runs");
 const PROCESSED: Tiered<()> = Tiered::new("processed", "processed.runs").constant();
 const HEADS: Table<u64> = TableDefinition::new("heads");
 
-/// Name of the dirty flag in `meta`; absent is false.
+/// The key of the dirty flag in the table `meta`. A missing key means false.
 const DIRTY: &str = "dirty";
 
 /// The schema of a [`Disk`]: one table for each of its maps, and the dirty flag in `meta`.
@@ -61,8 +61,9 @@ impl<I: Codec> Schema for MerkleTables<I> {
         Ok(disk)
     }
 
-    /// Omits the records that [`Store::release_records`](concord_systems::merkle::Store::release_records) drops. If
-    /// blocks are missing, loads the whole image, since a repair needs all of it.
+    /// Loads the disk image without the records that
+    /// [`Store::release_records`](concord_systems::merkle::Store::release_records) drops. If blocks are missing, loads
+    /// the whole image, since a repair needs all of it.
     fn load_working(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
         let mut disk = Self::start(from)?;
         if disk.dirty {
@@ -103,7 +104,7 @@ impl<I: Codec> Schema for MerkleTables<I> {
     }
 }
 
-/// The records of one write for the large tables, each of which is written in one batch.
+/// The records that one write adds to the three large tables. Each table is written in one batch.
 #[derive(Default)]
 struct Batch {
     blocks: Vec<Record>,
@@ -181,7 +182,7 @@ impl<I: Codec> MerkleTables<I> {
         Ok(records)
     }
 
-    /// Validates and passes to `take` the entries at or after the key `first`, in order, until `take` stops.
+    /// Decodes the entries from the key `first` on, in order, and passes each to `take` until it returns `Stop`.
     pub(crate) fn entries_from(
         from: &ReadTransaction,
         first: &[u8],
@@ -192,7 +193,8 @@ impl<I: Codec> MerkleTables<I> {
         })
     }
 
-    /// Like [`Self::entries_from`] for sub-counters, without allocating for each.
+    /// Visits the entries from the key `first` on as counter totals. Unlike [`Self::entries_from`], it does not
+    /// allocate per entry.
     pub(crate) fn scan(
         from: &ReadTransaction,
         first: &str,
@@ -209,7 +211,7 @@ impl<I: Codec> MerkleTables<I> {
         })
     }
 
-    /// Loads an image without blocks, marks and entries.
+    /// Loads only the heads and the dirty flag into a new disk image.
     fn start(from: &ReadTransaction) -> Result<Disk<I>, Flaw> {
         let dirty = match from.open_table(META)?.get(DIRTY)? {
             None => false,
@@ -232,7 +234,7 @@ impl<I: Codec> MerkleTables<I> {
         Ok(disk)
     }
 
-    /// Reads and checks all blocks and marks, in the order of their addresses, which both tables have.
+    /// Validates all stored blocks, and passes each to `take` in address order, with whether it is marked as processed.
     fn check_blocks(
         from: &ReadTransaction,
         mut take: impl FnMut(I::Address, Block<I>, bool),
@@ -265,7 +267,7 @@ impl<I: Codec> MerkleTables<I> {
         }
     }
 
-    /// Checks that heads are blocks.
+    /// Checks that every head is a stored block of the recorded height.
     fn check_heads(disk: &Disk<I>) -> Result<(), Flaw> {
         for (address, height) in disk.heads.iter() {
             let block = disk.blocks.get(address);

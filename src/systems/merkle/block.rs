@@ -11,11 +11,11 @@ use crate::map::{SortedMap, SortedSet};
 /// The identifier types of a replicated store. The store only compares and copies them, so a model can use small
 /// integers instead of strings and hashes.
 pub trait Ids: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {
-    /// Full key of an entry.
+    /// The full key of an entry in the store.
     type Key: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// Value of an entry. Its order must be that of its bytes (CTR-16).
+    /// The value of an entry. Values must be ordered like their encoded bytes (CTR-16).
     type Value: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
-    /// Address of a block. Equal content must have equal addresses, different content different ones.
+    /// The address of a block. Two blocks must have equal addresses exactly if their contents are equal.
     type Address: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
 }
 
@@ -23,9 +23,9 @@ pub trait Ids: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Block<I: Ids> {
-    /// One more than the greatest height among the parents; at least 1.
+    /// The block's height in the DAG: one more than the greatest height among its parents, and at least 1.
     pub height: u64,
-    /// Addresses of the heads that the writer had, ascending.
+    /// The addresses of the writer's heads (its latest blocks) at the time of the write, ascending.
     pub parents: Vec<I::Address>,
     /// The key written.
     pub key: I::Key,
@@ -33,11 +33,11 @@ pub struct Block<I: Ids> {
     pub value: I::Value,
 }
 
-/// The entry of one key.
+/// The current value of one key, with the priority that resolves conflicting writes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Entry<I: Ids> {
-    /// Height of the block that wrote it.
+    /// The height of the block that wrote the value. A higher block wins.
     pub priority: u64,
     pub value: I::Value,
 }
@@ -46,13 +46,13 @@ pub struct Entry<I: Ids> {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Disk<I: Ids> {
-    /// Stored blocks, processed or not.
+    /// All stored blocks by address, whether merged or not.
     pub blocks: SortedMap<I::Address, Arc<Block<I>>>,
-    /// At most one entry per key; each is the greatest (height, value) among the merged blocks.
+    /// The entry of each key: the greatest (height, value) among the merged blocks that write it.
     pub entries: SortedMap<I::Key, Entry<I>>,
-    /// Blocks already merged.
+    /// The addresses of the blocks already merged into the entries.
     pub processed: SortedSet<I::Address>,
-    /// Heads with their heights.
+    /// The heads of the DAG (its latest blocks), with their heights.
     pub heads: SortedMap<I::Address, u64>,
     /// Whether ancestors of a head may be missing.
     pub dirty: bool,
@@ -62,22 +62,22 @@ pub struct Disk<I: Ids> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Write<I: Ids> {
-    /// Store a block.
+    /// Stores a block under its address.
     Block(I::Address, Arc<Block<I>>),
-    /// Replace the entry of a key.
+    /// Replaces the entry of a key.
     Entry(I::Key, Entry<I>),
-    /// Mark a block as merged.
+    /// Marks a block as merged.
     Processed(I::Address),
-    /// Remove some heads and add one.
+    /// Removes some heads of the DAG and adds one.
     Heads {
         /// The heads to remove.
         remove: Vec<I::Address>,
         /// The head to add, with its height.
         add: (I::Address, u64),
     },
-    /// Set or clear the dirty flag.
+    /// Sets or clears the dirty flag, which means that blocks may be missing.
     Dirty(bool),
-    /// Apply these writes atomically.
+    /// Applies several writes atomically.
     Batch(Vec<Write<I>>),
 }
 
@@ -129,7 +129,7 @@ impl<I: Ids> Default for Disk<I> {
     }
 }
 
-/// Blocks are hashed by address alone, which their content determines.
+/// Hashes only the address of each block, since the address determines its content.
 impl<I: Ids> Hash for Disk<I> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.blocks.len().hash(state);

@@ -32,8 +32,8 @@ impl<I: Ids> Disk<I> {
 }
 
 impl<I: Ids> Store<I> {
-    /// Returns whether every parent of a processed block is processed, unless the store is dirty or a walk is running
-    /// (CTR-S13).
+    /// Returns whether no block is missing unnoticed (CTR-S13): every parent of a processed block is processed, unless
+    /// the store is marked dirty or is still fetching blocks.
     pub fn holes_are_known(&self) -> bool {
         self.disk.dirty || self.exchange.is_some() || self.disk.processed_is_closed()
     }

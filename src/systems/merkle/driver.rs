@@ -46,17 +46,17 @@ pub trait Backend<D, W> {
     /// If the old state may still be there.
     fn wipe(&mut self) -> Result<(), Self::Error>;
 
-    /// Atomically and durably removes all blocks, marks and heads, and keeps the entries (CTR-26). Returns `false` if
-    /// the backend cannot do that, which is the default.
+    /// Atomically and durably removes all blocks, processed marks and heads, and keeps the entries (CTR-26). Returns
+    /// `false` if the backend does not support pruning, which is the default.
     ///
     /// # Errors
-    /// If the blocks may or may not be removed.
+    /// If pruning fails. The blocks may or may not have been removed.
     fn prune(&mut self) -> Result<bool, Self::Error> {
         Ok(false)
     }
 
-    /// Offers the backend the image of a process that stopped between two calls, after its last write. Returns whether
-    /// the next [`Backend::load`] will return this image without reading the disk.
+    /// Offers the backend the in-memory image of a stopped replica, which includes all its writes. Returns whether the
+    /// next [`Backend::load`] will return this image without reading the disk.
     fn stopped(&mut self, image: D) -> bool {
         drop(image);
         false
@@ -107,7 +107,7 @@ where
     })
 }
 
-/// Runs one announcement or repair to its end, and returns its result.
+/// Processes one announcement of blocks or one repair to completion, and returns its result.
 ///
 /// `fetch` answers each fetch immediately, and `carry` performs the store's writes and syncs.
 ///
@@ -164,11 +164,11 @@ fn answer_each<M: Machine, E>(
 pub enum Durable<'a, I: Ids> {
     /// One atomic write.
     Write(&'a Write<I>),
-    /// Make all writes so far durable.
+    /// A sync, which makes all writes so far durable.
     Sync,
 }
 
-/// Hashes the words of a block to 64 bits, as an address for models.
+/// Hashes a block, given as 64-bit words, to a 64-bit address for use in models.
 pub fn mixed(words: impl IntoIterator<Item = u64>) -> u64 {
     let words = words.into_iter();
     let hash = words.fold(0xcbf2_9ce4_8422_2325_u64, |hash, word| {

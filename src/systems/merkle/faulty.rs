@@ -17,7 +17,8 @@ pub(super) fn write_stepwise<I: Ids>(
     }
 }
 
-/// Returns whether a fetch of this exchange can time out. Under C-14 it cannot while the replica has no heads.
+/// Returns whether the next block fetch can time out. With defect C-14, the first fetches of a replica without heads
+/// cannot.
 pub(super) fn patience<I: Ids>(store: &Store<I>, exchange: &Exchange<I>) -> Patience {
     let is_first = matches!(exchange.stage, Stage::Seed { .. });
     if is_first && store.strategies.first_fetch == FirstFetch::Endless {
@@ -27,7 +28,8 @@ pub(super) fn patience<I: Ids>(store: &Store<I>, exchange: &Exchange<I>) -> Pati
     }
 }
 
-/// Skips an unreadable block. A parent stays reserved, and is not recorded as missing (C-15).
+/// Skips an unreadable block. If it is a parent in a DAG traversal, it stays marked as requested and is not recorded as
+/// missing (defect C-15).
 pub(super) fn keep_reserved<I: Ids>(
     store: &mut Store<I>,
     address: I::Address,

@@ -1,4 +1,4 @@
-//! Keys as paths (CTR-1, CTR-4).
+//! Normalization, prefix matching and escaping of store keys, which are slash-separated paths (CTR-1, CTR-4).
 
 /// Returns the normal form of a key (CTR-1): one leading slash, no empty or dot segments, `..` resolved.
 ///

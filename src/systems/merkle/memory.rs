@@ -17,7 +17,8 @@ impl<I: Ids> Image<Write<I>> for Disk<I> {
     }
 }
 
-/// A backend that keeps its image in memory. It survives a simulated crash of a replica, but not of the process.
+/// A backend that keeps its disk image in memory. The image survives a simulated crash of a replica, but not the end of
+/// the process.
 #[derive(Clone, Debug, Default)]
 pub struct Memory<D> {
     image: D,

@@ -10,26 +10,27 @@ use super::block::{Block, Ids, Write};
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<I: Ids> {
-    /// Write `value` under `key` (CTR-17). Refused while another write is in progress.
+    /// Writes `value` under `key` (CTR-17). Must not be sent while another write is in progress.
     Put { key: I::Key, value: I::Value },
-    /// Write a non-empty group of pairs in order, each block the parent of the next. Once the last block is stored, all
-    /// are merged (CTR-17 steps 3 to 5) with one [`Output::Sync`]. If a block cannot be stored, none is applied.
-    /// Refused while another write is in progress.
+    /// Writes a non-empty group of key-value pairs in order, each block the parent of the next. Once the last block is
+    /// stored, all are merged (CTR-17 steps 3 to 5) with one [`Output::Sync`]. If a block cannot be stored, none is
+    /// applied. Must not be sent while another write is in progress.
     PutAll(Vec<(I::Key, I::Value)>),
-    /// The block of [`Output::Store`] is on disk under this address, or could not be stored.
+    /// The answer to [`Output::Store`]: the address of the stored block, or `None` if it could not be stored.
     Stored(Option<I::Address>),
-    /// An announcement arrived (CTR-18).
+    /// A peer announced the blocks with these addresses (CTR-18).
     Announced(Vec<I::Address>),
-    /// A fetch ended.
+    /// The answer to [`Output::Fetch`].
     Fetched {
-        /// The block asked for.
+        /// The address of the requested block.
         address: I::Address,
         /// The result of the fetch.
         outcome: Fetched<I>,
     },
-    /// Start a repair (CTR-20), even if the store is not dirty. The driver decides when.
+    /// Starts a repair, which fetches the missing ancestors of the heads (CTR-20), even if the store is not dirty. The
+    /// driver decides when.
     Repair,
-    /// The re-announcement timer fired (spec section 6).
+    /// The timer for announcing the replica's heads again has fired (spec section 6).
     Reannounce,
 }
 
@@ -50,7 +51,7 @@ pub enum Fetched<I: Ids> {
 pub enum Output<I: Ids> {
     /// Store this block durably and answer with [`Input::Stored`].
     Store(Arc<Block<I>>),
-    /// Make this write durable before anything after the next [`Output::Sync`] happens.
+    /// Perform this write. It must be durable before any effect after the next [`Output::Sync`] is performed.
     Write(Write<I>),
     /// All writes so far must be durable now.
     Sync,
@@ -60,12 +61,12 @@ pub enum Output<I: Ids> {
         /// Whether the fetch can time out.
         patience: Patience,
     },
-    /// A put ended. Holds the new block to announce, or `None` if nothing was applied. For a group it is the last
-    /// block, which descends from all the others.
+    /// A local write has ended. Holds the address of the new block to announce, or `None` if nothing was applied. For a
+    /// group of writes it is the last block, which descends from all the others.
     Put(Option<I::Address>),
     /// Announce these blocks to the peers.
     Announce(Vec<I::Address>),
-    /// An announcement or a repair has been processed.
+    /// An announcement or a repair has been processed, with this result.
     Exchanged(Exchanged<I>),
 }
 
@@ -74,7 +75,7 @@ pub enum Output<I: Ids> {
 pub enum Patience {
     /// The fetch eventually times out as [`Fetched::Unavailable`].
     Limited,
-    /// The fetch waits forever ([`super::FirstFetch::Endless`] only).
+    /// The fetch waits forever. Only the defect [`super::FirstFetch::Endless`] causes this.
     Endless,
 }
 
@@ -82,10 +83,10 @@ pub enum Patience {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Exchanged<I: Ids> {
-    /// The dirty flag afterwards.
+    /// Whether blocks may still be missing afterwards (the dirty flag).
     pub dirty: bool,
-    /// Blocks newly processed, ascending.
+    /// The addresses of the newly merged blocks, ascending.
     pub merged: Vec<I::Address>,
-    /// Blocks that could not be fetched, ascending.
+    /// The addresses of the blocks that could not be fetched, ascending.
     pub missing: Vec<I::Address>,
 }

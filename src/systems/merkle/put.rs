@@ -11,7 +11,7 @@ use super::step::Effects;
 use super::strategy::{Height, LocalWrite};
 
 impl<I: Ids> Store<I> {
-    /// Begins a put with the first block of its group, whose parents are all current heads.
+    /// Begins a group of local writes by building its first block, whose parents are all current heads.
     pub(super) fn put(
         &mut self,
         key: I::Key,

@@ -16,7 +16,7 @@ pub struct Store<I: Ids> {
     /// The disk image with all writes so far applied.
     pub(super) disk: Disk<I>,
     pub(super) strategies: Strategies,
-    /// The local write in progress, between steps 1 and 2 of CTR-17.
+    /// The local write whose block is being stored, if any (between steps 1 and 2 of CTR-17).
     pub(super) put: Option<Put<I>>,
     /// Announcements and repairs not yet begun, oldest first.
     pub(super) queue: VecDeque<Task<I>>,
@@ -24,11 +24,11 @@ pub struct Store<I: Ids> {
     pub(super) exchange: Option<Exchange<I>>,
     /// The blocks that peers have announced since the last re-announcement.
     pub(super) seen: SortedSet<I::Address>,
-    /// Blocks that arrived unreadable and stay reserved until restart. Empty except under defect C-15.
+    /// The blocks that arrived unreadable and are not requested again until a restart. Empty except with defect C-15.
     pub(super) stuck: SortedSet<I::Address>,
 }
 
-/// A put, or a group of them, whose blocks are not all on disk.
+/// A local write, or a group of them, whose blocks are not all on disk yet.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Put<I: Ids> {
@@ -36,7 +36,7 @@ pub(super) struct Put<I: Ids> {
     pub(super) block: Arc<Block<I>>,
     /// Blocks of the group that are on disk, none of them merged; each is the parent of the next.
     pub(super) stored: Vec<(I::Address, Arc<Block<I>>)>,
-    /// The pairs for which no block has been built yet.
+    /// The remaining key-value pairs of the group, for which no block has been built yet.
     pub(super) rest: VecDeque<(I::Key, I::Value)>,
 }
 
@@ -55,33 +55,33 @@ pub(super) enum Task<I: Ids> {
 #[serde(bound = "")]
 pub(super) struct Exchange<I: Ids> {
     pub(super) stage: Stage<I>,
-    /// The walk in progress; the stage continues when it ends.
+    /// The DAG traversal in progress, if any. `stage` continues when it ends.
     pub(super) walk: Option<Walk<I>>,
-    /// The fetch that was asked for and not answered.
+    /// The address of the block that is being fetched, if any.
     pub(super) fetching: Option<I::Address>,
     pub(super) merged: SortedSet<I::Address>,
     pub(super) missing: SortedSet<I::Address>,
     /// Whether this exchange set the dirty flag only to guard against a crash before its end.
     pub(super) marked: bool,
-    /// Whether a walk of this exchange left a hole.
+    /// Whether this announcement or repair failed to fetch an ancestor block.
     pub(super) hole: bool,
 }
 
-/// The progress of an exchange.
+/// The current phase of processing an announcement or a repair.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) enum Stage<I: Ids> {
-    /// CTR-18 step 1: every announced block becomes a head of an empty replica.
+    /// A replica without heads makes every announced block a head (CTR-18 step 1).
     Seed {
         blocks: Vec<I::Address>,
         next: usize,
     },
-    /// CTR-18 step 2: a walk starts from each announced block.
+    /// The replica traverses the DAG from each announced block (CTR-18 step 2).
     Walk {
         blocks: Vec<I::Address>,
         next: usize,
     },
-    /// CTR-20: blocks to visit, each with the head it was reached from.
+    /// A repair visits all ancestors of the heads (CTR-20). `queue` pairs each block with the head it was reached from.
     Repair {
         queue: VecDeque<(I::Address, I::Address)>,
         visited: SortedSet<I::Address>,
@@ -95,11 +95,11 @@ pub(super) struct Walk<I: Ids> {
     pub(super) root: I::Address,
     /// The work list: stored blocks to be merged.
     pub(super) list: VecDeque<I::Address>,
-    /// Blocks this walk has asked for; never holds the start.
+    /// The ancestors that this traversal has already requested. Never includes its starting block.
     pub(super) reserved: SortedSet<I::Address>,
     /// The block whose parents are being visited, and the index of the next parent.
     pub(super) current: Option<(I::Address, usize)>,
-    /// Whether the parent at that index is reserved and only its block is still awaited.
+    /// Whether the traversal is waiting for the block of the parent that `current` points to.
     pub(super) awaited: bool,
 }
 
@@ -159,7 +159,8 @@ impl<I: Ids> Store<I> {
         self.disk.dirty
     }
 
-    /// Returns the heads that a re-announcement would name now (spec section 6).
+    /// Returns the heads to announce again: those that no peer has announced since the last re-announcement (spec
+    /// section 6).
     pub fn unannounced(&self) -> Vec<I::Address> {
         let heads = self.disk.heads.keys();
         heads

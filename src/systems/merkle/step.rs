@@ -1,4 +1,4 @@
-//! How the store handles each input.
+//! The store's transition function: handles each input, and fetches and merges announced blocks.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl<I: Ids> Machine for Store<I> {
     }
 }
 
-/// The outputs of one step: the writes, an [`Output::Sync`] if there were any, then the rest. So nothing is observable
-/// before it is durable.
+/// A collector that orders the outputs of one step: the writes, an [`Output::Sync`] if there were any, then the rest.
+/// No result is therefore observable before it is durable.
 pub(super) struct Effects<'a, I: Ids> {
     outputs: &'a mut Vec<Output<I>>,
     rest: Vec<Output<I>>,
@@ -120,7 +120,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Works until a fetch is outstanding or nothing is left to do.
+    /// Processes queued announcements and repairs, until a fetch is outstanding or the queue is empty.
     fn advance(&mut self, out: &mut Effects<'_, I>) {
         loop {
             let Some(exchange) = self.exchange.take().or_else(|| self.begin()) else {
@@ -134,7 +134,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Takes the next task, if there is one.
+    /// Starts the next queued announcement or repair, if there is one.
     fn begin(&mut self) -> Option<Exchange<I>> {
         let stage = match self.queue.pop_front()? {
             Task::Announcement(blocks) if self.disk.heads.is_empty() => {
@@ -157,7 +157,7 @@ impl<I: Ids> Store<I> {
         })
     }
 
-    /// Takes one step of an exchange. Returns `None` once it has ended.
+    /// Advances an announcement or repair by one step. Returns `None` once it has ended.
     fn step_exchange(
         &mut self,
         mut exchange: Exchange<I>,
@@ -203,7 +203,7 @@ impl<I: Ids> Store<I> {
         Some(exchange)
     }
 
-    /// Ends an exchange, and outputs its result.
+    /// Ends an announcement or repair, and outputs its result.
     fn end(&mut self, exchange: Exchange<I>, out: &mut Effects<'_, I>) -> Option<Exchange<I>> {
         if exchange.marked && !exchange.hole {
             self.write(Write::Dirty(false), out);
@@ -235,7 +235,7 @@ impl<I: Ids> Store<I> {
         Obtained::Asked
     }
 
-    /// Handles the result of a fetch. An unrequested one is dropped.
+    /// Handles the result of a fetch. A result that was not requested is ignored.
     fn fetched(&mut self, address: I::Address, outcome: Fetched<I>, out: &mut Effects<'_, I>) {
         let Some(mut exchange) = self.exchange.take() else {
             return;
@@ -256,7 +256,7 @@ impl<I: Ids> Store<I> {
         self.exchange = Some(exchange);
     }
 
-    /// Sets the dirty flag before an exchange's first durable write, so that a crash leads to a repair.
+    /// Sets the dirty flag before the first write of an announcement or repair, so that a crash leads to a repair.
     fn mark(&mut self, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         if self.strategies.interruption == Interruption::MarkedDirty && !self.disk.dirty {
             self.write(Write::Dirty(true), out);
@@ -264,7 +264,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Makes an available announced block a head of an empty replica (CTR-18 step 1).
+    /// Makes an announced block, which is stored locally, a head of a replica that had none (CTR-18 step 1).
     fn seeded(&mut self, block: I::Address, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         self.mark(exchange, out);
         self.make_head(block, None, out);
@@ -273,7 +273,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Starts a walk from an available, unprocessed announced block (CTR-18 step 2).
+    /// Starts a DAG traversal from an announced block that is stored locally but not yet merged (CTR-18 step 2).
     fn announced(
         &mut self,
         block: I::Address,
@@ -287,7 +287,7 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Visits an available block during a repair (CTR-20).
+    /// Visits a locally stored block during a repair: queues its parents, and starts merging it if necessary (CTR-20).
     fn visited(
         &mut self,
         block: I::Address,
@@ -334,7 +334,8 @@ impl<I: Ids> Store<I> {
         });
     }
 
-    /// Handles a walk from `root` reaching a known block. If that block is a head, `root` replaces it.
+    /// Updates the heads when the traversal from `root` reaches a known block. If that block is a head, `root` replaces
+    /// it.
     fn reach(&mut self, root: I::Address, head: Option<I::Address>, out: &mut Effects<'_, I>) {
         match self.strategies.walk_root {
             WalkRoot::OnContact => self.make_head(root, head, out),
@@ -344,7 +345,8 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Makes `root` a head in place of `instead`, doing nothing if that changes nothing.
+    /// Makes `root` a head, and removes the head `instead` if one is given. Writes nothing if the heads would not
+    /// change.
     fn make_head(
         &mut self,
         root: I::Address,
@@ -365,7 +367,7 @@ impl<I: Ids> Store<I> {
         );
     }
 
-    /// Takes one step of a walk (CTR-19): merges the next block, or visits the next parent.
+    /// Takes one step of a DAG traversal (CTR-19): merges the next block, or visits the next parent.
     fn walk(&mut self, mut walk: Walk<I>, exchange: &mut Exchange<I>, out: &mut Effects<'_, I>) {
         let Some((address, next)) = walk.current else {
             let Some(address) = walk.list.pop_front() else {
@@ -400,7 +402,7 @@ impl<I: Ids> Store<I> {
         exchange.walk = Some(walk);
     }
 
-    /// Visits one parent (CTR-19 step 3). Returns `false` while its block is being fetched.
+    /// Visits one parent block in a DAG traversal (CTR-19 step 3). Returns `false` while the block is being fetched.
     fn look(
         &mut self,
         parent: I::Address,
@@ -450,7 +452,7 @@ impl<I: Ids> Exchange<I> {
         }
         match &mut self.stage {
             Stage::Seed { next, .. } | Stage::Walk { next, .. } => *next += 1,
-            // End the repair without clearing the dirty flag, as an emptied queue would.
+            // End the repair with the dirty flag still set. Emptying the queue would clear it.
             Stage::Repair { .. } => {
                 self.hole = true;
                 self.stage = Stage::Walk {

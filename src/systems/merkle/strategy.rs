@@ -4,84 +4,91 @@ use serde::Serialize;
 
 use crate::choices::choices;
 
-/// A store's choice between correct and defective behaviour, for each defect. Use [`Strategies::CORRECT`] in
-/// production; [`Strategies::UPSTREAM`] reproduces upstream.
+/// A store's choice between correct and defective behavior, for each defect. Use [`Strategies::CORRECT`] in production;
+/// [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// Whether a local write reaches the disk atomically (C-2).
+    /// Whether a local write reaches the disk atomically (upstream defect C-2).
     pub local_write: LocalWrite,
-    /// When the root of a walk becomes a head (C-4).
+    /// When an announced block becomes a head, relative to the traversal of its ancestors (upstream defect C-4).
     pub walk_root: WalkRoot,
-    /// Whether a crash during an exchange leaves the dirty flag set (C-5).
+    /// Whether a crash while merging announced blocks leaves the dirty flag set (upstream defect C-5).
     pub interruption: Interruption,
-    /// Whether the first fetch of an empty replica can time out (C-14).
+    /// Whether the first fetch of an empty replica can time out (upstream defect C-14).
     pub first_fetch: FirstFetch,
-    /// The handling of a parent that arrives unreadable (C-15).
+    /// The handling of a fetched parent block that cannot be decoded (upstream defect C-15).
     pub unreadable: Unreadable,
     /// Which of two writes to one key wins.
     pub merge: Merge,
-    /// The height of a local write.
+    /// How the DAG height of a local write's block is chosen.
     pub height: Height,
 }
 
 choices! {
     /// How a local write reaches the disk (CTR-17 steps 3 to 5).
     LocalWrite {
-        /// As separate writes: a crash between them orphans the block (C-2).
+        /// A local write updates entry, processed mark and heads separately, so a crash in between orphans its block
+        /// (upstream defect C-2).
         Stepwise,
-        /// As one atomic write.
+        /// A local write updates entry, processed mark and heads in one atomic write.
         Atomic,
-        /// As one atomic write, but the block's parents remain heads. A seeded bug.
+        /// A local write is atomic, but its block's parents remain heads. A seeded bug.
         BesideHeads,
     }
-    /// When the root of a walk becomes a head.
+    /// When an announced block becomes a head, relative to the traversal of its ancestors.
     WalkRoot {
-        /// When the walk reaches a known block, which never happens if an ancestor is missing (C-4).
+        /// An announced block becomes a head when the traversal of its ancestors reaches a known block. That never
+        /// happens if an ancestor is missing (upstream defect C-4).
         OnContact,
-        /// Before the walk, so that a repair finds its missing ancestors.
+        /// An announced block becomes a head before its ancestors are traversed, so that a repair finds missing ones.
         First,
-        /// Before the walk, but the heads that the walk reaches remain heads. A seeded bug.
+        /// An announced block becomes a head before its ancestors are traversed, but the heads among them remain heads.
+        /// A seeded bug.
         BesideHeads,
     }
-    /// Whether a crash during an exchange leaves the dirty flag set.
+    /// Whether a crash while merging announced blocks leaves the dirty flag set, which triggers a repair.
     Interruption {
-        /// The dirty flag is set only at the end of a walk, so a crash leaves no trace (C-5).
+        /// The dirty flag is set only at the end of a DAG traversal, so a crash during it triggers no repair (upstream
+        /// defect C-5).
         Unmarked,
-        /// The dirty flag is set before the exchange's first write, and cleared at its end.
+        /// The dirty flag is set before the first write of an announcement or repair, and cleared at its end.
         MarkedDirty,
     }
     /// Whether a replica without heads gives up fetching an announced block.
     FirstFetch {
-        /// The fetch waits forever, and blocks all later work (C-14).
+        /// A replica without heads waits forever for an announced block, which blocks all later work (upstream defect
+        /// C-14).
         Endless,
-        /// The fetch times out like any other.
+        /// A replica without heads times out when fetching an announced block, as in any other fetch.
         Limited,
     }
-    /// The handling of a parent block that arrives unreadable.
+    /// The handling of a fetched parent block that cannot be decoded.
     Unreadable {
-        /// The block stays reserved until restart, and is never requested again (C-15).
+        /// An undecodable block stays marked as requested, so it is not fetched again until a restart (upstream defect
+        /// C-15).
         Reserved,
-        /// The block counts as missing.
+        /// An undecodable block counts as missing, so a repair fetches it again.
         Missing,
     }
     /// How two writes to one key are merged.
     Merge {
-        /// The higher block wins, at equal height the greater value (CTR-16).
+        /// The write with the higher block wins; at equal heights, the greater value wins (CTR-16).
         HighestWins,
         /// The block that arrives last wins. A seeded bug: the result depends on the order of arrival.
         LatestWins,
     }
-    /// The height of a local write.
+    /// How the DAG height of a local write's block is chosen.
     Height {
-        /// One above the highest head (CTR-17 step 1).
+        /// A new block's height is one above that of the highest head (CTR-17 step 1).
         AboveHighest,
-        /// One above the lowest head. A seeded bug: an older write can then win over a newer one.
+        /// A new block's height is one above that of the lowest head. A seeded bug: an older write can then win over a
+        /// newer one.
         AboveLowest,
     }
 }
 
 impl Strategies {
-    /// The correct behaviour.
+    /// The correct behavior, without any defect.
     pub const CORRECT: Self = Self {
         local_write: LocalWrite::Atomic,
         walk_root: WalkRoot::First,
@@ -92,7 +99,7 @@ impl Strategies {
         height: Height::AboveHighest,
     };
 
-    /// Upstream's behaviour, with its known defects.
+    /// Upstream's behavior, with its known defects.
     pub const UPSTREAM: Self = Self {
         local_write: LocalWrite::Stepwise,
         walk_root: WalkRoot::OnContact,

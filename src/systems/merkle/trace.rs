@@ -1,4 +1,4 @@
-//! Code shared by the trace interpreters of the systems on this store.
+//! Code shared by the trace interpreters of the systems built on the Merkle-DAG store.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use super::driver::{Backend, Durable, Host, exchange};
 use super::message::{Exchanged, Input};
 use super::value::Bytes;
 
-/// One node under replay.
+/// A simulated node in a trace replay.
 #[derive(Debug)]
 pub struct Replica<M, B> {
     pub name: Arc<str>,
-    /// The node's core, while it is running.
+    /// The node's state machine, or `None` while the node is stopped.
     pub running: Option<M>,
     /// The node's disk, which survives a crash.
     pub disk: B,
@@ -41,7 +41,7 @@ impl<M, B> Replica<M, B> {
         replicas.collect()
     }
 
-    /// Returns the core of a running node.
+    /// Returns the state machine of a running node.
     ///
     /// # Panics
     /// If the node is stopped. Interpreters must handle that case first.
@@ -56,10 +56,10 @@ pub fn broken(error: impl std::error::Error) -> Flaw {
     Flaw::of_line(format!("the disk of the replay failed: {error}"))
 }
 
-/// Reads the node ids from a header. They must be distinct, and valid key segments.
+/// Reads the node ids from a trace header. They must be distinct, and valid as path segments of keys.
 ///
 /// # Errors
-/// If they are not; the error names the field.
+/// If an id is repeated or invalid. The error names the field.
 pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
     let nodes = config.strings("nodes")?;
     for (at, node) in nodes.iter().enumerate() {
@@ -74,7 +74,7 @@ pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
     Ok(nodes.into_iter().map(String::from).collect())
 }
 
-/// Reads the argument `name` as the index of a node.
+/// Returns the index of the node that the argument `name` names.
 ///
 /// # Errors
 /// If it is missing or names no node.
@@ -95,17 +95,17 @@ pub fn entries<I: Ids<Key = Arc<str>, Value = Bytes>>(disk: &Disk<I>) -> Value {
 /// An announcement or a repair as a trace describes it.
 #[derive(Debug)]
 pub struct Told<'a, I: Ids> {
-    /// The announcement, or the repair.
+    /// The store input that starts the announcement or repair.
     pub input: Input<I>,
-    /// The nodes that serve blocks. Stopped nodes and the node itself are ignored.
+    /// The indices of the nodes from which blocks can be fetched. Stopped nodes and the fetching node are ignored.
     pub from: &'a [usize],
     /// Blocks that cannot be fetched.
     pub withhold: &'a [I::Address],
-    /// Whether the node dies before the dirty flag is written.
+    /// Whether to drop the write that sets the dirty flag, as if the node crashed before it.
     pub unmarked: bool,
 }
 
-/// Runs an exchange of a running node to its end, and persists its writes.
+/// Processes an announcement or repair on a running node to completion, and persists its writes.
 ///
 /// # Errors
 /// If the disk fails.

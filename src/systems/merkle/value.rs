@@ -1,4 +1,4 @@
-//! Counter values as bytes (CTR-6).
+//! The byte encoding of counter values (CTR-6).
 
 use smallvec::SmallVec;
 

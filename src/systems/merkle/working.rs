@@ -9,21 +9,21 @@ use super::message::{Fetched, Input};
 use super::state::Store;
 use crate::map::{SortedMap, SortedSet};
 
-/// The records that a step may read.
+/// The records that a step of the store may read, and that the driver must load from the disk first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Lookups<I: Ids> {
     /// The keys whose entries are needed.
     pub keys: Vec<I::Key>,
-    /// The blocks whose processed marks are needed.
+    /// The blocks for which the step needs to know whether they are processed.
     pub blocks: Vec<I::Address>,
 }
 
 /// The records that were found on the disk for some [`Lookups`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Records<I: Ids> {
-    /// Entries by key.
+    /// The requested entries that exist, with their keys.
     pub entries: Vec<(I::Key, Entry<I>)>,
-    /// Processed blocks.
+    /// The requested blocks that are marked as processed.
     pub processed: Vec<I::Address>,
 }
 
@@ -53,7 +53,8 @@ impl<I: Ids> Lookups<I> {
 }
 
 impl<I: Ids> Disk<I> {
-    /// Turns an image of only heads and blocks into a working image. `find` looks records up on the disk.
+    /// Completes an image that has only heads and blocks with the entries and processed marks that any step may read.
+    /// `find` looks these records up on the disk.
     ///
     /// # Errors
     /// The errors of `find`.
@@ -71,8 +72,8 @@ impl<I: Ids> Disk<I> {
         Ok(())
     }
 
-    /// Returns the records that any step may read: the marks of the in-memory blocks and their parents, and the entries
-    /// that unprocessed blocks may replace.
+    /// Returns the records that any step may read: the processed marks of the in-memory blocks and their parents, and
+    /// the entries that unprocessed blocks may replace.
     fn lookups(&self) -> Lookups<I> {
         let mut lookups = Lookups::default();
         for (address, block) in self.blocks.iter() {
@@ -85,7 +86,8 @@ impl<I: Ids> Disk<I> {
         lookups
     }
 
-    /// Adds the records that the image lacks. Existing records are at least as new, and are kept.
+    /// Adds records loaded from the disk to this in-memory image. Records already in it are at least as new, and are
+    /// kept.
     pub fn supply(&mut self, records: Records<I>) {
         for (key, entry) in records.entries {
             if self.entries.get(&key).is_none() {
@@ -99,7 +101,7 @@ impl<I: Ids> Disk<I> {
 }
 
 impl<I: Ids> Store<I> {
-    /// Returns the records outside the working image that a step with `input` may read.
+    /// Returns the records that may not be in memory, but that a step with `input` may read.
     pub fn lookups(&self, input: &Input<I>) -> Lookups<I> {
         match input {
             Input::Announced(blocks) => Lookups {
@@ -117,13 +119,13 @@ impl<I: Ids> Store<I> {
         }
     }
 
-    /// Adds records that the image lacks: see [`Disk::supply`].
+    /// Adds records loaded from the disk to the in-memory image. See [`Disk::supply`].
     pub fn supply(&mut self, records: Records<I>) {
         self.disk.supply(records);
     }
 
-    /// Like [`Self::release`], but also drops the records that [`Self::lookups`] requests on demand. Returns whether it
-    /// could.
+    /// Frees memory like [`Self::release`], and also drops the records that [`Self::lookups`] requests on demand.
+    /// Returns false, and drops nothing, while blocks are missing or an operation is in progress.
     pub fn release_records(&mut self) -> bool {
         if !self.may_release() {
             return false;
