@@ -213,7 +213,7 @@ impl Fields {
         let value: Value = match serde_json::from_slice(line) {
             _ if !line.starts_with(b"{") => {
                 return Err(format!(
-                    "the node printed a line that is no answer: {}\n  write debug output to standard error",
+                    "the node printed a line that is not an answer: {}\n  write debug output to standard error",
                     fields.1
                 ));
             }

@@ -140,7 +140,7 @@ fn a_refused_message_is_named_by_its_place_in_the_bulk() {
     let refused = node.receive(&wire).expect_err("y is no member");
     assert_eq!(
         refused.to_string(),
-        "message 1: the clock names \"y\", no member; nothing was stored"
+        "message 1: the clock names \"y\", which is not a member; nothing was stored"
     );
 }
 

@@ -262,7 +262,7 @@ impl Display for Validated {
                 f,
                 "  {place} is cut short{}",
                 if self.refusal.is_some() {
-                    ", and what is missing may explain this:"
+                    ", and the missing lines may explain this:"
                 } else {
                     ""
                 }

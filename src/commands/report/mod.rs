@@ -136,9 +136,7 @@ impl Report {
             }
         }
         let directory = self.out.display();
-        console.print(format_args!(
-            "{GREEN}{directory} is what this build produces{GREEN:#}\n"
-        ))?;
+        console.print(format_args!("{GREEN}{directory} is up to date{GREEN:#}\n"))?;
         Ok(exit::HOLDS)
     }
 }

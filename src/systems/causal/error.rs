@@ -40,7 +40,7 @@ pub enum SubmitError {
     #[error("{tags} tags for {elements} elements; nothing changed")]
     TagCountMismatch { tags: usize, elements: usize },
     /// The node's own clock entry is at its maximum.
-    #[error("the clock entry of this node is {0}, the largest; nothing changed")]
+    #[error("the clock entry of this node is at its maximum, {0}; nothing changed")]
     ClockOverflow(u64),
     /// Too many unconfirmed messages are queued for a peer that was never reached.
     #[error("{bytes} bytes wait for {peer}, which was never reached; nothing changed")]
@@ -91,13 +91,15 @@ pub enum ReceiveError {
     #[error("the node is down; nothing changed")]
     NodeDown,
     /// The received message line cannot be parsed (text profile).
-    #[error("the message is no line of this format: {0}; nothing was stored")]
+    #[error("the message is not a valid line of this format: {0}; nothing was stored")]
     Text(text::Error),
     /// A received frame, or the message in it, is malformed (framed profile).
     #[error("the bulk is not of this format: {0}; nothing was stored")]
     Framed(framed::Error),
     /// The sender is not a member of the group.
-    #[error("message {index}: the sender {name:?} is no member of the group; nothing was stored")]
+    #[error(
+        "message {index}: the sender {name:?} is not a member of the group; nothing was stored"
+    )]
     UnknownSender {
         /// The message's index in the transfer.
         index: usize,
@@ -118,7 +120,7 @@ pub enum ReceiveError {
         name: super::Name,
     },
     /// The clock names a node outside the group.
-    #[error("message {index}: the clock names {name:?}, no member; nothing was stored")]
+    #[error("message {index}: the clock names {name:?}, which is not a member; nothing was stored")]
     UnknownClockNode {
         /// The message's index in the transfer.
         index: usize,

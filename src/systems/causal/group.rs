@@ -38,7 +38,7 @@ pub enum GroupError {
     #[error("{0} members, expected 2 to 65535")]
     Size(usize),
     /// A name is empty or contains a separator.
-    #[error("{0:?} is no name of a node: expected a non-empty one without '|', ':', ';', CR, LF")]
+    #[error("invalid node name {0:?}: expected a non-empty string without '|', ':', ';', CR, LF")]
     Illegal(Name),
     /// A name occurs twice.
     #[error("{0:?} is named twice")]

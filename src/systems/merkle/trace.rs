@@ -68,7 +68,7 @@ pub fn read_nodes(config: &Args<'_>) -> Result<Vec<String>, Flaw> {
             return Err(config.flaw("nodes", format!("\"{node}\", expected {wanted}")));
         }
         if nodes[..at].contains(node) {
-            return Err(config.flaw("nodes", format!("\"{node}\" stands there twice")));
+            return Err(config.flaw("nodes", format!("\"{node}\" is listed twice")));
         }
     }
     Ok(nodes.into_iter().map(String::from).collect())

@@ -254,7 +254,7 @@ pub enum Failure {
     #[error("the user id is empty; nothing was changed")]
     EmptyUserId,
     /// A retweet names no retweeting user (STA-12).
-    #[error("nobody is named as retweeting; nothing was changed")]
+    #[error("the id of the retweeting user is missing; nothing was changed")]
     RetweetByUnknown,
     /// The tweet id or the user id of an unretweet is empty (STA-13).
     #[error("the tweet id or the user id is empty; nothing was changed")]
@@ -272,7 +272,7 @@ pub enum Failure {
     #[error("one of the ids of the reply is empty; nothing was changed")]
     EmptyReplyIds,
     /// The retweet or reply to remove is not stored (STA-13, 15).
-    #[error("there is nothing stored to take back; nothing was changed")]
+    #[error("there is no stored entry to remove; nothing was changed")]
     NotFound,
     /// The node has no counter for the tweet's likes (STA-20).
     #[error("likes of the tweet were never counted here; nothing was changed")]
@@ -290,7 +290,7 @@ pub enum Failure {
     #[error("the node runs without a replicated store; nothing was changed")]
     NoCrdt,
     /// The replicated store could not save the block with the counter's new value (CTR-17 step 2).
-    #[error("the store took nothing; the local change, if any, stays")]
+    #[error("the replicated store rejected the write; any local change is kept")]
     WriteFailed,
     /// The block with the counter's new value was stored, but could not be announced to peers (CTR-17 step 6).
     #[error("applied here but not announced; peers learn of it by re-announcement")]

@@ -231,7 +231,7 @@ fn altered_delta_records_are_refused() {
         "delta record: byte 17, expected a number of changes that have room in the rest";
     const PAYLOAD: &str =
         "delta record: byte 51, expected the length of a route record, at most that of the rest";
-    const NO_UPSERT: &str = "change 1 of the delta: a payload, but it is no upsert";
+    const NO_UPSERT: &str = "change 1 of the delta: a payload, but it is not an upsert";
     let cases: &[Case] = &[
         (
             0,

@@ -163,7 +163,7 @@ fn a_misbehaving_node_gets_a_clear_error() {
         ("hidden_key", &["key is too coarse", "add the missing data to `key`"]),
         ("anonymous", &["would be endless"]),
         ("exit", &["exited without an answer (exit status: 7)", "2  receive [[0,0],[0,0]] from a", "    out of luck"]),
-        ("print", &["a line that is no answer: received something"]),
+        ("print", &["a line that is not an answer: received something"]),
         ("print_json", &["unknown field `level`"]),
         ("truncated", &["it is not JSON"]),
         ("big_integer", &["does not fit into 64 bits"]),

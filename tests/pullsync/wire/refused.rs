@@ -59,7 +59,7 @@ fn a_length_beyond_the_message_is_refused() {
         (Kind::Ack, b"\x0a\x02\x01", 2),
         (Kind::Ruid, b"\x13\x1a\x05\x14", 3),
     ] {
-        refused(kind, body, at, "a value longer than what is left");
+        refused(kind, body, at, "a value longer than the remaining input");
     }
 }
 

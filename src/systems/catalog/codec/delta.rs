@@ -109,7 +109,7 @@ fn change(cursor: &mut Cursor<'_>, index: usize, settings: &Settings) -> Result<
         ChangeKind::Upsert => Some(decode_route(payload, settings)?),
         ChangeKind::Delete | ChangeKind::Unknown if payload.is_empty() => None,
         ChangeKind::Delete | ChangeKind::Unknown => {
-            let flaw = "a payload, but it is no upsert";
+            let flaw = "a payload, but it is not an upsert";
             return Err(Error::InvalidDeltaMutation { index, flaw });
         }
     };

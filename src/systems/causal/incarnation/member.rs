@@ -88,10 +88,10 @@ pub enum TakeOverError {
     #[error("the clock entry of this node is at its largest value")]
     ClockOverflow,
     /// A peer runs a release without greetings, so it cannot send its state.
-    #[error("{peer} runs an older release, which hands over nothing")]
+    #[error("{peer} runs an older release, which cannot transfer its state")]
     OlderRelease { peer: Name },
     /// A peer's state snapshot is invalid.
-    #[error("what {peer} holds cannot be read: {source}")]
+    #[error("cannot decode the state that {peer} sent: {source}")]
     Unreadable { peer: Name, source: Unreadable },
     /// The state that results from the peers' snapshots is invalid for this node.
     #[error(transparent)]

@@ -101,10 +101,10 @@ pub enum Unreadable {
     #[error("{0}")]
     Protobuf(String),
     /// A name does not belong to the group.
-    #[error("{0:?} is no member of the group")]
+    #[error("{0:?} is not a member of the group")]
     Member(String),
     /// The log entry with this index is not a valid message of the group.
-    #[error("entry {0} of the log is no message of the group")]
+    #[error("entry {0} of the log is not a message of this group")]
     Entry(usize),
 }
 

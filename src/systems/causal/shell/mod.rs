@@ -61,7 +61,7 @@ pub enum Unanswered {
     #[error("the node is closed: nothing was done")]
     Refused,
     /// The request was queued, but the node stopped before answering. It may have taken effect.
-    #[error("the node ended before it answered: whether it was done, only its disk knows")]
+    #[error("the node stopped before it answered: the request may or may not have taken effect")]
     Abandoned,
 }
 

@@ -46,9 +46,9 @@ enum Form {
 /// The first run of numbers missing from a set (spec 4, `next`).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Gap {
-    /// The first missing number. `None` if nothing is missing and there was no ceiling.
+    /// The first missing number. If nothing is missing, the ceiling, or `None` without one.
     pub start: Option<u64>,
-    /// The last missing number. `None` if the gap is unbounded or nothing is missing.
+    /// The last missing number. `None` if the gap is unbounded. If nothing is missing, it equals `start`.
     pub end: Option<u64>,
     /// Whether nothing is missing up to the ceiling.
     pub empty: bool,

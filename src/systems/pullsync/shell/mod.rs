@@ -82,7 +82,7 @@ pub struct Refused;
 
 /// The error for a stream that the core or a shutdown has stopped. Further input on it is ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the stream was stopped: what arrives on it is ignored")]
+#[error("the stream was stopped, and further messages on it are ignored")]
 pub struct Stopped;
 
 /// Why a request to store, delete or evict chunks failed.

@@ -36,7 +36,7 @@ impl From<DecodeError> for Malformed {
             ErrorKind::FieldZero => "field number 0, expected at least 1",
             ErrorKind::UnknownWireType(_) => "a wire type above 5, expected 0 to 5",
             ErrorKind::UnexpectedGroup(_) => "the end of a group that has no start",
-            ErrorKind::ValueTruncated { .. } => "a value longer than what is left",
+            ErrorKind::ValueTruncated { .. } => "a value longer than the remaining input",
             ErrorKind::WrongWireType { expected, .. } => match expected {
                 WireType::Varint => "another wire type, expected a varint",
                 _ => "another wire type, expected bytes",

@@ -14,7 +14,7 @@ const MAX_LENGTH: usize = 10;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum FrameError {
     /// The input ends between frames (spec 6, rule 1).
-    #[error("no byte at all, expected a frame")]
+    #[error("empty input, expected a frame")]
     Eof,
     /// The input ends within a frame (spec 6, rules 2 and 4).
     #[error("the input ends {held} bytes into a frame")]

@@ -131,7 +131,7 @@ impl Effect {
         let message = log.label(self.dot());
         match self {
             Self::Receipt(_) => format!("receives {message}"),
-            Self::Mention(_) => format!("receives what depends on {message}"),
+            Self::Mention(_) => format!("receives a message that depends on {message}"),
             Self::Ack { peer, .. } => {
                 format!("takes {message} as confirmed by {}", log.name(*peer))
             }
