@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use common::soak;
 use concord::adapters::causal::{Directory, Durable, Files, Folder, StoreError};
+use concord::systems::causal::strategy::Confirmation;
 use concord::systems::causal::{
     Change, Clock, CrashPoint, Disk, FramedRequest, Group, Input, LogName, Message, Name, Node,
     Output, Profile, Request, Settings, State, Strategies, Write, trace,
@@ -601,4 +602,18 @@ fn one_process_at_a_time_uses_a_directory_and_it_lives_on() {
     drop(node);
     let node = Durable::open(open().expect("it is free"), settings("a"), None).expect("it opens");
     assert_eq!(node.state().disk(), &before);
+}
+
+#[test]
+fn a_step_returns_its_answer_even_if_writes_follow_it() {
+    let mut settings = Arc::unwrap_or_clone(settings("a"));
+    settings.strategies.confirmation = Confirmation::OnWrite;
+    let peer = settings.group.node("b").expect("a member");
+    let mut node = Durable::open(Sim::default(), Arc::new(settings), None).expect("it opens");
+    node.step(create("m", "t")).expect("no write fails");
+    let flush = Input::Flush { peer };
+    let outputs = outputs(&mut node.state().clone(), flush.clone());
+    assert!(matches!(outputs.last(), Some(Output::Sync)), "{outputs:?}");
+    let answer = node.step(flush).expect("no write fails");
+    assert!(matches!(answer, Output::Flushed(Ok(_))), "{answer:?}");
 }

@@ -114,6 +114,9 @@ impl<D: Directory> Durable<D> {
     ///
     /// # Errors
     /// If a write fails.
+    ///
+    /// # Panics
+    /// If a trace is recorded, and the input has the text profile or names a peer outside the group.
     pub fn step(&mut self, input: Input) -> Result<Output, StoreError> {
         if let Some(answer) = self.member.held_back(&input) {
             return Ok(answer);
@@ -129,7 +132,9 @@ impl<D: Directory> Durable<D> {
             let group = &self.member.state().settings().group;
             recorder.end(&live::answer(group, &self.outputs))?;
         }
-        let answer = self.outputs.pop();
+        // With some strategies, writes follow the answer.
+        let mut outputs = self.outputs.drain(..);
+        let answer = outputs.rfind(|output| !matches!(output, Output::Write(_) | Output::Sync));
         Ok(answer.expect("every path of `State::step` pushes an answer"))
     }
 
