@@ -12,7 +12,7 @@ pub enum Error {
     #[error("{file}: found {found}, expected {expected}; nothing was changed")]
     NotADatabase {
         file: String,
-        /// A description of the object at the path.
+        /// A description of the file or directory that was found instead.
         found: String,
         /// The expected file format.
         expected: String,
@@ -51,13 +51,13 @@ pub enum Error {
         file: String,
         source: Box<redb::Error>,
     },
-    /// Earlier writes could not be made durable.
+    /// The writes since the last sync may or may not have reached the disk.
     #[error(
         "{file}: the writes since the last sync may or may not be on disk, all earlier ones are: \
          {cause}; open the file again"
     )]
     InDoubt { file: String, cause: String },
-    /// An earlier write or sync failed.
+    /// The database rejects all calls, because an earlier write or sync failed.
     #[error("{file}: stopped by an earlier failure; nothing was changed; open the file again")]
     Stopped { file: String },
 }

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 
-/// Bytes that are read at once.
+/// The number of bytes per read while searching backwards for a line end.
 const BLOCK: u64 = 1 << 16;
 
 /// Returns the offset after the last line end in the first `len` bytes.

@@ -1,4 +1,4 @@
-//! A macro that declares strategies.
+//! A macro that declares strategies: enums that select between correct and defective behaviour.
 
 /// Declares public enums with the traits that every strategy needs as part of a model's state.
 macro_rules! choices {

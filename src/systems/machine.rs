@@ -1,4 +1,4 @@
-//! The one trait that every core implements.
+//! The state machine trait that the deterministic core of every system implements.
 
 use std::fmt::Debug;
 use std::hash::Hash;

@@ -1,7 +1,7 @@
-//! The protobuf wire format, field by field.
+//! Reads and writes the protobuf wire format, field by field.
 //!
-//! Writing uses prost's keys and varints. Reading does not use prost, which accepts other inputs than
-//! either specification does: see [`Reader`].
+//! Writing uses prost's keys and varints. Reading does not use prost, which accepts other inputs than the `causal` and
+//! `pullsync` specifications do: see [`Reader`].
 
 use std::ops::Range;
 
@@ -24,10 +24,10 @@ pub(crate) struct Reader<'a, const STRICT: bool> {
     end: usize,
 }
 
-/// A field. Its wire type is checked only when its value is accessed.
+/// One field of a protobuf message. Its wire type is checked only when its value is accessed.
 pub(crate) struct Field<'a, const STRICT: bool> {
     pub(crate) number: u64,
-    /// Offset of the first byte after the key.
+    /// The offset of the first byte after the field's protobuf key.
     pub(crate) offset: usize,
     wire_type: WireType,
     raw: &'a Bytes,
@@ -44,7 +44,7 @@ enum Value {
 /// A decoding error, which each system converts to its public error type.
 pub(crate) struct DecodeError {
     pub(crate) kind: ErrorKind,
-    /// The field's number, unless the error is in a key.
+    /// The number of the protobuf field, or `None` if the error is in a field's key.
     pub(crate) field: Option<u64>,
     pub(crate) offset: usize,
 }
@@ -192,7 +192,7 @@ impl<'a, const STRICT: bool> Field<'a, STRICT> {
         Ok(&self.raw[self.range()?])
     }
 
-    /// Returns the value without copying it.
+    /// Returns the value of a length-delimited field, without copying it.
     pub(crate) fn bytes(&self) -> Result<Bytes, DecodeError> {
         Ok(self.raw.slice(self.range()?))
     }

@@ -1,4 +1,5 @@
-//! The synchronization primitives of the shells. No other file of this package uses any directly.
+//! The synchronization primitives of the shells, the thread-safe wrappers around the cores. No other file of this
+//! package uses any directly.
 //!
 //! Shells import this module as `crate::sync`. Loom and shuttle compile the same shell files against their own versions
 //! of these names, called *twins* (`tests/loom`, `tests/shuttle`). Their results rely on these assumptions:
@@ -56,7 +57,7 @@ pub fn lock_small<T>(mutex: &SmallMutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// A wrapping atomic number whose accesses are all sequentially consistent. On x86-64 that costs additions and loads
-/// nothing extra. Loom supports sequential consistency only for fences, so its twin uses those.
+/// nothing extra. Loom supports sequential consistency only for fences, so the loom version uses those.
 #[derive(Debug, Default)]
 pub struct SeqCstU64(AtomicU64);
 
@@ -103,7 +104,8 @@ impl SingleWriterU64 {
         self.0.load(Ordering::SeqCst)
     }
 
-    /// Adds 1. Only one thread at a time may call this: concurrent additions can be lost, and the test twin panics.
+    /// Adds 1. Only one thread at a time may call this: concurrent additions can be lost, and panic in interleaving
+    /// tests.
     #[inline]
     pub fn add_one(&self) {
         let sum = self.0.load(Ordering::Relaxed).wrapping_add(1);
@@ -130,7 +132,7 @@ impl Count {
     }
 
     /// Like [`Self::add`], but several times faster, for a single writer: a load and a store. Concurrent additions can
-    /// be lost, and the test twin panics.
+    /// be lost, and panic in interleaving tests.
     #[inline]
     pub fn add_alone(&self, number: u64) -> u64 {
         let sum = self.0.load(Ordering::Relaxed).wrapping_add(number);
@@ -165,8 +167,8 @@ impl PartialEq for Identity {
 /// A value that is replaced as a whole and read without locks, using `arc-swap`. Readers never wait. The last reader of
 /// a replaced value may be the one that frees it.
 ///
-/// Loads acquire and stores release, and a thread never sees an older value after a newer one. The test twin guarantees
-/// no more, so a load that is not ordered after a store may miss it.
+/// Loads acquire and stores release, and a thread never sees an older value after a newer one. The version for
+/// interleaving tests guarantees no more, so a load that is not ordered after a store may miss it.
 #[derive(Debug)]
 pub struct Published<T>(Arc<ArcSwap<T>>);
 
@@ -193,8 +195,8 @@ impl<T> Published<T> {
     }
 }
 
-/// A guard for a value loaded from a [`Published`]. A few guards per thread are free; with more, each load updates a
-/// shared reference count.
+/// A guard for a value loaded from a [`Published`]. A few guards per thread cost nothing; with more, each load updates
+/// a shared reference count.
 #[derive(Debug)]
 pub struct Loaded<T>(arc_swap::Guard<Arc<T>>);
 
@@ -245,7 +247,7 @@ impl Condvar {
 }
 
 /// A notification for spinning threads, which is faster than waking them from sleep. It is only an optimization: hints
-/// can be missed or spurious, so waiters must check their condition. The test twin gives none.
+/// can be missed or spurious, so waiters must check their condition. Interleaving tests send none.
 #[derive(Debug, Default)]
 pub struct Hint(CachePadded<AtomicU32>);
 
@@ -323,8 +325,8 @@ pub fn let_in<'a, T>(mutex: &'a Mutex<T>, guard: MutexGuard<'a, T>) -> MutexGuar
     lock(mutex)
 }
 
-/// Runs a destructor's effect on shared state. Under a checker it is skipped once the execution has failed, since the
-/// locks no longer exist.
+/// Runs `act`, a destructor's effect on shared state. In interleaving tests it is skipped once the execution has
+/// failed, since the locks no longer exist.
 #[inline]
 pub fn on_drop(act: impl FnOnce()) {
     act();

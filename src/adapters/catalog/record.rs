@@ -1,17 +1,17 @@
-//! The binary encoding of one version. The timestamp is stored in the key.
+//! The binary encoding of one version of a key: a value or a tombstone. Its timestamp is stored in the database key.
 //!
 //! Decoding accepts only the output of encoding, and never panics.
 
 use bytes::Bytes;
 use concord_systems::catalog::store::rules::Version;
 
-/// First byte of a tombstone.
+/// The first byte of a record that marks a deletion.
 const TOMBSTONE: u8 = 0;
 
-/// First byte of a value; its expiry follows, 8 bytes big-endian, then the value.
+/// The first byte of a record that holds a value. The expiry follows (8 bytes, big-endian), then the value.
 const VALUE: u8 = 1;
 
-/// Encodes a version.
+/// Encodes one version of a key, without its timestamp.
 pub(super) fn encode(version: &Version) -> Vec<u8> {
     let Some(value) = &version.value else {
         return vec![TOMBSTONE];
@@ -23,7 +23,7 @@ pub(super) fn encode(version: &Version) -> Vec<u8> {
     bytes
 }
 
-/// Decodes the version with timestamp `ts`.
+/// Decodes a stored record into the version of a key with timestamp `ts`.
 ///
 /// # Errors
 /// Returns a description of the problem if the bytes are malformed.

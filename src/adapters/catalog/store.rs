@@ -1,4 +1,4 @@
-//! The catalog's store contract (spec section 5) on an embedded database.
+//! The catalog's multi-version store (spec section 5), implemented on the embedded database redb.
 //!
 //! Each call is one transaction. A read sees the versions and global numbers of one commit. A write checks for
 //! conflicts, chooses its timestamp and updates versions and numbers atomically, and is synced before the call returns.
@@ -31,10 +31,10 @@ use crate::error::Error;
 /// concatenated byte string they would interleave with the versions of longer keys.
 type VersionKey = (&'static [u8], u64);
 
-/// All versions, encoded by [`record`].
+/// The table of all versions of all keys, encoded by [`record`].
 const VERSIONS: TableDefinition<'_, VersionKey, &[u8]> = TableDefinition::new("versions");
 
-/// The two global numbers by name; a missing number is 0.
+/// The table of the last commit timestamp and the oldest readable timestamp, by name. A missing entry is 0.
 const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
 
 const LAST_COMMIT_TS: &str = "last_commit_ts";
@@ -52,10 +52,10 @@ struct Shared {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
-    /// A summary of the committed versions, built when a split first needs it. Locked from before a commit until it is
-    /// updated.
+    /// A summary of the committed route records, built when a split first needs it. A writer holds this lock from
+    /// before its commit until it has updated the summary.
     summary: Mutex<Option<Summary>>,
-    /// The failure that stopped the store.
+    /// The first write failure, after which all calls fail.
     failure: OnceLock<StoreError>,
 }
 
@@ -304,7 +304,7 @@ impl Store for MvccStore {
                 Ok(to.drop_shadowed(&ReadTables::new(&before)?, min_ts)?)
             },
             |summary, ()| {
-                // The unsound versions may have been removed.
+                // Compaction may have removed the invalid records.
                 summary.take_if(|summary| !summary.is_sound());
             },
         )
@@ -346,7 +346,7 @@ impl fmt::Debug for Checkpoint {
 
 /// The reason why a transaction is aborted.
 enum AbortReason {
-    /// The store contract rejects it.
+    /// The store's rules reject the operation, for example with a write conflict.
     Refused(StoreError),
     /// The database failed or is corrupt.
     Failed(Flaw),
@@ -370,7 +370,7 @@ enum Order {
     Descending,
 }
 
-/// A batch that was written.
+/// A batch of mutations that a transaction has written, kept to update the route summary.
 struct Batch<B> {
     mutations: B,
     commit_ts: u64,
@@ -386,7 +386,7 @@ impl<B: AsRef<[Mutation]>> Batch<B> {
     }
 }
 
-/// The tables in one transaction.
+/// The store's two redb tables, opened in one transaction.
 struct Tables<V, N> {
     versions: V,
     numbers: N,
@@ -612,7 +612,7 @@ fn value_at((place, record): &Entry<'_>, ts: u64) -> Result<Option<Bytes>, Flaw>
     Ok(version.value_at(ts).cloned())
 }
 
-/// The file [`Kind`] of a multi-version store.
+/// The database file format ([`Kind`]) of a multi-version store.
 struct MvccFile {
     cache: usize,
 }
@@ -634,8 +634,8 @@ impl Kind for MvccFile {
         Ok(())
     }
 
-    /// Reads nothing: the records may not fit in memory, and redb has verified their checksums. They are validated on
-    /// access.
+    /// Loads nothing on opening: the records may not fit in memory, and redb has verified their checksums. They are
+    /// validated on access.
     fn read(&self, _: &ReadTransaction) -> Result<(), Flaw> {
         Ok(())
     }

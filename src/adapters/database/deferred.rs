@@ -3,8 +3,8 @@
 //! Opening a database runs crash recovery and marks the file as open. That must not modify a damaged or foreign file,
 //! so writes and flushes are buffered in order until [`DeferredWrites::release`] performs them.
 //!
-//! A storage can also stay readable after a later failure. Writes are then buffered again, and the storage is left as
-//! if the process had crashed at that moment.
+//! Optionally, the storage stays readable after a later I/O failure. Writes are then buffered again, and the storage is
+//! left as if the process had crashed at that moment.
 
 use std::fmt::Debug;
 use std::io;
@@ -15,25 +15,26 @@ use redb::{BackendError, StorageBackend};
 
 use super::file::mark_primary_valid;
 
-/// A shared handle to the storage. The database holds one, and the code that opens it holds another.
+/// A storage wrapper that buffers writes in memory until they are released. Clones share it: the database holds one,
+/// and the code that opens the database holds another.
 #[derive(Debug)]
 pub(crate) struct DeferredWrites<B>(Arc<Inner<B>>);
 
 #[derive(Debug)]
 struct Inner<B> {
     storage: B,
-    /// The buffered operations; `None` once released.
+    /// The buffered storage operations; `None` while writes go directly to the storage.
     log: RwLock<Option<Log>>,
-    /// The slot for a failure that is hidden from the database.
+    /// The slot that records an I/O failure instead of passing it to redb, so that reads keep working.
     failure: Option<Failure>,
 }
 
-/// The first failure of a storage that stays readable. After it, nothing is persisted.
+/// A shared slot for a storage's first I/O error. After that error, the storage stays readable but persists nothing.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Failure(Arc<OnceLock<io::Error>>);
 
 impl Failure {
-    /// Returns a copy of the error, if there was one.
+    /// Returns a copy of the recorded I/O error, if any.
     pub(crate) fn get(&self) -> Option<io::Error> {
         self.0.get().map(copy_of)
     }
@@ -48,9 +49,9 @@ fn copy_of(error: &io::Error) -> io::Error {
 
 #[derive(Debug)]
 struct Log {
-    /// Length of the storage itself.
+    /// The length of the underlying storage, without the buffered operations.
     stored: u64,
-    /// Length of the storage as the database sees it.
+    /// The length of the storage with the buffered operations applied.
     len: u64,
     ops: Vec<Op>,
 }
@@ -94,7 +95,8 @@ impl<B: StorageBackend> DeferredWrites<B> {
         Ok(())
     }
 
-    /// If `op` failed and a failure slot exists, records the error and continues in memory.
+    /// Returns `done`, the result of `op`. If it is an error and a failure slot exists, instead records the error,
+    /// buffers `op` in memory and succeeds.
     fn outlive(&self, done: io::Result<()>, op: impl FnOnce() -> Op) -> io::Result<()> {
         let (Err(error), Some(failure)) = (&done, &self.0.failure) else {
             return done;

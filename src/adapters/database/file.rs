@@ -31,8 +31,8 @@ pub(crate) trait Kind {
     /// Creates the empty tables of a new database.
     fn make(&self, to: &WriteTransaction) -> Result<(), redb::Error>;
 
-    /// Returns a slot for storage failures, which the caller must check after each commit. With one, the database
-    /// continues in memory after a failure; without, it stops.
+    /// Returns a slot for storage failures, which the caller must check after each commit. With a slot, the database
+    /// continues in memory after a failure; with `None`, it stops.
     fn failure(&self) -> Option<Failure> {
         None
     }
@@ -65,20 +65,20 @@ pub(crate) fn with_backend<K: Kind>(
     opened.unwrap_or_else(|found| Err(damaged(name, found, kind)))
 }
 
-/// Begins a transaction of this durability.
+/// Begins a write transaction with two-phase commit and the given durability.
 pub(crate) fn begin(
     redb: &redb::Database,
     durability: Durability,
 ) -> Result<WriteTransaction, redb::Error> {
     let mut transaction = redb.begin_write()?;
     transaction.set_durability(durability)?;
-    // With one phase redb takes a damaged page of the newest commit for a torn write and goes back to
-    // the commit before it, silently; with two it reports the damage. Costs a second flush.
+    // With a one-phase commit, redb treats a damaged page of the newest commit as a torn write, and silently falls back
+    // to the previous commit. With two phases it reports the damage, at the cost of a second flush.
     transaction.set_two_phase_commit(true);
     Ok(transaction)
 }
 
-/// Records that the newest commit is complete. Call it right after a sync.
+/// Sets the flag in redb's file header that marks the newest commit as complete. Call it right after a sync.
 ///
 /// This turns a one-phase commit into the bytes that a two-phase commit leaves, without a second sync. Until the flag
 /// reaches the disk, a power failure leaves a plain one-phase commit, which is just as durable. The flag is part of
@@ -118,13 +118,13 @@ pub(crate) fn read_by<K: Kind, T>(
     })
 }
 
-/// Makes the name of a new file as durable as its content.
+/// Syncs a directory, so that the name of a new file in it is durable.
 #[cfg(unix)]
 pub(crate) fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// Folders cannot be flushed here.
+/// Does nothing: directories cannot be synced on this platform.
 #[cfg(not(unix))]
 pub(crate) fn sync_folder(_: &Path) -> io::Result<()> {
     Ok(())
@@ -191,7 +191,7 @@ fn create<K: Kind>(
     }
 }
 
-/// Opens a storage with all writes held back until its content has been checked.
+/// Opens the database in `storage`, deferring all writes until its content has been verified.
 fn start<K: Kind>(
     name: &str,
     storage: impl StorageBackend,

@@ -1,4 +1,4 @@
-//! An embedded database as the disk of a replica.
+//! A replica's durable storage, in the embedded database redb.
 //!
 //! Synced writes survive a crash of the process or the machine (CTR-13). Each write is atomic, and never survives
 //! without the writes before it. A file that is not an intact database of the right format is rejected by name and left
@@ -35,7 +35,7 @@ pub struct Database<S: Schema> {
     /// Name of the file, for errors.
     file: String,
     redb: redb::Database,
-    /// The image that was loaded on opening, kept until the first write or until it is requested.
+    /// The contents that were loaded on opening, kept until `load` takes them or the first write.
     opened: Option<S::Disk>,
     image: ImageFile<S>,
     unsynced: bool,
@@ -43,7 +43,7 @@ pub struct Database<S: Schema> {
     last: Option<PendingWrite>,
 }
 
-/// The last write before a sync, not committed.
+/// The transaction of the last write before a sync. It stays open, so that the sync commits it durably.
 struct PendingWrite(WriteTransaction);
 
 impl fmt::Debug for PendingWrite {
@@ -64,7 +64,7 @@ impl<S: Schema> Database<S> {
         Self::open_as(path.as_ref(), ImageFile::whole())
     }
 
-    /// Like [`Database::open`], but loads only the working set: see [`Schema::load_working`].
+    /// Like [`Database::open`], but loads only the part that a running replica needs: see [`Schema::load_working`].
     pub(crate) fn open_working(path: &Path) -> Result<Self, Error> {
         Self::open_as(path, ImageFile::working())
     }
@@ -150,7 +150,7 @@ impl<S: Schema> Database<S> {
         Ok(())
     }
 
-    /// Runs one transaction to its commit.
+    /// Runs `apply` in a new write transaction, and commits it.
     fn transact(
         &self,
         durability: Durability,
@@ -182,7 +182,7 @@ impl<S: Schema> Database<S> {
         }
     }
 
-    /// Stops the database after a failure that leaves unsynced writes in doubt.
+    /// Stops the database after a failure, and returns the error that unsynced writes may or may not be on disk.
     fn stop(&mut self, error: &redb::Error) -> Error {
         self.stopped = true;
         Error::InDoubt {
@@ -212,7 +212,7 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
         self.opened = None;
         self.unsynced = true;
         let written = begin(&self.redb, Durability::Immediate).and_then(|mut transaction| {
-            // The frequent commits save a sync: see `file::mark_primary_valid`.
+            // These commits are frequent, so they use one phase to save a sync: see `file::mark_primary_valid`.
             transaction.set_two_phase_commit(false);
             S::apply(&transaction, write)?;
             Ok(transaction)
@@ -251,11 +251,11 @@ impl<S: Schema> Backend<S::Disk, S::Write> for Database<S> {
     }
 }
 
-/// The file [`Kind`] that holds the disk image of schema `S`.
+/// The database file format ([`Kind`]) for the tables of schema `S`.
 #[derive(Debug)]
 struct ImageFile<S> {
     schema: PhantomData<fn() -> S>,
-    /// Whether only the working set is loaded.
+    /// Whether opening loads only the part that a running replica needs, with `Schema::load_working`.
     is_working: bool,
     failure: Failure,
 }

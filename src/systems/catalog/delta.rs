@@ -1,4 +1,4 @@
-//! Deltas between two versions of the table (spec 13.2, 13.3).
+//! Deltas: the changes between two consecutive versions of the route table (spec 13.2, 13.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,11 +34,11 @@ pub struct Change {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
-    /// Inserts the route or replaces it. Code 1.
+    /// Inserts or replaces the route. Encoded as 1.
     Upsert,
-    /// Removes the route, if it is there. Code 2.
+    /// Removes the route, if it exists. Encoded as 2.
     Delete,
-    /// Any other code; it makes the delta invalid.
+    /// An unrecognized kind of change, which makes the delta invalid.
     Unknown,
 }
 

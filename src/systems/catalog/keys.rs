@@ -17,7 +17,7 @@ pub const ROUTE_END: &[u8] = b"!dist|route}";
 /// The prefix of every delta key (spec 13.2).
 pub const DELTA_PREFIX: &[u8] = b"!dist|delta|";
 
-/// Key of the record of the oldest delta retained (spec 13.2).
+/// Key of the record that holds the oldest version in the delta log (spec 13.2).
 pub const DELTA_FLOOR: &[u8] = b"!dist|meta|delta_floor";
 
 /// Returns the key of a route's record. Keys sort by id.

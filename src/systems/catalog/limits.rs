@@ -1,4 +1,4 @@
-//! Constants that the spec fixes.
+//! The limits and defaults that the catalog's specification fixes.
 
 use std::time::Duration;
 
@@ -21,5 +21,5 @@ pub const DEFAULT_BATCH: usize = 128;
 /// The default interval between a watcher's syncs (spec 10).
 pub const DEFAULT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Group of the default route (spec 8).
+/// The replication group that owns the default route (spec 8).
 pub const DEFAULT_GROUP: u64 = 1;

@@ -1,4 +1,4 @@
-//! The inputs and outputs of a store with its nodes.
+//! The inputs and outputs of the catalog's state machine, which consists of a store and the nodes that share it.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -7,39 +7,40 @@ use super::error::Error;
 use super::store::Mutation;
 use super::task::{Call, Returned};
 
-/// An input to a store with its nodes. The driver chooses the numbers that identify nodes and tasks.
+/// An input to the catalog's state machine. The caller chooses the numbers that identify nodes and tasks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Input {
     /// A node starts with a new engine. Ignored if it is already running or does not exist.
     Start {
         node: u8,
-        /// Whether the engine begins with the default route (spec 8).
+        /// Whether the engine begins with one default route for all keys (spec 8).
         default_route: bool,
-        /// The load at which a route is split; 0 means never. Level 1 only.
+        /// The access count at which a route is split; 0 means never. Level 1 only.
         threshold: u64,
     },
-    /// A node loses its engine and its tasks. Ignored if it is down.
+    /// A node crashes, losing its engine and its operations in progress. Ignored if the node is down.
     Crash { node: u8 },
-    /// An operation begins, without taking a step. Ignored if the node is down or the task number is in use.
+    /// A node begins an operation, without taking a step of it. Ignored if the node is down or the task number is in
+    /// use.
     Begin {
         /// The node that runs the operation.
         node: u8,
-        /// The task number on that node, which is free again once the operation ends.
+        /// The number that identifies the operation on its node. It can be reused once the operation ends.
         task: u8,
         /// The operation to perform.
         call: Call,
     },
-    /// One atomic step of an operation. Ignored if there is none.
+    /// A node takes one atomic step of an operation. Ignored if that operation is not in progress.
     Advance {
         /// The node that runs the operation.
         node: u8,
-        /// The task number on that node.
+        /// The number that identifies the operation on its node.
         task: u8,
     },
     /// An external client writes to the store.
     Store(StoreCall),
-    /// A range is registered with one engine only (spec 8). Ignored if the node is down.
+    /// A node adds a route to its own engine, but not to the catalog (spec 8). Ignored if the node is down.
     UpdateRoute {
         node: u8,
         /// The first key of the range.
@@ -67,39 +68,39 @@ pub enum StoreCall {
     /// Applies a batch of mutations atomically (spec 5.3).
     Apply {
         mutations: Vec<Mutation>,
-        /// A key with a version after this timestamp is a conflict.
+        /// The batch's start timestamp. A key that was written later is a conflict.
         start_ts: u64,
         commit_ts: u64,
     },
-    /// Drops old versions (spec 5.3).
+    /// Drops the versions that only reads below `min_ts` need (spec 5.3).
     Compact {
         /// The oldest timestamp that can be read from now on.
         min_ts: u64,
     },
-    /// Saves the state of the store; one is kept.
+    /// Saves the state of the store, replacing the previous checkpoint.
     Checkpoint,
-    /// Restores the checkpoint. Ignored if there is none.
+    /// Restores the store to the last checkpoint. Ignored if there is none.
     Rollback,
-    /// The last commit timestamp falls back (C4). Used only by variants.
+    /// Lowers the store's last commit timestamp, as if a crash had lost it (C4). Used only by defective variants.
     #[doc(hidden)]
     LoseWatermark {
-        /// The new timestamp, if it is below the current one.
+        /// The new last commit timestamp. Ignored unless it is below the current one.
         to: u64,
     },
 }
 
-/// An output of a store with its nodes.
+/// An output of the catalog's state machine: the result of an operation or of a store call.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Output {
-    /// An operation ended.
+    /// A node's operation has ended.
     Done {
         /// The node that ran the operation.
         node: u8,
-        /// The task number on that node.
+        /// The number that identified the operation on its node.
         task: u8,
         /// The result of the operation.
         result: Result<Returned, Error>,
     },
-    /// A call on the store ended.
+    /// The result of a direct call on the store.
     Stored(Result<(), Error>),
 }

@@ -1,5 +1,5 @@
-//! A versioned route catalog: a durable table on a multi-version store, the engines that route by it,
-//! and the watchers that keep them up to date.
+//! A versioned catalog of routes, which assign key ranges to replication groups. The route table is stored in a
+//! multi-version store; each node routes by an in-memory copy (its *engine*), which a *watcher* keeps up to date.
 //!
 //! Guarantees (spec section 12): no save or split is lost, every snapshot comes from one commit, ids are never reused,
 //! and once saves stop, every synced engine reaches the durable version. This assumes that each store operation is

@@ -1,4 +1,4 @@
-//! Route descriptors: validation, catalog order, id floor (spec 1.1, 4).
+//! Route descriptors, with their validation, their sort order and the next free route id (spec 1.1, 4).
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::limits::LAST_STATE;
 
-/// A durable route descriptor (spec 1.1), not necessarily valid. `Ord` compares its fields; tables use
-/// [`catalog_order`].
+/// A route as the catalog stores it: a key range and its owning group (spec 1.1). It is not necessarily valid. `Ord`
+/// compares its fields; tables are sorted by [`catalog_order`].
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Route {
     /// The id, unique within a table and over time; 0 means no id.
@@ -19,7 +19,7 @@ pub struct Route {
     pub start: Bytes,
     /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
-    /// The replication group that owns the range; 0 is none.
+    /// The replication group that owns the range; 0 means no group.
     pub group: u64,
     /// The route's state, at most [`LAST_STATE`].
     pub state: u8,

@@ -1,4 +1,4 @@
-//! A store with the nodes that share it, as one value.
+//! The state of the catalog's state machine: a store and the nodes that share it.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub struct State {
 pub struct Node {
     /// The node's routing table.
     pub engine: Arc<Engine>,
-    /// The node's operations in progress, by the driver's task number.
+    /// The node's operations in progress, by the task number given in `Input::Begin`.
     pub tasks: SortedMap<u8, Task>,
 }
 

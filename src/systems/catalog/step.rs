@@ -1,4 +1,4 @@
-//! How a store and its nodes handle each input.
+//! The catalog's transition function: how the store and the nodes handle each input.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::strategy::Settings;
 use super::task::Task;
 use crate::map::SortedMap;
 
-/// Holds the fields of a [`State`](super::State), so that a model can store each one separately.
+/// Access to the fields of a [`State`](super::State), so that a model can store each one separately.
 pub trait StateLayout: Sized {
     /// Returns the settings of the store and the nodes.
     fn settings(&self) -> &Settings;
@@ -20,7 +20,7 @@ pub trait StateLayout: Sized {
     /// Returns the store.
     fn store_mut(&mut self) -> &mut Arc<Memory>;
 
-    /// Returns the store that a rollback restores.
+    /// Returns the checkpoint of the store that a rollback restores, if any.
     fn checkpoint_mut(&mut self) -> &mut Option<Arc<Memory>>;
 
     /// Returns the slot of a node, which is empty while the node is down.
@@ -98,7 +98,7 @@ fn advance(core: &mut impl StateLayout, at: u8, name: u8, outputs: &mut Vec<Outp
     }
 }
 
-/// Returns `None` for a rollback without a checkpoint.
+/// Performs a direct call on the store, and returns its result; `None` for a rollback without a checkpoint.
 fn call_store(core: &mut impl StateLayout, call: StoreCall) -> Option<Result<(), Error>> {
     let store = core.store_mut();
     Some(match call {

@@ -1,5 +1,5 @@
-//! The choices in which the correct code and its variants differ: one for each of upstream's known defects (spec 14),
-//! and one for each seeded bug.
+//! The catalog's settings, and the switches between correct and defective behaviour: one for each of upstream's known
+//! defects (spec 14), and one for each seeded bug.
 
 use serde::Serialize;
 
@@ -8,9 +8,9 @@ use crate::choices::choices;
 /// The settings of a catalog, its nodes and its store. Use [`Settings::strict`] in production.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Settings {
-    /// The feature level of the spec.
+    /// The feature level: the base catalog, or the catalog with deltas and history.
     pub level: Level,
-    /// The validation of saved tables.
+    /// How strictly a save validates the route table.
     pub admission: Admission,
     /// The enabled defects, if any.
     pub strategies: Strategies,
@@ -40,23 +40,23 @@ pub struct Strategies {
     pub truncation: Truncation,
     /// When a save chooses its commit timestamp (D2).
     pub timestamp: Timestamp,
-    /// How a bootstrap handles losing the race to seed the catalog (D3).
+    /// How a bootstrap reacts when another node writes the initial table first (D3).
     pub late_bootstrap: LateBootstrap,
     /// Whether a save rejects overlapping routes (D4).
     pub neighbours: Neighbours,
-    /// Whether a save rejects retired route ids (D5).
+    /// Whether a save rejects the reuse of old route ids (D5).
     pub retired: Retired,
     /// Whether a batch with an unknown mutation is written in part (D6).
     pub batch: Batch,
     /// Whether a forward scan includes its end key (D7).
     pub scan_end: ScanEnd,
-    /// The state of the halves of a hotspot split (D8).
+    /// Whether the halves of a route that is split for its load inherit its state (D8).
     pub halves: Halves,
-    /// Whether a split fails if the engine is already ahead of it (D9).
+    /// Whether a split fails if the node's engine already has a newer table (D9).
     pub stale_after_split: StaleAfterSplit,
-    /// The order of routes with the same start (D10).
+    /// The order in which an engine lists routes with equal start keys (D10).
     pub equal_starts: EqualStarts,
-    /// The number of deltas that one save deletes (D11).
+    /// Whether the number of old deltas that one save deletes is bounded (D11).
     pub clean_up: CleanUp,
     /// When a save checks for conflicts (C3).
     pub conflict_check: ConflictCheck,
@@ -64,84 +64,84 @@ pub struct Strategies {
     pub watermark: Watermark,
     /// Whether an engine rejects older snapshots (seeded bug).
     pub stale: Stale,
-    /// The next route id that a save writes (seeded bug).
+    /// Whether a save can lower the stored next route id (seeded bug).
     pub counter: Counter,
     /// Whether splits write complete deltas (seeded bug).
     pub split_delta: SplitDelta,
-    /// Whether a delta must follow the engine's version (seeded bug).
+    /// Whether an engine rejects a delta that does not apply to its version (seeded bug).
     pub delta_base: DeltaBase,
-    /// The state of the children of a split (seeded bug).
+    /// Whether the children of a durable split inherit the parent route's state (seeded bug).
     pub children: Children,
     /// The timestamp at which a sync reads the routes (seeded bug).
     pub sync_read: SyncRead,
-    /// The deltas that a reader of the log gets (seeded bug).
+    /// Whether a read of the delta log returns all missed deltas, or only the newest (seeded bug).
     pub log_read: LogRead,
-    /// The table that the history ring records (seeded bug).
+    /// Whether an engine's history records the new or the replaced table for a version (seeded bug).
     pub ring: Ring,
-    /// The versions that the commit guard checks (seeded bug).
+    /// The catalog versions at which `verify_commit` checks key ownership (seeded bug).
     pub guard: Guard,
-    /// Whether phase 2 of an access checks the load again (seeded bug).
+    /// Whether an engine checks a route's load again just before splitting it (seeded bug).
     pub second_look: SecondLook,
-    /// The decoding of a route record without an end (seeded bug).
+    /// Whether a route record without an end key decodes as unbounded (seeded bug).
     pub open_end: OpenEnd,
     /// Whether bytes after a route record are rejected (seeded bug).
     pub surplus: Surplus,
     /// Whether routes and deltas are validated before they are written (seeded bug).
     pub validation: Validation,
-    /// The loads of the halves of a hotspot split (seeded bug).
+    /// Whether the halves of a route that is split for its load start with load 0 (seeded bug).
     pub half_loads: HalfLoads,
     /// Whether an engine rejects snapshots with overlapping routes (seeded bug).
     pub overlapping: Overlapping,
     /// Whether installing a snapshot checks the version again (seeded bug).
     pub recheck: Recheck,
-    /// The versions that compaction drops (seeded bug).
+    /// The versions of a key that compaction drops (seeded bug).
     pub compaction: Compaction,
-    /// The versions that conflict with a batch (seeded bug).
+    /// Whether a newer tombstone counts as a write conflict (seeded bug).
     pub conflicts: Conflicts,
-    /// Whether reads below the retained versions are rejected (seeded bug).
+    /// Whether reads at compacted timestamps are rejected (seeded bug).
     pub read_guard: ReadGuard,
     /// Whether an expired version hides older ones (seeded bug).
     pub expiry: Expiry,
-    /// The last commit timestamp after a put or a deletion (seeded bug).
+    /// Whether a put or deletion can lower the store's last commit timestamp (seeded bug).
     pub last_commit: LastCommit,
-    /// The state that a rollback restores (seeded bug).
+    /// Whether a rollback also restores the store's global timestamps (seeded bug).
     pub rollback: Rollback,
 }
 
 choices! {
-    /// The feature level of the spec.
+    /// The catalog's feature level: the base catalog, or the catalog with deltas and history.
     Level {
         /// The base catalog (spec sections 2 to 12).
         One,
-        /// Adds deltas, the history and the commit guard (spec section 13).
+        /// The catalog with a delta log, a history of recent tables and ownership checks on commit (spec section 13).
         Two,
     }
-    /// The validation of saved tables (spec 6).
+    /// How strictly a save validates the route table (spec 6).
     Admission {
-        /// Saves reject overlapping routes and retired ids.
+        /// Saves reject overlapping routes and the reuse of old route ids.
         Strict,
-        /// Saves accept every table that upstream accepts.
+        /// Saves accept overlapping routes and reused route ids, as upstream does.
         Permissive,
     }
     /// The error for a route record that ends within a field.
     Truncation {
-        /// The record is reported as invalid (spec 3.2).
+        /// A truncated route record is reported as invalid (spec 3.2).
         InvalidRecord,
-        /// The error is "end of input" (D1).
+        /// A truncated route record is reported as "end of input" (D1).
         EndOfInput,
     }
     /// When a save chooses its commit timestamp.
     Timestamp {
-        /// Atomically with the write (spec 6.2 step 13).
+        /// A save chooses its commit timestamp atomically with the write (spec 6.2 step 13).
         WithWrite,
-        /// In a separate step before the write (D2).
+        /// A save chooses its commit timestamp in a separate step before the write (D2).
         BeforeWrite,
     }
-    /// How a bootstrap handles losing the race to seed the catalog.
+    /// How a bootstrap reacts when another node writes the initial table first.
     LateBootstrap {
-        /// The bootstrap adopts the other node's table (spec 9).
+        /// The bootstrap loads the table that a competing node wrote first (spec 9).
         Adopts,
-        /// The bootstrap fails (D3).
+        /// The bootstrap fails if a competing node wrote the initial table first (D3).
         Fails,
     }
     /// Whether a save rejects overlapping routes under strict admission.
@@ -151,219 +151,219 @@ choices! {
         /// Overlapping routes are saved (D4).
         Unchecked,
     }
-    /// Whether a save rejects new routes with retired ids under strict admission.
+    /// Whether a save under strict admission rejects retired route ids: those of new routes below the next route id.
     Retired {
-        /// Retired ids are rejected (spec 6.2 step 10).
+        /// A save rejects new routes that reuse an old id (spec 6.2 step 10).
         Refused,
-        /// Retired ids are saved (D5).
+        /// A save accepts new routes that reuse an old id (D5).
         Accepted,
     }
     /// How a store handles a batch with a mutation of unknown kind.
     Batch {
-        /// No mutation of the batch is written (spec 5.3).
+        /// A batch with an unknown mutation is rejected as a whole (spec 5.3).
         Whole,
-        /// The mutations before the unknown one are written (D6).
+        /// A batch with an unknown mutation is written up to that mutation (D6).
         Half,
     }
     /// Whether a forward scan includes its end key.
     ScanEnd {
-        /// The end key is excluded (spec 5.2).
+        /// A forward scan excludes its end key (spec 5.2).
         Excluded,
-        /// The end key is included (D7).
+        /// A forward scan includes its end key (D7).
         Included,
     }
-    /// State of the halves of a hotspot split.
+    /// The state of the two halves when an engine splits a route for its load.
     Halves {
-        /// The halves inherit the route's state (spec 8).
+        /// Both halves inherit the state of the route that was split (spec 8).
         Inherit,
-        /// The halves are always active (D8).
+        /// Both halves of a split route become active, even if it was write-fenced or migrating (D8).
         Active,
     }
-    /// How a split handles an engine that is already ahead of it.
+    /// The result of a committed split if the node's engine already has a newer table.
     StaleAfterSplit {
-        /// The split succeeds (spec 7).
+        /// A committed split succeeds even if the engine already has a newer table (spec 7).
         Ignored,
-        /// The split is reported as failed (D9).
+        /// A committed split is reported as failed if the engine already has a newer table (D9).
         Reported,
     }
-    /// The order of routes with the same start.
+    /// The order in which an engine lists routes with equal start keys.
     EqualStarts {
-        /// The order of registration (spec 8).
+        /// Routes with equal start keys are listed in the order in which they were added (spec 8).
         Stable,
-        /// The reverse order of registration, which upstream can produce (D10).
+        /// Routes with equal start keys are listed newest first, which upstream's unstable sort can produce (D10).
         Reversed,
     }
     /// The number of old deltas that one save deletes.
     CleanUp {
-        /// At most a fixed number (spec 13.3).
+        /// A save deletes at most 1024 old deltas (spec 13.3).
         Bounded,
-        /// One for each version that leaves the window (D11).
+        /// A save deletes the delta of every version that leaves the log, without limit (D11).
         Unbounded,
     }
     /// When a save looks for conflicts.
     ConflictCheck {
-        /// Atomically with the write (spec 11).
+        /// A save checks for conflicts atomically with the write (spec 11).
         WithWrite,
-        /// In a separate step before the write (C3).
+        /// A save checks for conflicts in a separate step before the write (C3).
         BeforeWrite,
     }
     /// When the last commit timestamp is raised.
     Watermark {
-        /// Atomically with the write (spec 5.1).
+        /// The last commit timestamp is raised atomically with the write (spec 5.1).
         WithWrite,
-        /// In a separate step before the write, and not durably (C4).
+        /// The last commit timestamp is raised in a separate step before the write, and not durably (C4).
         BeforeWrite,
     }
     /// How an engine handles a snapshot older than its table.
     Stale {
-        /// The older snapshot is rejected (spec 8).
+        /// An engine rejects a snapshot that is older than its table (spec 8).
         Refused,
         Installed,
     }
-    /// The next id that a save writes.
+    /// How a save computes the next route id that it stores.
     Counter {
-        /// The next id never decreases (spec 6.2).
+        /// The stored next route id never decreases (spec 6.2).
         Raised,
-        /// The next id is the saved table's largest id plus one.
+        /// The stored next route id is the saved table's largest id plus one, so it can decrease.
         Recomputed,
     }
     /// Whether a split writes its delta.
     SplitDelta {
-        /// The complete delta is written (spec 13.8).
+        /// A split writes its complete delta (spec 13.8).
         Written,
         Omitted,
-        /// Written without the deletion of the parent.
+        /// A split writes its delta without the deletion of the parent route.
         WithoutParent,
     }
-    /// State of the children of a split.
+    /// The state of the two child routes of a durable split.
     Children {
-        /// The children inherit the parent's state (spec 7).
+        /// Both child routes inherit the parent route's state (spec 7).
         Inherit,
         Active,
     }
-    /// The deltas that a reader of the log gets.
+    /// The deltas that a read of the delta log returns.
     LogRead {
-        /// All deltas after the cursor, up to the limit (spec 13.4).
+        /// A read of the log returns all deltas after the reader's version, up to the limit (spec 13.4).
         All,
-        /// Only the newest delta.
+        /// A read of the log returns only the newest of the requested deltas.
         Newest,
     }
     /// The timestamp at which a sync reads the routes.
     SyncRead {
-        /// The timestamp at which it read the version (spec 10).
+        /// A sync reads the routes at the timestamp at which it read the version (spec 10).
         OneTimestamp,
-        /// The newest timestamp.
+        /// A sync reads the routes at the newest timestamp, so they may not match the version that it read.
         Newest,
     }
-    /// How an engine handles a delta that does not follow its version.
+    /// How an engine handles a delta that does not apply to its current version.
     DeltaBase {
-        /// The delta is rejected (spec 13.5).
+        /// An engine rejects a delta that does not apply to its current version (spec 13.5).
         Checked,
         Unchecked,
     }
-    /// The table that the history ring records for a version.
+    /// The route table that an engine's history records for a new version.
     Ring {
-        /// The table that was installed (spec 13.6).
+        /// The history records the newly installed table (spec 13.6).
         Installed,
-        /// The table that was replaced.
+        /// The history records the previous table under the new version.
         Replaced,
     }
-    /// The versions that the commit guard checks.
+    /// The catalog versions at which `verify_commit` checks that a group owns the keys that it writes.
     Guard {
-        /// The observed and the current version (spec 13.7).
+        /// Key ownership is checked at the version that the transaction observed, and at the current one (spec 13.7).
         Both,
-        /// Only the observed version.
+        /// Key ownership is checked only at the version that the transaction observed.
         Observed,
-        /// Only the current version.
+        /// Key ownership is checked only at the engine's current version.
         Current,
     }
-    /// Versions that compaction drops.
+    /// The versions of a key that compaction drops.
     Compaction {
-        /// The versions older than the newest one at or below the bound (spec 5.3).
+        /// Compaction drops the versions older than a key's newest one at or below `min_ts` (spec 5.3).
         Shadowed,
-        /// All versions at or below the bound.
+        /// Compaction drops all versions at or below `min_ts`, even one that is still visible.
         Older,
     }
-    /// Versions that conflict with a batch.
+    /// The versions of a key that can cause a write conflict.
     Conflicts {
-        /// A key's newest version, even a tombstone (spec 5.3).
+        /// The conflict check uses a key's newest version, even if it is a tombstone (spec 5.3).
         Any,
-        /// A key's newest version that is not a tombstone.
+        /// The conflict check ignores tombstones, so it misses concurrent deletions.
         Values,
     }
-    /// How a store handles reads below the retained versions.
+    /// How a store handles a read at a timestamp that was compacted.
     ReadGuard {
-        /// The read is rejected (spec 5.2).
+        /// A read at a compacted timestamp is rejected (spec 5.2).
         Refuses,
-        /// The read is answered from the remaining versions.
+        /// A read at a compacted timestamp is answered from the remaining versions.
         Answers,
     }
     /// The effect of an expired version on older ones.
     Expiry {
         /// An expired version hides older ones (spec 5.2).
         Hides,
-        /// The newest unexpired version is visible.
+        /// Reads skip expired versions, so an older value becomes visible again.
         Uncovers,
     }
-    /// The last commit timestamp after a put or deletion.
+    /// How a put or deletion updates the store's last commit timestamp.
     LastCommit {
-        /// The maximum of its old value and the write's timestamp (spec 5.3).
+        /// A write never lowers the last commit timestamp (spec 5.3).
         Raised,
-        /// The write's timestamp, even if it is lower.
+        /// A write sets the last commit timestamp to its own, even if that is lower.
         Replaced,
     }
-    /// The state that a rollback restores.
+    /// The parts of a store that a rollback restores.
     Rollback {
-        /// The versions and both global timestamps (spec 5.3).
+        /// A rollback restores the versions, the last commit timestamp and the oldest readable timestamp (spec 5.3).
         Whole,
         Versions,
     }
-    /// Whether phase 2 of an access checks the load again.
+    /// Whether an engine checks a route's load again just before splitting it.
     SecondLook {
-        /// The route is split only if it is still hot (spec 8).
+        /// A route is split only if its load is still at or above the threshold (spec 8).
         Taken,
-        /// The route is split regardless of its load.
+        /// The route that now owns the key is split without checking its load again.
         Skipped,
     }
-    /// The end that a route record without one decodes to.
+    /// How a route record without an end key is decoded.
     OpenEnd {
-        /// No end: the route is unbounded (spec 3.2).
+        /// A route record without an end key decodes as unbounded (spec 3.2).
         Unbounded,
-        /// An empty end, which is below every key.
+        /// A route record without an end key decodes with an empty end, which is below every key.
         Empty,
     }
     /// How decoding handles bytes after a route record.
     Surplus {
-        /// The record is invalid (spec 3.2).
+        /// A route record with trailing bytes is rejected (spec 3.2).
         Refused,
-        /// Extra bytes are ignored, which only later codec versions allow (spec 13.1).
+        /// Trailing bytes are ignored in every route record, although only later codec versions allow them (spec 13.1).
         Ignored,
     }
     /// When routes and deltas are validated.
     Validation {
-        /// Before they are written and after they were read (spec 3.2, 13.2).
+        /// Routes and deltas are validated both when encoded and when decoded (spec 3.2, 13.2).
         Both,
-        /// Only after they are read.
+        /// Routes and deltas are validated only when decoded, so invalid ones can be written.
         OnReading,
     }
-    /// Loads of the halves of a hotspot split.
+    /// The initial access counts of the two halves when an engine splits a route for its load.
     HalfLoads {
-        /// Both halves start at 0 (spec 8).
+        /// Both halves of a split route start with an access count of 0 (spec 8).
         Zero,
-        /// Both halves keep the route's load.
+        /// Both halves of a split route inherit its access count.
         Kept,
     }
     /// How an engine handles a snapshot with overlapping routes.
     Overlapping {
-        /// The snapshot is rejected (spec 8).
+        /// An engine rejects a snapshot with overlapping routes (spec 8).
         Refused,
         Installed,
     }
     /// Whether installing a snapshot checks the engine's version again.
     Recheck {
-        /// The version is checked again (spec 8).
+        /// Installing a prepared snapshot checks the engine's version again (spec 8).
         Taken,
-        /// The version is assumed to be unchanged.
+        /// Installing a prepared snapshot assumes that the engine's version has not changed.
         Skipped,
     }
 }

@@ -1,7 +1,7 @@
 //! Operations of a node as sequences of atomic steps (spec 11).
 //!
-//! Each really atomic action is one step, so a driver can interleave anything between steps. The mutex that serializes
-//! a node's splits belongs to the driver; nothing here depends on it.
+//! Each action that is atomic in a real system is one step, so a caller can interleave anything between steps. The
+//! mutex that serializes a node's splits belongs to the caller; nothing here depends on it.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -19,31 +19,32 @@ use super::strategy::Settings;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// Read the catalog (spec 6.1).
+    /// Reads the catalog's version and routes (spec 6.1).
     Snapshot,
-    /// Replace the table (spec 6.2).
+    /// Replaces the whole route table (spec 6.2).
     Save {
         /// The catalog version that the save replaces.
         expected: u64,
         /// The new table, in any order.
         routes: Vec<Route>,
     },
-    /// Split a route durably (spec 7).
+    /// Splits a route of the durable catalog (spec 7).
     Split {
         /// The catalog version that the split changes.
         expected: u64,
         route_id: u64,
-        /// The first key of the right child.
+        /// The split key: the first key of the right child route.
         key: Bytes,
     },
-    /// Load the catalog into a starting node, and seed it first if it is empty (spec 9).
+    /// Loads the catalog into a starting node. If the catalog is empty, saves the node's routes first (spec 9).
     Bootstrap,
-    /// Update the engine to the catalog's newer version, if any (spec 10, 13.5).
+    /// Updates the engine to the catalog's newer version, if any (spec 10, 13.5).
     Sync {
         /// The maximum number of deltas, at level 2. Zero or less selects the default.
         batch: i64,
     },
-    /// Count an access (spec 8). Level 1 only.
+    /// Counts an access to a key's route, and splits the route if its load reaches the threshold (spec 8). Level 1
+    /// only.
     Access {
         /// The accessed key.
         key: Bytes,
@@ -57,15 +58,15 @@ pub enum Task {
     Begun(Call),
     /// A snapshot read that has the version, but not yet the routes.
     Reading(Reading),
-    /// A save that is prepared.
+    /// A save that is prepared, but not yet committed.
     Saving(SavePlan),
-    /// A split that is planned.
+    /// A split that is planned, but not yet committed.
     Splitting(SplitPlan),
-    /// A split that is durable, and not yet in the engine.
+    /// A split that is committed, but not yet loaded into the node's engine.
     Adopting(Split, Adopting),
     Bootstrapping(Bootstrapping),
     Syncing(Syncing),
-    /// An access whose first phase found the route hot.
+    /// An access that raised its route's load to the threshold; the split of the route is next.
     Accessing {
         /// The accessed key.
         key: Bytes,
@@ -86,19 +87,19 @@ pub enum Returned {
     Split(Box<Split>),
     /// The node's table after the bootstrap.
     Bootstrapped(Snapshot),
-    /// The engine has reached the version that was read.
+    /// A sync has ended: the engine is at least at the catalog version that was read.
     Synced,
-    /// The access is counted, if there was a route.
+    /// An access has ended. It was counted if a route owns the key.
     Accessed,
 }
 
 impl Task {
-    /// Starts an operation.
+    /// Creates the task for an operation, without taking a step.
     pub const fn new(call: Call) -> Self {
         Self::Begun(call)
     }
 
-    /// Takes one atomic step. `settings` must be the engine's.
+    /// Takes the next atomic step of the operation. `settings` must be the engine's.
     ///
     /// # Errors
     /// The step can end the operation with its error.
@@ -140,7 +141,7 @@ impl Task {
         }
     }
 
-    /// Runs a whole operation.
+    /// Runs all steps of an operation, and returns its result.
     ///
     /// # Errors
     /// The errors of the operation.

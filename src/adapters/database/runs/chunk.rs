@@ -1,4 +1,4 @@
-//! Chunks: many records of a run, packed into one redb record.
+//! Chunks: consecutive records of a sorted run, packed into one redb record.
 //!
 //! A chunk's key is its run number and its last record key, so a record can only be in the first chunk at or after its
 //! key. Inside, keys and values alternate, each with a four-byte length prefix. Numbers are big-endian.
@@ -16,7 +16,7 @@ const LENGTH: usize = 4;
 /// A builder that packs sorted records into chunks.
 #[derive(Default)]
 pub(super) struct Chunks {
-    /// Each chunk, with the position of its last key.
+    /// The encoded chunks, each with the byte range of its last key.
     chunks: Vec<(Vec<u8>, Range<usize>)>,
     bytes: usize,
 }
@@ -44,7 +44,7 @@ impl Chunks {
         self.bytes += size(key, value);
     }
 
-    /// Appends the chunks to a run.
+    /// Writes the chunks to `table`, as the next chunks of run number `run`.
     pub(super) fn store(&self, table: &mut RunTable<'_>, run: u64) -> Result<(), redb::Error> {
         for (chunk, last) in &self.chunks {
             table.insert(&*name(run, &chunk[last.clone()]), chunk.as_slice())?;
@@ -132,7 +132,7 @@ fn name(run: u64, last: &[u8]) -> Vec<u8> {
     [&run.to_be_bytes(), last].concat()
 }
 
-/// Returns an exclusive upper bound for the chunk keys of a run.
+/// Returns an exclusive upper bound for the redb keys of a run's chunks.
 fn end(run: u64) -> Vec<u8> {
     name(run.saturating_add(1), &[])
 }
@@ -142,7 +142,7 @@ fn size(key: &[u8], value: &[u8]) -> usize {
 }
 
 fn put(part: &[u8], chunk: &mut Vec<u8>) -> Range<usize> {
-    // redb refuses a chunk with a part that is too long for this.
+    // The cast is safe, because redb rejects a chunk with a part that is too long for 32 bits.
     chunk.extend((part.len() as u32).to_be_bytes());
     chunk.extend(part);
     chunk.len() - part.len()..chunk.len()

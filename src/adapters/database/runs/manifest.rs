@@ -1,18 +1,18 @@
-//! The manifest: the list of a table's runs and of the merges in progress.
+//! The manifest: the list of a table's sorted runs and of the merges in progress.
 
 use super::{ReadableRuns, RunTable};
 
 /// The manifest's key in the chunk table. No chunk has an empty key.
 const KEY: &[u8] = b"";
 
-/// A run is merged with all newer runs once their total size is this multiple of its own. So a byte is copied once each
-/// time the table grows fourfold.
+/// The size ratio that triggers a merge: a run is merged with all newer runs once their total size is this multiple of
+/// its own. So a byte is copied once each time the table grows fourfold.
 const OUTGROWN: u64 = 3;
 
-/// Stored numbers of runs are below this one, so that counting on cannot overflow.
+/// The exclusive upper bound for stored run numbers, so that incrementing one cannot overflow.
 const MAX_NUMBER: u64 = 1 << 63;
 
-/// The runs of a table, oldest first. Stored as three big-endian numbers for each.
+/// The list of a table's sorted runs, oldest first. Each is stored as three big-endian numbers.
 pub(super) struct Manifest(Vec<Run>);
 
 struct Run {
@@ -22,9 +22,9 @@ struct Run {
     inputs: usize,
 }
 
-/// A merge in progress, identified by its run numbers.
+/// A merge of sorted runs in progress, given by the numbers of its input and output runs.
 pub(super) struct Merge {
-    /// The input runs, newest first.
+    /// The numbers of the runs being merged, newest first.
     pub(super) inputs: Vec<u64>,
     pub(super) output: u64,
 }

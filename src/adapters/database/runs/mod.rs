@@ -25,25 +25,26 @@ pub(crate) use scan::Scan;
 /// A key and its value.
 pub(crate) type Record = (Vec<u8>, Vec<u8>);
 
-/// The minimum number of records in a write that is stored as a run.
+/// The minimum number of records for which a write is stored as a sorted run instead of in the B-tree.
 const MANY: usize = 32;
 
-/// The bytes that each merge advances per byte written, so that it ends before its next inputs pile up.
+/// The number of bytes that each merge processes per byte written, so that it ends before its next inputs pile up.
 const PACE: usize = 4;
 
 /// The maximum number of bytes that a merge holds in memory.
 const SLICE: usize = 1 << 20;
 
-/// Chunks by run and last key, and the [`Manifest`].
+/// The redb table that holds the chunks of all runs, keyed by run number and last key, and the [`Manifest`].
 type RunTable<'t> = redb::Table<'t, &'static [u8], &'static [u8]>;
 type ReadOnlyRunTable = ReadOnlyTable<&'static [u8], &'static [u8]>;
 
-/// A table and its runs. Records are added or replaced, never removed.
+/// A table that stores small writes in a B-tree and large writes as sorted runs. Records are added or replaced, never
+/// removed.
 pub(crate) struct Tiered<V: Value + 'static> {
     tree: Table<V>,
-    /// The table of runs, created with the first run.
+    /// The redb table that holds the sorted runs, created with the first run.
     runs: Table<&'static [u8]>,
-    /// Whether a key has the same value whenever it is written.
+    /// Whether a key's value never changes once it is written.
     is_constant: bool,
 }
 
@@ -126,7 +127,7 @@ impl<V: Value + 'static> Tiered<V> {
     }
 }
 
-/// Adds a run, and does its share of the merges.
+/// Stores `chunks` as a new run, and advances each merge in progress in proportion to the run's size.
 fn append(table: &mut RunTable<'_>, chunks: &Chunks) -> Result<(), redb::Error> {
     let mut manifest = Manifest::read(table)?;
     chunks.store(table, manifest.add(chunks.bytes()))?;
@@ -172,7 +173,7 @@ fn advance(
     Ok((merged.bytes(), left.is_none()))
 }
 
-/// A [`Tiered`] table as one transaction sees it.
+/// A read-only view of a [`Tiered`] table in one transaction.
 pub(crate) struct Reader<V: Value + 'static> {
     tree: ReadOnlyTable<&'static [u8], V>,
     runs: Option<(Manifest, ReadOnlyRunTable)>,
@@ -209,7 +210,7 @@ impl<V: Value + 'static> Reader<V> {
     }
 }
 
-/// A [`RunTable`] of either kind of transaction.
+/// A readable [`RunTable`], from either a read or a write transaction.
 trait ReadableRuns: ReadableTable<&'static [u8], &'static [u8]> {}
 
 impl<T: ReadableTable<&'static [u8], &'static [u8]>> ReadableRuns for T {}

@@ -5,7 +5,7 @@ use super::chunk::RecordSpan;
 /// A cursor over records in key order. For duplicate keys, the source that was added first wins.
 #[derive(Default)]
 pub(crate) struct Scan<'a> {
-    /// The sources that have not ended, by key and rank, descending.
+    /// A cursor for each source that has records left, sorted so that the next record's cursor is last.
     cursors: Vec<Cursor<'a>>,
 }
 
@@ -17,7 +17,7 @@ struct Cursor<'a> {
 }
 
 impl<'a> Scan<'a> {
-    /// Adds a source: the records of `chunks` at or after `first`. Call it before the first advance.
+    /// Adds the records of `chunks` at or after key `first` to the scan. Call it before the first `advance`.
     pub(super) fn add(
         &mut self,
         mut chunks: impl Iterator<Item = Result<Vec<u8>, redb::Error>> + 'a,

@@ -36,7 +36,7 @@ fn scanned(table: &Reader<&'static [u8]>, first: &[u8]) -> Result<Vec<Record>, r
     Ok(records)
 }
 
-/// The write of this number: just enough for a run, scattered over so many keys.
+/// Returns the records of write number `write`: just enough to form a run, scattered over `keys` distinct keys.
 fn scattered(write: usize, keys: usize) -> Vec<Record> {
     let record = |at: usize| {
         let key = (at * 7_919 % keys).to_be_bytes();
@@ -45,7 +45,7 @@ fn scattered(write: usize, keys: usize) -> Vec<Record> {
     (write * MANY..(write + 1) * MANY).map(record).collect()
 }
 
-/// Often equal, empty, or the beginning of another.
+/// Generates short keys that are often equal, empty, or a prefix of another.
 fn keys() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(0..4_u8, 0..7)
 }

@@ -14,7 +14,7 @@ pub(super) struct Flaw {
     pub(super) at: usize,
     /// A description of the expected field.
     pub(super) expected: &'static str,
-    /// Whether the record ends within a field of fixed size.
+    /// Whether the record is truncated within a fixed-size field.
     pub(super) is_cut: bool,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn bytes(&mut self, expected: &'static str) -> Result<&'a [u8], Flaw> {
         let flaw = self.flaw(expected);
         let length = self.number(expected)?;
-        // A slice is shorter than 2^63 bytes, so this covers lengths that the platform does not have.
+        // A slice is shorter than 2^63 bytes, so this also rejects lengths that do not fit the platform.
         let length = usize::try_from(length).map_err(|_| flaw)?;
         let rest = &self.raw[self.at..];
         let bytes = rest.get(..length).ok_or(flaw)?;

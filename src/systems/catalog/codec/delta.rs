@@ -12,7 +12,7 @@ const CODEC: u8 = 1;
 const UPSERT: u8 = 1;
 const DELETE: u8 = 2;
 
-/// The size of the header: the codec byte, two versions and the number of changes.
+/// The size of a delta record's header: the codec byte, two versions and the number of changes.
 const HEADER: usize = 25;
 
 /// The size of a change without its payload: code, route id and length.
@@ -62,7 +62,7 @@ const fn code(kind: ChangeKind) -> u8 {
     match kind {
         ChangeKind::Upsert => UPSERT,
         ChangeKind::Delete => DELETE,
-        // Validation refuses it before anything is written.
+        // Validation rejects an unknown kind before anything is written.
         ChangeKind::Unknown => 0,
     }
 }
@@ -82,7 +82,8 @@ fn parse(raw: &[u8], settings: &Settings) -> Result<Delta, Error> {
     })
 }
 
-/// Reads both versions and the number of changes, and checks that the record can hold that many.
+/// Reads a delta's previous version, new version and number of changes. Checks that the record is long enough for these
+/// changes.
 fn header(cursor: &mut Cursor<'_>) -> Result<(u64, u64, usize), Flaw> {
     let first = cursor.flaw("codec version 1");
     if cursor.byte("codec version 1")? != CODEC {
@@ -127,7 +128,8 @@ fn fields<'a>(cursor: &mut Cursor<'a>) -> Result<(u8, u64, &'a [u8]), Flaw> {
     Ok((code, route_id, payload))
 }
 
-/// Converts a decoding error. Upstream reports truncation as end of input only for route records (D1).
+/// Converts a field error to `InvalidDeltaRecord`. Upstream reports truncation as end of input only for route records
+/// (D1).
 const fn refused(flaw: Flaw) -> Error {
     Error::InvalidDeltaRecord {
         at: flaw.at,

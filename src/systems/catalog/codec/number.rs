@@ -1,4 +1,4 @@
-//! Version, next-id and floor records (spec 3.1).
+//! The encoding of records that hold one number: the catalog version, the next route id and the delta floor (spec 3.1).
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use crate::catalog::error::Error;
 
 const CODEC: u8 = 1;
 
-/// Encodes a version, next-id or floor record: a codec byte, then the number.
+/// Encodes the catalog version, the next route id or the delta floor: a codec byte, then the number.
 pub fn encode_number(number: u64) -> Bytes {
     [&[CODEC][..], &number.to_be_bytes()].concat().into()
 }
@@ -17,14 +17,15 @@ pub fn decode_version(raw: &[u8]) -> Result<u64, Error> {
     decode(raw).ok_or(Error::InvalidVersionRecord { length })
 }
 
-/// Decodes a next-id record. Fails with `InvalidNextRouteId` if it is malformed or holds 0.
+/// Decodes the record of the next route id. Fails with `InvalidNextRouteId` if it is malformed or holds 0.
 pub fn decode_next_route_id(raw: &[u8]) -> Result<u64, Error> {
     let length = raw.len();
     let id = decode(raw).filter(|id| *id != 0);
     id.ok_or(Error::InvalidNextRouteId { length })
 }
 
-/// Decodes a delta floor record (spec 13.3). Fails with `InvalidDeltaRecord` if it is malformed or holds 0.
+/// Decodes the delta floor: the oldest version in the delta log (spec 13.3). Fails with `InvalidDeltaRecord` if the
+/// record is malformed or holds 0.
 pub fn decode_delta_floor(raw: &[u8]) -> Result<u64, Error> {
     let (at, expected) = match decode(raw) {
         Some(0) => (1, "a floor above 0"),

@@ -1,4 +1,4 @@
-//! Route records, codec versions 1 and 2 (spec 3.2, 13.1).
+//! The encoding of route records, in codec versions 1 and 2 (spec 3.2, 13.1).
 
 use bytes::Bytes;
 
@@ -16,7 +16,7 @@ enum Layout {
     First,
     /// Codec version 2, which adds the split timestamp (spec 13.1).
     Second,
-    /// A later version: the fields of version 2, followed by unknown data.
+    /// A codec version above 2: the fields of version 2, followed by unknown data.
     Later,
 }
 

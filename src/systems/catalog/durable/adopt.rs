@@ -17,21 +17,22 @@ pub struct Adopting(Stage);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
     Begun(u64),
-    /// The version has been read.
+    /// The catalog version has been read; the routes are read next.
     Reading(Reading),
-    /// The routes have been read.
+    /// The snapshot has been read, and is applied to the engine next.
     Applying(Snapshot),
-    /// The routes have been read, or derived from the engine's by known splits. The store can track further splits.
+    /// The new table is installed next, with its id, so that later splits need not read all routes. It was read from
+    /// the store, or derived from the engine's table by known splits.
     TakingOver(Box<Next>),
 }
 
 impl Adopting {
-    /// Starts adopting the split that was committed at `commit_ts`.
+    /// Starts loading the split that was committed at `commit_ts` into the engine.
     pub const fn begin(commit_ts: u64) -> Self {
         Self(Stage::Begun(commit_ts))
     }
 
-    /// Takes one atomic step.
+    /// Takes the next atomic step: a read of the store, or the update of the engine.
     ///
     /// # Errors
     /// The step can end with a read error, or with an engine error unless the engine already has a newer table.
@@ -53,7 +54,7 @@ impl Adopting {
         Step::go_on(next.map(Self))
     }
 
-    /// Runs the remaining steps.
+    /// Runs all remaining steps of loading the split into the engine.
     ///
     /// # Errors
     /// The errors of [`Adopting::advance`].
@@ -67,7 +68,8 @@ impl Adopting {
     }
 }
 
-/// Reads the routes, unless the store knows the splits that lead to them from the engine's routes.
+/// Returns the stage that holds the new table. Derives the table from the engine's if the store knows the splits in
+/// between, and reads all routes otherwise.
 fn read<S: Store>(
     reading: Reading,
     store: &S,
@@ -97,7 +99,7 @@ fn read<S: Store>(
     })
 }
 
-/// Ends the operation. An engine that is already ahead is not an error.
+/// Ends the operation with the result of the engine update. An engine that already has a newer table is not an error.
 fn done(applied: Result<(), Error>, settings: &Settings) -> Step<Adopting, ()> {
     Step::Done(match (applied, settings.strategies.stale_after_split) {
         (Err(Error::SnapshotVersionStale { .. }), StaleAfterSplit::Ignored) => Ok(()),

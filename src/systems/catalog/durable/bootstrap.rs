@@ -1,4 +1,5 @@
-//! Bootstrap: a starting node loads the catalog, and seeds it first if it is empty (spec 9).
+//! Bootstrap: a starting node loads the catalog. If the catalog is empty, the node first *seeds* it with its own routes
+//! (spec 9).
 
 use serde::Serialize;
 
@@ -17,17 +18,17 @@ pub struct Bootstrapping(Stage);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
     Begun,
-    /// The version has been read.
+    /// The catalog version has been read; the routes are read next.
     Reading(Reading),
-    /// The snapshot has been read (step 1).
+    /// The catalog's snapshot has been read (spec 9, step 1).
     Found(Snapshot),
-    /// The save that seeds the catalog is prepared.
+    /// The save of this node's routes to the empty catalog is prepared, but not committed.
     Saving(SavePlan),
-    /// Another node seeded the catalog first.
+    /// Another node wrote the initial table first, so the catalog must be read again.
     Late,
-    /// The version of the other node's save has been read.
+    /// The version that the competing node saved has been read; its routes are read next.
     LateReading(Reading),
-    /// The snapshot remains to be applied to the engine (step 3).
+    /// The snapshot remains to be applied to the engine (spec 9, step 3).
     Applying(Snapshot),
 }
 
@@ -40,12 +41,12 @@ impl Bootstrapping {
         Self(Stage::Begun)
     }
 
-    /// Creates a bootstrap that has already read its snapshot (step 1).
+    /// Creates a bootstrap that has already read the catalog's snapshot (spec 9, step 1).
     pub const fn from_snapshot(snapshot: Snapshot) -> Self {
         Self(Stage::Found(snapshot))
     }
 
-    /// Returns the snapshot read in step 1, until the bootstrap takes its next step.
+    /// Returns the snapshot that the bootstrap read first, or `None` unless that read was its latest step.
     pub const fn found(&self) -> Option<&Snapshot> {
         match &self.0 {
             Stage::Found(snapshot) => Some(snapshot),
@@ -53,17 +54,17 @@ impl Bootstrapping {
         }
     }
 
-    /// Returns whether a bootstrap that reads this snapshot seeds the catalog.
+    /// Returns whether this snapshot is of an unwritten catalog, to which a bootstrap saves its own routes.
     pub const fn will_seed(snapshot: &Snapshot) -> bool {
         snapshot.is_unseeded()
     }
 
-    /// Returns whether another node seeded the catalog first, and this node is about to adopt its table.
+    /// Returns whether another node wrote the initial table first, and this node is about to load that table.
     pub const fn is_late(&self) -> bool {
         matches!(self.0, Stage::Late | Stage::LateReading(_))
     }
 
-    /// Takes one atomic step.
+    /// Takes the next atomic step of the bootstrap.
     ///
     /// # Errors
     /// The step can end with a read error, an engine error (including a stale version), or a save error.
@@ -101,7 +102,7 @@ impl Bootstrapping {
         Step::go_on(next.map(Self))
     }
 
-    /// Runs the remaining steps.
+    /// Runs the remaining steps of the bootstrap, and returns the snapshot that the node loaded.
     ///
     /// # Errors
     /// The errors of [`Bootstrapping::advance`].

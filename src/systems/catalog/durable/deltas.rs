@@ -1,4 +1,5 @@
-//! The delta log (spec 13.3, 13.4).
+//! Reads and writes the delta log, which stores the route changes of the most recent catalog versions (spec 13.3,
+//! 13.4).
 
 use serde::Serialize;
 
@@ -15,9 +16,9 @@ use crate::catalog::strategy::{CleanUp, LogRead, Settings};
 /// The result of reading the delta log (spec 13.4).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Changes {
-    /// The deltas after the cursor, in order; empty if the cursor is up to date.
+    /// The deltas after the reader's version, in order; empty if the reader is up to date.
     Deltas(Vec<Delta>),
-    /// A full snapshot, because the cursor is older than the log.
+    /// A full snapshot, because the log no longer reaches back to the reader's version.
     Reset(Snapshot),
 }
 
@@ -29,8 +30,8 @@ pub fn delta_floor<S: Store>(store: &S, ts: u64) -> Result<u64, Error> {
     record_at(store, keys::DELTA_FLOOR, ts)?.map_or(Ok(0), |raw| decode_delta_floor(&raw))
 }
 
-/// Returns the mutations that add a delta to the log: the delta, the new floor, and the deletion of up to 1024 deltas
-/// that leave the window (spec 13.3). All reads are at `ts`.
+/// Returns the mutations that add a delta to the log: its record, the new oldest retained version, and the deletion of
+/// up to 1024 older deltas (spec 13.3). All reads are at `ts`.
 ///
 /// # Errors
 /// In this order: a validation error of the delta, `DeltaBaseMismatch`, an error of [`delta_floor`].
@@ -129,7 +130,7 @@ fn delta_at<S: Store>(
     }
 }
 
-/// Returns the floor of the log after `delta` is written as its newest entry.
+/// Returns the oldest version that the log retains once `delta` is appended. `old` is the current one, or 0.
 fn raised_floor(old: u64, delta: &Delta) -> u64 {
     let first = match (old, delta.previous) {
         (0, 0) => 1,

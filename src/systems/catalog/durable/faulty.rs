@@ -6,7 +6,7 @@ use crate::catalog::error::Error;
 use crate::catalog::store::Store;
 use crate::catalog::strategy::{Settings, SplitDelta, SyncRead};
 
-/// Moves the read of the routes to a later timestamp than that of the version, if that bug is enabled.
+/// Moves a sync's read of the routes to the last commit timestamp, if the seeded bug `SyncRead::Newest` is enabled.
 pub(super) fn move_on<S: Store>(
     reading: Reading,
     store: &S,
@@ -21,7 +21,8 @@ pub(super) fn move_on<S: Store>(
     }
 }
 
-/// Returns the part of a split's delta that is written. The delta begins with the deletion of the parent.
+/// Returns a split's delta as it is written: whole, or under a seeded bug not at all or without its first change, which
+/// deletes the parent route.
 pub(super) fn written(mut delta: Delta, settings: &Settings) -> Option<Delta> {
     match settings.strategies.split_delta {
         SplitDelta::Written => {}

@@ -39,7 +39,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Returns whether the catalog has never been written, in which case a bootstrap seeds it (spec 9).
+    /// Returns whether the catalog has never been written, in which case a bootstrap saves the initial table (spec 9).
     pub const fn is_unseeded(&self) -> bool {
         self.version == 0 && self.routes.is_empty()
     }
@@ -48,14 +48,14 @@ impl Snapshot {
 /// The state of an operation after one atomic step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Step<T, R> {
-    /// The operation continues.
+    /// The operation needs another step; this is its new state.
     Next(T),
     /// The operation has ended with this result.
     Done(Result<R, Error>),
 }
 
 impl<T, R> Step<T, R> {
-    /// Continues with `next`, or ends with its error.
+    /// Returns a step that continues with the state in `next`, or that ends the operation with the error in `next`.
     pub(crate) fn go_on(next: Result<T, Error>) -> Self {
         match next {
             Ok(next) => Self::Next(next),
@@ -75,7 +75,7 @@ impl<T, R> Step<T, R> {
         }
     }
 
-    /// Runs the remaining steps.
+    /// Calls `advance` until the operation ends, and returns its result.
     pub(crate) fn finish(mut self, mut advance: impl FnMut(T) -> Self) -> Result<R, Error> {
         loop {
             match self {

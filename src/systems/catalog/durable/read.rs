@@ -30,8 +30,8 @@ pub fn version<S: Store>(store: &S) -> Result<u64, Error> {
     version_at(store, store.last_commit_ts()?)
 }
 
-/// Returns the routes at `ts` in catalog order, without checking for overlaps (spec 6.1). Takes one scan and O(n log
-/// n).
+/// Returns the routes at `ts` in catalog order, without checking for overlaps (spec 6.1). Takes one scan and O(n log n)
+/// time.
 ///
 /// # Errors
 /// A read error, or for the first bad record in key order: `InvalidRouteKey`, a decoding error, `RouteKeyIdMismatch`.
@@ -92,7 +92,7 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Reads the version, at the last commit timestamp.
+    /// Starts a snapshot read by reading the catalog version at the last commit timestamp.
     ///
     /// # Errors
     /// The errors of [`version_at`].
@@ -100,7 +100,7 @@ impl Reading {
         Self::begin_at(store, store.last_commit_ts()?)
     }
 
-    /// Reads the version at `ts`.
+    /// Starts a snapshot read by reading the catalog version at `ts`.
     ///
     /// # Errors
     /// The errors of [`version_at`].
@@ -110,7 +110,7 @@ impl Reading {
         Ok(Self { read_ts, version })
     }
 
-    /// Reads the routes, at the same timestamp.
+    /// Completes the snapshot by reading the routes at `read_ts`.
     ///
     /// # Errors
     /// The errors of [`routes_at`].
@@ -125,7 +125,7 @@ impl Reading {
 }
 
 /// Returns the route with this id at `ts`, if any, and the largest id (0 without routes). Reads all routes only if the
-/// store does not know that they are sound.
+/// store does not know that all route records are valid.
 ///
 /// # Errors
 /// The errors of [`routes_at`].
@@ -138,7 +138,7 @@ pub(super) fn find_at<S: Store>(
     if let Some(info) = table_info(store, ts, None, settings)? {
         let key = keys::route(id);
         let found = record_at(store, &key, ts)?.map(|value| Pair { key, value });
-        // Two, for stores that include the end of a range.
+        // The limit is 2 for stores that include the end of a range.
         let last = store.reverse_scan_at(ROUTES, 2, ts)?;
         let largest = last.iter().find_map(|pair| keys::route_id(&pair.key));
         // Another thread may have changed routes between the two reads.
@@ -153,8 +153,8 @@ pub(super) fn find_at<S: Store>(
     Ok((routes.into_iter().find(|route| route.id == id), largest))
 }
 
-/// Returns the store's summary of the routes at `ts`. It is not used with seeded bugs, for which a sound record may be
-/// invalid.
+/// Returns the store's summary of the routes at `ts`. Returns `None` if any defect is enabled, since a record that the
+/// summary accepts may then be invalid.
 ///
 /// # Errors
 /// `ReadTsCompacted`.

@@ -1,4 +1,4 @@
-//! Saves with optimistic concurrency (spec 6.2).
+//! Saves: replacing the whole route table, with optimistic concurrency control (spec 6.2).
 
 use std::sync::Arc;
 
@@ -23,12 +23,12 @@ pub struct SavePlan {
     commit: Commit,
 }
 
-/// A committed save.
+/// The result of a committed save of the route table.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Saved {
     /// The new catalog version: the expected version plus one.
     pub version: u64,
-    /// The normalised table.
+    /// The saved routes, in catalog order.
     pub routes: Vec<Route>,
     /// The commit timestamp. Read at this timestamp to get the saved table (C6).
     pub commit_ts: u64,
@@ -38,8 +38,8 @@ pub struct Saved {
 pub type SaveStep = Step<SavePlan, Saved>;
 
 impl SavePlan {
-    /// Validates and prepares a save (spec 6.2, steps 1 to 12), with all reads at one timestamp. O(n log n) in the
-    /// routes of both tables.
+    /// Validates and prepares a save that replaces catalog version `expected` with `routes` (spec 6.2, steps 1 to 12).
+    /// All reads are at one timestamp. O(n log n) in the routes of both tables.
     ///
     /// # Errors
     /// In this order: a normalisation error; `RouteOverlap` (strict); an error reading the version; `VersionMismatch`;
@@ -97,12 +97,12 @@ impl SavePlan {
         })
     }
 
-    /// Returns the timestamp of all reads.
+    /// Returns the timestamp at which the save read the catalog.
     pub const fn read_ts(&self) -> u64 {
         self.commit.start_ts()
     }
 
-    /// Returns the earliest possible commit timestamp, directly after the reads (spec 6.2 step 6).
+    /// Returns the earliest possible commit timestamp: the read timestamp plus one (spec 6.2 step 6).
     pub const fn min_commit_ts(&self) -> u64 {
         // `prepare` has ruled out an overflow.
         self.read_ts() + 1
@@ -114,7 +114,7 @@ impl SavePlan {
         self.expected + 1
     }
 
-    /// Returns the normalised table.
+    /// Returns the routes to save, in catalog order.
     pub fn routes(&self) -> &[Route] {
         &self.routes
     }
@@ -125,8 +125,8 @@ impl SavePlan {
         self.commit.mutations()
     }
 
-    /// Returns the commit timestamp that step 13 would choose now, regardless of earlier picks. The save commits at
-    /// this timestamp or later (spec 15.5).
+    /// Returns the timestamp at which the save would commit now (spec 6.2 step 13), regardless of earlier calls. The
+    /// save then commits at this timestamp or later (spec 15.5).
     ///
     /// # Errors
     /// `VersionOverflow`, or a read error.
@@ -141,7 +141,7 @@ impl SavePlan {
         Ok(picked)
     }
 
-    /// Commits the save (spec 6.2, steps 13 and 14). This is one atomic step, unless a defect splits it.
+    /// Takes the next step of committing the save (spec 6.2, steps 13 and 14). Without defects, there is only one step.
     ///
     /// # Errors
     /// The step can end with `VersionOverflow`, `VersionMismatch` if another change came first, or a store error.
@@ -169,7 +169,7 @@ impl SavePlan {
         }
     }
 
-    /// Runs all steps of the commit.
+    /// Commits the save, running all remaining steps.
     ///
     /// # Errors
     /// The errors of [`SavePlan::advance`].

@@ -1,4 +1,4 @@
-//! Durable splits (spec 7, 13.8).
+//! Splits a route of the durable catalog into two child routes (spec 7, 13.8).
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::catalog::route::Route;
 use crate::catalog::store::{Commit, CommitAt, CommitStep, Mutation, Store};
 use crate::catalog::strategy::{Children, Level, Settings};
 
-/// A split commits after all earlier commits, with no other constraint on its timestamp (spec 7).
+/// The choice of a split's commit timestamp: the one after the store's last commit (spec 7).
 const AT: CommitAt = CommitAt::After(0);
 
 /// A split that is planned, but not yet written.
@@ -24,22 +24,22 @@ const AT: CommitAt = CommitAt::After(0);
 pub struct SplitPlan {
     expected: u64,
     read_ts: u64,
-    // Left and right, shared by the steps of the split.
+    // The left and right child routes, shared by the steps of the split.
     children: Arc<[Route; 2]>,
-    /// The batch, at level 1. At level 2 it contains the commit timestamp, so it is built at commit time.
+    /// The batch to commit. `None` at level 2, where it contains the commit timestamp and is built at commit time.
     commit: Option<Commit>,
 }
 
-/// A committed split.
+/// The result of a committed split of a route.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Split {
     /// The commit timestamp.
     pub commit_ts: u64,
-    /// The child below the split key.
+    /// The child route that holds the keys below the split key.
     pub left: Route,
-    /// The child from the split key on.
+    /// The child route that starts at the split key.
     pub right: Route,
-    /// The expected version plus one, even if the catalog has changed since (C5).
+    /// The catalog version that the split created, even if the catalog has changed since (C5).
     pub version: u64,
 }
 
@@ -47,8 +47,8 @@ pub struct Split {
 pub type SplitStep = Step<SplitPlan, Split>;
 
 impl SplitPlan {
-    /// Plans a split (spec 7), with all reads at one timestamp. O(log n) in the number of routes if the store supports
-    /// [`Store::table_info`].
+    /// Plans the split of a route at `key` (spec 7), with all reads at one timestamp. O(log n) in the number of routes
+    /// if the store supports [`Store::table_info`].
     ///
     /// # Errors
     /// In this order: an error reading the snapshot; `CatalogConflict`; `UnknownRoute`; `SplitKeyAtBoundary` or
@@ -88,7 +88,7 @@ impl SplitPlan {
         Ok(plan)
     }
 
-    /// Returns the timestamp of all reads.
+    /// Returns the timestamp at which the split read the catalog.
     pub const fn read_ts(&self) -> u64 {
         self.read_ts
     }
@@ -99,7 +99,7 @@ impl SplitPlan {
         self.expected + 1
     }
 
-    /// Returns the planned children. At level 2, their `split_at` is set at commit time.
+    /// Returns the left and right child routes. At level 2, their `split_at` is set only at commit time.
     pub fn children(&self) -> (&Route, &Route) {
         let [left, right] = self.children.as_ref();
         (left, right)
@@ -110,7 +110,7 @@ impl SplitPlan {
         self.commit.as_ref().map_or(&[], Commit::mutations)
     }
 
-    /// Commits the split. This is one atomic step, unless a defect splits it at level 1.
+    /// Takes the next step of committing the split. There is only one step, unless a defect is enabled at level 1.
     ///
     /// # Errors
     /// The step can end with `VersionOverflow`, an error of [`delta_mutations`] (level 2), `CatalogConflict` if another
@@ -158,7 +158,7 @@ impl SplitPlan {
         }
     }
 
-    /// Builds the batch for level 2 (spec 13.8).
+    /// Builds the split's mutations at level 2: the route changes and their delta (spec 13.8).
     fn batch<S: Store>(
         &self,
         store: &S,
@@ -242,7 +242,7 @@ fn refuse_outside(parent: &Route, key: &[u8]) -> Result<(), Error> {
 
 /// Returns the id of the left child, and checks that the right child's id does not overflow.
 fn next_id<S: Store>(store: &S, read_ts: u64, largest_id: u64) -> Result<u64, Error> {
-    // Without a record the next id is the floor.
+    // Without a stored next id, the largest route id plus one is used.
     let stored = stored_next_id_at(store, read_ts)?.unwrap_or(0);
     let floor = largest_id.checked_add(1);
     let id = floor.map(|floor| floor.max(stored));
@@ -250,7 +250,7 @@ fn next_id<S: Store>(store: &S, read_ts: u64, largest_id: u64) -> Result<u64, Er
         .ok_or(Error::SplitRouteIdOverflow)
 }
 
-/// Returns the two children of a split. The state of the parent is not examined (H13).
+/// Returns the two child routes of splitting `parent` at `key`. A parent in any state can be split (H13).
 fn children(parent: &Route, id: u64, key: &[u8], settings: &Settings) -> [Route; 2] {
     let key = Bytes::copy_from_slice(key);
     let left = Route {

@@ -20,11 +20,11 @@ pub struct Syncing(Stage);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 enum Stage {
-    /// No step was taken. `batch` is the maximum number of deltas at level 2.
+    /// The sync has not read anything yet. `batch` is the maximum number of deltas at level 2.
     Begun { batch: i64 },
-    /// The engine has this version already.
+    /// The engine is up to date with this catalog version.
     UpToDate(u64),
-    /// A newer version has been read, but not its routes.
+    /// A catalog version newer than the engine's has been read; its routes are read next.
     Reading(Reading),
     /// A snapshot remains to be applied to the engine.
     Applying(Snapshot),
@@ -32,7 +32,7 @@ enum Stage {
     Advancing(VecDeque<Delta>),
 }
 
-/// The target of a sync: a single-threaded or a shared engine.
+/// An engine that a sync can update: either single-threaded or shared between threads.
 pub trait Follower {
     /// Returns the catalog version of the current table.
     fn version(&self) -> u64;
@@ -78,8 +78,8 @@ impl Syncing {
         Self(Stage::Begun { batch })
     }
 
-    /// Returns the target version and whether it is newer than the engine's, once it has been read (spec 15.6,
-    /// `watch_read`).
+    /// Returns the catalog version that the sync has read, and whether it is newer than the engine's; `None` before the
+    /// read (spec 15.6, `watch_read`).
     pub fn read(&self) -> Option<(u64, bool)> {
         match &self.0 {
             Stage::Begun { .. } => None,
@@ -95,7 +95,8 @@ impl Syncing {
         matches!(self.0, Stage::UpToDate(_))
     }
 
-    /// Takes one atomic step. An up-to-date sync takes one extra step, so that callers can inspect the version read.
+    /// Takes the next atomic step of the sync. If the engine is up to date, ending takes one extra step, so that
+    /// callers can inspect the version that was read.
     ///
     /// # Errors
     /// The step can end with a read error, or with an engine error unless the engine already has a newer table.
@@ -134,7 +135,7 @@ impl Syncing {
         Step::go_on(next.map(Self))
     }
 
-    /// Runs the remaining steps.
+    /// Runs the remaining steps of the sync.
     ///
     /// # Errors
     /// The errors of [`Syncing::advance`].

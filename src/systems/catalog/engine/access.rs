@@ -1,4 +1,6 @@
-//! Access counts and hotspot splits (spec 8). Level 2 has neither (spec 13).
+//! Counts accesses to routes, and splits a route whose count (its *load*) reaches a threshold (spec 8).
+//!
+//! Phase 1 of an access counts it; phase 2 splits the route if it is *hot*. Level 2 has neither (spec 13).
 
 use std::sync::Arc;
 
@@ -8,18 +10,18 @@ use super::{Engine, EngineRoute, table};
 use crate::catalog::derived::Derived;
 use crate::catalog::strategy::{HalfLoads, Halves, Level, SecondLook, Strategies};
 
-/// The result of counting an access (phase 1).
+/// The result of counting an access to a route.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Access {
-    /// The route's load, including this access.
+    /// The route's access count, including this access.
     pub load: u64,
-    /// Whether the route is hot, so that phase 2 must run.
+    /// Whether the count has reached the split threshold, so that `access_finish` must be called.
     pub hot: bool,
 }
 
 impl Engine {
-    /// Counts an access to `key` (phase 1). Returns `None` if no route owns the key. O(log n), unless the list is
-    /// shared.
+    /// Counts an access to the route that owns `key` (phase 1). Returns `None` if there is no such route. O(log n),
+    /// unless the route list is shared and must be copied.
     pub fn access_begin(&mut self, key: &[u8]) -> Option<Access> {
         let at = match self.settings.level {
             Level::One => table::owner(&self.routes, key)?,
@@ -33,14 +35,15 @@ impl Engine {
         Some(Access { load, hot })
     }
 
-    /// Looks `key` up again, and splits its route if it is still hot (phase 2). Returns whether it split. O(n).
+    /// Completes an access (phase 2): looks `key` up again, and splits its route if the load is still at or above the
+    /// threshold. Returns whether it split. O(n).
     pub fn access_finish(&mut self, key: &[u8]) -> bool {
         let found = table::owner(&self.routes, key);
         found.is_some_and(|at| self.access_finish_at(at, self.routes[at].load))
     }
 
-    /// Runs phase 2 for a caller that counts loads itself. `at` is the current index of the key's route, and `load` its
-    /// current load.
+    /// Like `access_finish`, for a caller that counts accesses itself. `at` is the current index of the key's route,
+    /// and `load` its current access count.
     ///
     /// # Panics
     ///
@@ -51,20 +54,20 @@ impl Engine {
         is_due && self.split(at)
     }
 
-    /// Counts an access to `key`, and splits its route if it is hot (both phases).
+    /// Counts an access to `key`, and splits its route if the load reaches the threshold.
     pub fn record_access(&mut self, key: &[u8]) {
         if self.access_begin(key).is_some_and(|access| access.hot) {
             self.access_finish(key);
         }
     }
 
-    /// Returns whether a route with this load should be split.
+    /// Returns whether this access count has reached the threshold for splitting a route.
     pub const fn is_hot(&self, load: u64) -> bool {
         self.threshold != 0 && load >= self.threshold
     }
 
-    /// Sets the routes' loads in list order, for a caller that counts them itself. Further routes keep their loads.
-    /// O(n).
+    /// Sets the routes' access counts in list order, for a caller that counts accesses itself. Routes beyond the end of
+    /// `loads` are unchanged. O(n).
     pub fn set_loads(&mut self, loads: impl IntoIterator<Item = u64>) {
         self.loads_change();
         let routes = Arc::make_mut(&mut self.routes);
@@ -73,7 +76,8 @@ impl Engine {
         }
     }
 
-    /// Splits a route after its first key. If the right half would be empty, only resets the load.
+    /// Splits the route at index `at` after its first key, and returns `true`. If it cannot be split, only resets its
+    /// load.
     fn split(&mut self, at: usize) -> bool {
         match halves(&self.routes[at], &self.settings.strategies) {
             Some(halves) => {

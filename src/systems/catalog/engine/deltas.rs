@@ -32,7 +32,7 @@ impl Engine {
 
 /// Returns the routes that the delta does not touch, in list order, followed by its upserts.
 fn changed(routes: &[EngineRoute], delta: &Delta) -> Vec<EngineRoute> {
-    // Of several routes without id the last one stays, or none if this is the first table of the catalog.
+    // Of the routes with id 0, only the last is kept, or none if this is the catalog's first table.
     let without_id = match delta.previous {
         0 => None,
         _ => routes.iter().rposition(|route| route.id == 0),

@@ -5,8 +5,8 @@ use crate::catalog::error::Error;
 use crate::catalog::strategy::Guard;
 
 impl Engine {
-    /// Checks that `group` may commit writes to `keys`, given the version that the transaction observed. Group 0,
-    /// unpinned transactions and empty keys always pass. O(k log n) for k keys.
+    /// Checks that `group` owns all `keys`, both at the catalog version that the transaction observed and at the
+    /// current one. Group 0, no observed version, and empty keys always pass. O(k log n) for k keys.
     pub fn verify_commit<K: AsRef<[u8]>>(
         &self,
         group: u64,

@@ -1,7 +1,8 @@
 //! The history ring: the tables of an engine's most recent versions (spec 13.6).
 //!
-//! Splits move no key to another group, so all versions of a run of splits share the first table of the run for lookups,
-//! and keep only the routes that were split. The engine's list then has no second owner, and is split in place.
+//! Splits move no key to another group. So consecutive versions that differ only by splits share the first one's table
+//! for lookups, and store only the routes that were split. The engine's route list is then unshared, and is split in
+//! place.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -14,10 +15,10 @@ use super::{Engine, EngineRoute, table};
 use crate::catalog::limits::HISTORY;
 use crate::catalog::store::summary::Halves;
 
-/// The tables of the last [`HISTORY`] versions, in the order in which they were recorded.
+/// A ring buffer of an engine's route tables for the last [`HISTORY`] catalog versions, in recording order.
 #[derive(Clone, Default)]
 pub struct History {
-    /// The last one has no `undo`.
+    /// One entry per version, oldest first. The last entry has no `undo`.
     entries: Vec<Entry>,
 }
 
@@ -28,11 +29,11 @@ struct Entry {
     undo: Option<Arc<Undo>>,
 }
 
-/// How the table of an entry differs from that of the next one.
+/// The data needed to rebuild a history entry's route table from the next entry's, by undoing splits.
 struct Undo {
-    /// The routes that were split. Their halves have their groups.
+    /// The routes that the next version split. Each half has the group of its parent.
     parents: Vec<EngineRoute>,
-    /// The exact table, built on first use.
+    /// The entry's exact route table, rebuilt on first use.
     table: OnceLock<Table>,
 }
 
@@ -48,7 +49,7 @@ pub struct Table {
 impl Table {
     /// Returns the group that owns `key`. O(log n).
     pub fn group(&self, key: &[u8]) -> Option<u64> {
-        // Routes do not overlap, so no other one can be the first that covers it.
+        // Routes do not overlap, so no other route can cover the key.
         table::owner(&self.routes, key).map(|at| self.routes[at].group)
     }
 }
@@ -67,8 +68,8 @@ impl History {
         self.entries.push(Entry { groups, undo: None });
     }
 
-    /// Notes that the next table is `routes` after these splits, if `routes` are the last table and no key changes its
-    /// group. The caller must record that table next, under a new version.
+    /// Notes that the next table results from applying `splits` to `routes`. Does nothing unless `routes` is the newest
+    /// recorded table and no key changes its group. The caller must record the result next, under a new version.
     pub(super) fn note_splits(&mut self, routes: &Arc<Vec<EngineRoute>>, splits: &[Halves]) {
         let Some((last, earlier)) = self.entries.split_last_mut() else {
             return;
@@ -105,7 +106,8 @@ impl History {
         }
     }
 
-    /// Copies the table that ends the run of splits, and undoes these back to `version`.
+    /// Rebuilds the exact table of `version`: copies the next table that is stored in full, and undoes the splits in
+    /// between.
     fn rebuild(&self, version: u64) -> Table {
         let mut later = self
             .entries
@@ -162,15 +164,16 @@ impl Serialize for History {
 }
 
 impl Engine {
-    /// Returns the table of a version, if it is still in the history, which is empty at level 1. The first call for a
-    /// table that was split since builds it in O(n); [`Engine::owner_at`] avoids that.
+    /// Returns the table of a version, if it is still in the history, which is empty at level 1. If a route was split
+    /// since that version, the first call rebuilds the table in O(n); [`Engine::owner_at`] avoids that.
     pub fn history_at(&self, version: u64) -> Option<&Table> {
         let mut entries = self.history.entries.iter();
         let entry = entries.rfind(|entry| entry.groups.version == version)?;
         Some(self.history.table(entry))
     }
 
-    /// Returns the history's table for the engine's version. It lacks routes registered since (H22).
+    /// Returns the table that the history recorded for the engine's current version. It lacks routes that
+    /// `update_route` added since (H22).
     pub fn history_current(&self) -> Option<&Table> {
         self.history_at(self.version)
     }

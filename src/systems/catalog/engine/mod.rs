@@ -35,11 +35,11 @@ pub struct Engine {
     version: u64,
     /// The last timestamp issued.
     clock: u64,
-    /// The load at which a route is split. 0 disables automatic splits, as always at level 2.
+    /// The access count at which a route is split. 0 disables automatic splits, and is the only value at level 2.
     threshold: u64,
-    /// Empty at level 1.
+    /// The route tables of recent catalog versions; empty at level 1.
     history: History,
-    /// The durable table that `routes` equals; unknown after any change other than durable splits.
+    /// The durable table that `routes` equals, if known. Any change other than a durable split clears it.
     #[serde(skip)]
     origin: Derived<Origin>,
 }
@@ -58,7 +58,8 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// Creates an engine that is empty or has the default route. Level 2 ignores `threshold` (spec 13).
+    /// Creates an engine that is empty, or has one default route for all keys. A route is split after `threshold`
+    /// accesses; 0 means never. Level 2 ignores `threshold` (spec 13).
     pub fn new(settings: Settings, default_route: bool, threshold: u64) -> Self {
         let routes = if default_route {
             vec![EngineRoute::default_route()]
@@ -109,8 +110,8 @@ impl Engine {
         &self.routes
     }
 
-    /// Registers a route, after any routes with the same start, without validation or a change of version (spec 8, H1).
-    /// O(n).
+    /// Adds a route to this engine only, after any routes with an equal start. Neither validates it nor changes the
+    /// version (spec 8, H1). O(n).
     pub fn update_route(&mut self, start: Bytes, end: Option<Bytes>, group: u64) {
         self.origin = Derived::NONE;
         let order = self.settings.strategies.equal_starts;

@@ -9,7 +9,7 @@ use crate::catalog::error::Error;
 use crate::catalog::route::{Route, validate_each};
 use crate::catalog::strategy::{Overlapping, Recheck, Stale};
 
-/// A validated table, not yet installed.
+/// A snapshot's route table that is validated, but not yet installed in the engine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Prepared {
     version: u64,
@@ -29,8 +29,8 @@ impl Prepared {
 }
 
 impl Engine {
-    /// Validates a snapshot without installing it (steps 1 to 3). Returns `None` if the engine is already at that
-    /// version, whatever the routes. The engine's version may change before the installation. O(n log n).
+    /// Validates a snapshot without installing it (spec 8, steps 1 to 3). Returns `None`, ignoring the routes, if the
+    /// engine is already at that version. The engine's version may change before the installation. O(n log n).
     pub fn prepare_snapshot(
         &self,
         version: u64,
@@ -48,7 +48,8 @@ impl Engine {
         Ok(Some(Prepared { version, routes }))
     }
 
-    /// Checks the version again, and installs the table with all loads at 0 (step 4). O(1), plus freeing the old table.
+    /// Installs a prepared table with all loads at 0, after checking its version again (spec 8, step 4). O(1), plus
+    /// freeing the old table.
     pub fn install(&mut self, prepared: Prepared) -> Result<(), Error> {
         let Prepared { version, routes } = prepared;
         if self.settings.strategies.recheck == Recheck::Skipped || self.is_news(version)? {

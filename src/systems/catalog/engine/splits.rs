@@ -13,16 +13,16 @@ use crate::catalog::route::Route;
 use crate::catalog::store::summary::{Halves, TableId};
 use crate::catalog::strategy::Strategies;
 
-/// The durable table that an engine's list equals, apart from loads.
+/// Identifies the durable table that an engine's route list equals, apart from access counts.
 #[derive(Clone, Debug)]
 pub(super) struct Origin {
     table: TableId,
-    /// Whether any load may be non-zero.
+    /// Whether any route's access count may be non-zero.
     has_loads: bool,
 }
 
-/// A durable table that the engine has not yet validated. Equality compares the version and the ranges, not the
-/// representation.
+/// A route table from the store that the engine is about to validate and install. Equality compares the version and the
+/// routes, not their representation.
 #[derive(Clone, Debug)]
 pub(in crate::catalog) struct Next {
     version: u64,
@@ -33,7 +33,7 @@ pub(in crate::catalog) struct Next {
 #[derive(Clone, Debug)]
 enum Routes {
     Read(Vec<Route>),
-    /// A former list of the engine, which may have loads, and the splits to apply to it.
+    /// A table given as an earlier route list of the engine, which may have access counts, and the splits to apply.
     Split {
         before: Arc<Vec<EngineRoute>>,
         has_loads: bool,
@@ -52,7 +52,7 @@ impl Next {
         }
     }
 
-    /// Returns the routes, without loads.
+    /// Returns the table's routes, with all access counts at 0.
     fn list(&self) -> Vec<EngineRoute> {
         match &self.routes {
             Routes::Read(routes) => routes.iter().map(EngineRoute::from).collect(),
@@ -86,12 +86,12 @@ impl Serialize for Next {
 }
 
 impl Engine {
-    /// Returns the id of the durable table that the list equals, if known.
+    /// Returns the id of the durable table that the engine's routes equal, if known.
     pub(in crate::catalog) fn table_id(&self) -> Option<&TableId> {
         self.origin.0.as_ref().map(|origin| &origin.table)
     }
 
-    /// Returns the current table after these splits, or `None` if they do not apply to it.
+    /// Returns the table that results from applying `splits` to the engine's routes, or `None` if they do not apply.
     pub(in crate::catalog) fn after(
         &self,
         splits: Vec<Halves>,
@@ -144,7 +144,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes that loads are about to change.
+    /// Marks that the routes' access counts may become non-zero.
     pub(super) fn loads_change(&mut self) {
         if let Some(origin) = &mut self.origin.0 {
             origin.has_loads = true;
@@ -152,7 +152,7 @@ impl Engine {
     }
 }
 
-/// Replaces each split route with its halves, and resets the loads if there are any.
+/// Replaces each split route with its halves, and resets all access counts if `has_loads` is set.
 fn change(list: &mut Vec<EngineRoute>, splits: &[Halves], has_loads: bool) {
     for halves in splits {
         table::split(list, halves);

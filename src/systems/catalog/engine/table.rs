@@ -8,7 +8,7 @@ use crate::catalog::limits::DEFAULT_GROUP;
 use crate::catalog::route::Route;
 use crate::catalog::strategy::EqualStarts;
 
-/// A route in an engine's table, with its load (spec 1.1).
+/// A route in an engine's table: a key range, its owning group and its access count (spec 1.1).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct EngineRoute {
     /// The route's id; 0 if it is not from the catalog.
@@ -17,7 +17,7 @@ pub struct EngineRoute {
     pub start: Bytes,
     /// The exclusive end of the range; `None` if unbounded. An empty end is below every key.
     pub end: Option<Bytes>,
-    /// The group that owns the range; may be 0 for a registered route.
+    /// The replication group that owns the range; may be 0 for a route added by `update_route`.
     pub group: u64,
     /// The route's state: see [`crate::catalog::limits::LAST_STATE`].
     pub state: u8,

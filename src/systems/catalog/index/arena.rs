@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// Keys in ascending order.
+/// A list of keys in ascending order, stored back to back in one buffer.
 #[derive(Clone, Debug)]
 pub(super) struct Arena {
     bytes: Vec<u8>,

@@ -1,4 +1,4 @@
-//! Reduces keys to 64-bit numbers, called heads.
+//! Reduces keys to order-preserving 64-bit numbers, called heads, which are faster to search.
 //!
 //! Keys are treated as padded with zeros. That preserves their order, except that keys that differ only in trailing
 //! zeros become equal.
@@ -7,27 +7,27 @@ use std::ops::Range;
 
 use super::arena::Arena;
 
-/// The size of a head, in bytes.
+/// The size of a head (a key reduced to a `u64`), in bytes.
 const BYTES: usize = 8;
 
-/// The number of byte positions that are examined together while a level is built.
+/// The number of byte positions that are scanned in one pass when looking for positions where keys differ.
 const WINDOW: usize = 32;
 
-/// The mapping from one level's keys to heads: their bytes at the first positions where any two keys differ. Heads are
-/// ordered like their keys, since all keys agree in between.
+/// The mapping from the keys of one index level to 64-bit heads: their bytes at the first eight positions where any two
+/// keys differ. Heads are ordered like their keys, since all keys agree at the skipped positions.
 #[derive(Clone, Debug)]
 pub(super) struct Heads {
-    /// The positions, ascending, at most as many as a head has bytes.
+    /// The byte positions that make up a head: at most eight, ascending.
     positions: Vec<usize>,
-    /// The positions, grouped into consecutive runs.
+    /// The entries of `positions`, grouped into consecutive ranges that can be read at once.
     runs: Vec<Run>,
-    /// All keys agree before this position.
+    /// The length of a prefix that all keys are known to share.
     agreed: usize,
-    /// The keys' shared bytes from `agreed` to the last position; empty if they share none.
+    /// The bytes that all keys share between `agreed` and the last of `positions`; empty if there are none.
     common: Vec<SharedBytes>,
 }
 
-/// A run of consecutive positions.
+/// A range of consecutive byte positions that is copied from a key into its head.
 #[derive(Clone, Copy, Debug)]
 struct Run {
     at: usize,
@@ -40,17 +40,18 @@ struct Run {
 struct SharedBytes {
     /// The shared bytes, with 0 where the keys differ.
     bytes: u64,
-    /// All ones in the bytes where the keys agree.
+    /// A mask with 0xff in each byte where all keys agree.
     mask: u64,
 }
 
 /// The position of a search key among the heads of the indexed keys.
 pub(super) enum Head {
-    /// The key has all shared bytes: it sorts after keys with smaller heads, and before keys with larger ones.
+    /// The search key's own head. The key has all bytes that the indexed keys share, so it sorts after keys with
+    /// smaller heads, and before keys with larger ones.
     Of(u64),
-    /// The key sorts after all keys with heads up to this one, and before the others.
+    /// The search key sorts after all keys whose head is at most this value, and before all other keys.
     Above(u64),
-    /// The key sorts before all keys with heads from this one on, and after the others.
+    /// The search key sorts before all keys whose head is at least this value, and after all other keys.
     Below(u64),
 }
 
@@ -72,17 +73,17 @@ impl Heads {
         }
     }
 
-    /// Returns the position before which keys with equal heads agree.
+    /// Returns the length of the prefix that keys with equal heads share.
     pub(super) fn decided(&self) -> usize {
         self.positions.last().map_or(self.agreed, |last| last + 1)
     }
 
-    /// Returns the head of an indexed key.
+    /// Returns the 64-bit head of a key that is in the index.
     pub(super) fn of_member(&self, key: &[u8]) -> u64 {
         self.gather(key, &self.positions)
     }
 
-    /// Returns the head of a search key that agrees with the indexed keys before position `agreed`.
+    /// Returns where a search key falls among the heads. The key must share the indexed keys' first `agreed` bytes.
     #[inline]
     pub(super) fn of(&self, key: &[u8]) -> Head {
         match self.departs(key) {
@@ -132,7 +133,8 @@ impl Heads {
         })
     }
 
-    /// Returns the head of a key that departs at `position`. Only its bytes before that position matter.
+    /// Returns where a search key falls among the heads, given that at `position` it differs from a byte that all
+    /// indexed keys share. Its later bytes do not matter.
     #[cold]
     fn departed(&self, key: &[u8], position: usize, is_above: bool) -> Head {
         let before = self.positions.partition_point(|at| *at < position);
@@ -168,7 +170,7 @@ fn runs(positions: &[usize]) -> Vec<Run> {
     runs.map(run).collect()
 }
 
-/// Returns the first positions, from `agreed` on, at which any two keys differ.
+/// Returns up to eight byte positions, the first from `agreed` on, at which any two keys in `range` differ.
 fn differing(keys: &Arena, range: Range<usize>, agreed: usize) -> Vec<usize> {
     let mut positions = Vec::new();
     let Some(last) = range.end.checked_sub(1).filter(|last| *last > range.start) else {
@@ -190,7 +192,7 @@ fn differing(keys: &Arena, range: Range<usize>, agreed: usize) -> Vec<usize> {
     positions
 }
 
-/// Returns, for each position of the window, the bits that differ among the keys.
+/// Returns, for each of the `WINDOW` byte positions from `start`, the bits that differ among the keys.
 fn differing_in_window(
     keys: &Arena,
     range: Range<usize>,

@@ -15,10 +15,10 @@ use arena::Arena;
 use heads::{Head, Heads};
 use tree::Tree;
 
-/// The maximum number of tied keys that are searched by comparing whole keys.
+/// The maximum number of keys with equal heads that are searched by comparing whole keys. More get a nested level.
 const FEW: usize = 8;
 
-/// The maximum number of nested levels. Remaining ties compare whole keys, so that building is never quadratic.
+/// The maximum nesting depth of the index. Remaining ties compare whole keys, so that building is never quadratic.
 const LEVELS: usize = 4;
 
 /// An index for predecessor search over sorted keys. Duplicates are allowed.
@@ -28,17 +28,17 @@ pub struct Index {
     root: Level,
 }
 
-/// One level of the index: a range of keys, searched by their heads.
+/// One level of the index: a range of keys, searched by their 64-bit heads.
 #[derive(Clone, Debug)]
 struct Level {
     heads: Heads,
-    /// The heads: one per key, or each distinct head once if some head has many keys.
+    /// The search tree of the keys' heads: one entry per key, or one per distinct head if many keys share a head.
     tree: Tree,
     /// The index of this level's first key.
     from: usize,
-    /// The end of each head's keys; empty if the tree has one entry per key.
+    /// For each distinct head, the index after its last key; empty if the tree has one entry per key.
     ends: Vec<usize>,
-    /// The nested levels of heads with many keys, by head index.
+    /// The nested levels for heads that many keys share, each with the head's index in `tree`.
     below: Vec<(usize, Level)>,
 }
 
@@ -47,13 +47,13 @@ impl Index {
     ///
     /// # Panics
     ///
-    /// If they are not in ascending order.
+    /// If the keys are not in ascending order.
     pub fn new<'a>(keys: impl Iterator<Item = &'a [u8]>) -> Self {
         let keys = Arena::new(keys);
         let is_sorted = (1..keys.len()).all(|at| keys.key(at - 1) <= keys.key(at));
         assert!(is_sorted, "keys are in ascending order");
-        // Empty keys are before all others. A catalog begins with one, and from it all others differ at every
-        // position.
+        // Empty keys sort first, and are left out: a catalog begins with one, and all other keys would differ from it
+        // at every position.
         let empty = keys.behind(0..keys.len(), &[]);
         let root = Level::new(&keys, empty..keys.len(), 0, LEVELS);
         Self { keys, root }
@@ -84,7 +84,7 @@ impl Index {
 
 /// The result of searching one level.
 enum Step<'a> {
-    /// The number of keys at or before the search key.
+    /// The search has ended: this is the number of keys at or before the search key.
     Behind(usize),
     /// The search continues in this nested level.
     Below(&'a Level),
@@ -136,7 +136,8 @@ impl Level {
         }
     }
 
-    /// Returns the range of keys with this head. If the tree has one entry per key, `head` is the last such entry.
+    /// Returns the indices of the keys that share the head at tree position `head`. If the tree has one entry per key,
+    /// `head` must be the last of the equal entries.
     fn tied(&self, head: usize) -> Range<usize> {
         if self.ends.is_empty() {
             let value = self.tree.head(head);
@@ -152,7 +153,7 @@ impl Level {
         start..self.ends[head]
     }
 
-    /// Returns the end of the keys of the first `heads` heads.
+    /// Returns the index after the last key that the first `heads` entries of the tree cover.
     #[inline]
     fn end_of(&self, heads: usize) -> usize {
         match heads.checked_sub(1) {

@@ -10,8 +10,8 @@ use super::reader::Reader;
 use super::routing::Routing;
 use super::stripes::Stripe;
 
-/// A per-thread handle that looks up routes and counts accesses, in its own stripe if one is free. It caches the table
-/// like a [`Reader`].
+/// A per-thread handle that looks up routes and counts accesses to them. It counts in its own *stripe* (an array of
+/// counters) if one is free, and caches the table like a [`Reader`].
 #[derive(Debug)]
 pub struct Accessor {
     engine: SharedEngine,
@@ -30,8 +30,8 @@ impl Accessor {
         }
     }
 
-    /// Counts an access to the route that owns `key`, splits it if it is hot, and returns the route from before the
-    /// split (spec 8). Usually writes one uncontended number, and never allocates.
+    /// Counts an access to the route that owns `key`, splits the route if its load reaches the threshold, and returns
+    /// the route from before the split (spec 8). Usually writes one uncontended counter, and never allocates.
     ///
     /// The access that reaches the threshold splits the route if only one thread counts, or if the threshold is below
     /// 16 per stripe (including the shared one). Otherwise the split can be late by less than an eighth of the
@@ -46,7 +46,7 @@ impl Accessor {
     }
 
     /// Like [`Self::record`], but reuses a route that this engine just found for `key`. If the table was replaced
-    /// meanwhile, the access is ordered before the replacement, and counts if the route remained.
+    /// meanwhile, the access is ordered before the replacement, and is counted if the route is still in the table.
     ///
     /// # Panics
     ///
@@ -62,7 +62,7 @@ impl Accessor {
         }
     }
 
-    /// Returns the engine that this accessor counts for.
+    /// Returns the shared engine whose routes this accessor uses.
     pub fn engine(&self) -> &SharedEngine {
         &self.engine
     }

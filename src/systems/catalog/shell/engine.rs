@@ -1,4 +1,4 @@
-//! The engine that threads share.
+//! A thread-safe route table with lock-free lookups.
 
 use std::slice;
 
@@ -27,19 +27,19 @@ pub struct SharedEngine {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) routing: Published<Routing>,
-    /// Held while the next table is built.
+    /// The lock that serializes changes, held while the next table is built.
     writer: Mutex<()>,
     /// The last timestamp issued.
     clock: SeqCstU64,
-    /// Stripes that no accessor has. The last one is taken first.
+    /// The stack of counter stripes that no accessor owns.
     pub(super) free: Mutex<Vec<Stripe>>,
     identity: Identity,
 }
 
 impl SharedEngine {
-    /// Creates an engine that is empty or has the default route; see [`Engine::new`]. Up to `stripes` accessors count
-    /// in their own stripe, without contention; any others share one extra stripe. A stripe takes 16 bytes per route.
-    /// Level 2 counts nothing (spec 13).
+    /// Creates an engine that is empty or has the default route; see [`Engine::new`]. Up to `stripes` accessors get
+    /// their own array of counters (a stripe), without contention; any others share one extra stripe. A stripe takes 16
+    /// bytes per route. Level 2 counts nothing (spec 13).
     pub fn new(settings: Settings, default_route: bool, threshold: u64, stripes: usize) -> Self {
         let how = Strategies::CORRECT;
         Self::with(settings, default_route, threshold, stripes, how)
@@ -124,7 +124,7 @@ impl SharedEngine {
         Accessor::new(self.clone())
     }
 
-    /// Registers a route (spec 8); see [`Engine::update_route`]. Routes that are there keep their loads.
+    /// Adds a route to this engine only (spec 8); see [`Engine::update_route`]. Existing routes keep their loads.
     pub fn update_route(&self, start: Bytes, end: Option<Bytes>, group: u64) {
         self.change(|now| (Some(now.registered(start, end, group)), ()));
     }
@@ -177,7 +177,7 @@ impl SharedEngine {
             .cloned()
     }
 
-    /// Returns the history's table for the engine's version (spec 13.6).
+    /// Returns the table that the history recorded for the engine's current version (spec 13.6).
     pub fn history_current(&self) -> Option<Table> {
         self.shared.routing.load().engine.history_current().cloned()
     }
@@ -193,8 +193,8 @@ impl SharedEngine {
     ///
     /// # Errors
     ///
-    /// `Composed1VersionGcd` if the observed version is not remembered, `Composed1Violation` if a key is not the
-    /// group's.
+    /// `Composed1VersionGcd` if the observed version is not in the history, `Composed1Violation` if the group does not
+    /// own a key.
     pub fn verify_commit<K: AsRef<[u8]>>(
         &self,
         group: u64,
@@ -205,7 +205,7 @@ impl SharedEngine {
         routing.engine.verify_commit(group, observed, keys)
     }
 
-    /// Splits the route of `key` if it is still hot: phase 2 of an access (spec 8).
+    /// Splits the route that owns `key` if its load is still at or above the threshold (spec 8, phase 2 of an access).
     #[cold]
     pub(super) fn access_finish(&self, key: &[u8]) {
         self.change(|now| (now.accessed(key), ()));

@@ -1,4 +1,4 @@
-//! The result of a lookup.
+//! The result of looking up a key's route in a shared engine.
 
 use std::ops::Deref;
 
@@ -58,12 +58,12 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.entry().state
     }
 
-    /// Returns the route's current load; after a split, its abandoned count. O(stripes).
+    /// Returns the route's current access count, which no longer affects the table once the route is split. O(stripes).
     pub fn load(&self) -> u64 {
         self.routing.loads.load(self.at)
     }
 
-    /// Returns the whole route, sharing its keys.
+    /// Returns a copy of the route with its current load. The key bytes are shared, not copied.
     pub fn to_route(&self) -> EngineRoute {
         self.routing.route(self.at)
     }
@@ -73,7 +73,7 @@ impl<R: Deref<Target = Routing>> Found<R> {
         self.routing.loads.is_of(engine)
     }
 
-    /// Counts an access in this stripe, and returns whether the route is hot.
+    /// Counts an access to the route in `stripe`, and returns whether its load was found to have reached the threshold.
     #[inline]
     pub(super) fn count(&self, stripe: Stripe) -> bool {
         let Routing { engine, loads, .. } = &*self.routing;

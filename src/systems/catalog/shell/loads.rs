@@ -6,26 +6,26 @@ use crate::sync::{Arc, Identity};
 
 use super::stripes::{Strategies, Stripe, Stripes, Threshold};
 
-/// The count slots of a table's routes. Successive tables share their counts.
+/// The access counts of a table's routes. Each route has a counter slot, which successive tables share.
 #[derive(Clone, Debug)]
 pub(super) struct Loads {
-    /// The slot of each route; empty if every route's slot is its index.
+    /// The counter slot of each route; empty if every route's slot is its index.
     slots: Vec<usize>,
     routes: usize,
-    /// The counts of the first slots.
+    /// The counter array that was allocated with the table, for the lowest slots.
     first: Arc<Stripes>,
-    /// Further count arrays, each with its first slot. Each is as large as all before it, so there are few.
+    /// The counter arrays added later, each with its first slot. Each doubles the capacity, so there are few.
     more: Vec<(usize, Arc<Stripes>)>,
-    /// The number of slots ever assigned to a route.
+    /// The number of counter slots assigned so far, including those of removed routes.
     given: usize,
     stripes: usize,
     how: Strategies,
-    /// The engine whose accessors own the stripes.
+    /// The identity of the engine that these counts belong to.
     engine: Identity,
 }
 
 impl Loads {
-    /// Creates zero counts. `stripes` includes the shared stripe; 0 disables counting.
+    /// Creates counters at 0 for `routes` routes. `stripes` includes the shared stripe; 0 disables counting.
     pub(super) fn new(stripes: usize, routes: usize, how: Strategies, engine: Identity) -> Self {
         Self {
             slots: Vec::new(),
@@ -46,7 +46,7 @@ impl Loads {
         stripes.count(stripe, slot, threshold, self.how)
     }
 
-    /// Returns the load of a route.
+    /// Returns the access count of the route at this index.
     pub(super) fn load(&self, route: usize) -> u64 {
         let (stripes, slot) = self.slot(route);
         stripes.load(slot, self.how.collect)
@@ -58,7 +58,7 @@ impl Loads {
         stripes.take(slot, load);
     }
 
-    /// Returns zero counts for a new table with `routes` routes.
+    /// Returns fresh counters with this configuration, for a new table of `routes` routes.
     pub(super) fn anew(&self, routes: usize) -> Self {
         Self::new(self.stripes, routes, self.how, self.engine.clone())
     }
@@ -87,7 +87,7 @@ impl Loads {
         next
     }
 
-    /// Returns the number of allocated slots.
+    /// Returns the number of allocated counter slots.
     fn room(&self) -> usize {
         let more = self.more.iter().map(|(_, stripes)| stripes.slots());
         self.first.slots() + more.sum::<usize>()

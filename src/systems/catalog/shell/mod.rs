@@ -1,5 +1,5 @@
-//! The engine that many threads share: lookups take no lock, accesses are counted without contention, and one
-//! writer at a time replaces the table as a whole.
+//! A route table (engine) that many threads share: lookups take no lock, accesses are counted without contention, and
+//! one writer at a time replaces the table as a whole.
 //!
 //! Every answer comes from one table, whose version never decreases. An access to a route that stays in the table is
 //! counted exactly once. Of concurrent snapshots, the highest version wins. Crossing the threshold causes at most one
@@ -14,12 +14,12 @@
 //!
 //! # Counting
 //!
-//! Each [`Accessor`] counts in its own stripe with a load and a store, which is several times as fast as an atomic
-//! addition (`benches/catalog.rs`). Accessors beyond the number of stripes share one, and add atomically. A route's
-//! load is the sum over all stripes, minus the loads that refused splits reset. A route keeps its counts while it is in
-//! the table, so accessors that hold an older table lose nothing. A split abandons the route's counts, including late
-//! ones. A [`fence`](crate::sync::fence) precedes each sum: of two accessors that count and then sum, at least one sees
-//! both counts, so a crossing cannot be missed.
+//! Each [`Accessor`] counts in its own array of counters, a *stripe*, with a load and a store, which is several times
+//! as fast as an atomic addition (`benches/catalog.rs`). Accessors beyond the number of stripes share one, and add
+//! atomically. A route's load is the sum over all stripes, minus the loads that were reset when a split was impossible.
+//! A route keeps its counts while it is in the table, so accessors that hold an older table lose nothing. A split
+//! discards the route's counts, including late ones. A [`fence`](crate::sync::fence) precedes each sum: of two
+//! accessors that count and then sum, at least one sees both counts, so a crossing of the threshold cannot be missed.
 //!
 //! # Buffers
 //!

@@ -1,4 +1,4 @@
-//! The per-thread handle for lookups.
+//! The per-thread handle for route lookups.
 
 use crate::sync::Cached;
 

@@ -21,8 +21,8 @@ pub struct Routing {
 #[derive(Debug)]
 pub(super) struct Layout {
     index: Index,
-    /// The most requested fields of each route. Whole routes are six times as large, and cache misses dominate lookups
-    /// in large tables.
+    /// The id and group of each route, which most lookups need. Whole routes are six times as large, and cache misses
+    /// dominate lookups in large tables.
     targets: Vec<Target>,
     /// A bit set of the routes that end before the next one begins. Only for these must a lookup check the end.
     gaps: Vec<u64>,
@@ -85,7 +85,7 @@ impl Routing {
         }
     }
 
-    /// Returns the table after a snapshot is installed, with all loads at 0 (spec 8).
+    /// Returns the table for an engine that has installed a new version, with all access counts at 0 (spec 8).
     pub(super) fn installed(&self, engine: Engine, layout: Layout) -> Self {
         let loads = self.loads.anew(engine.routes().len());
         Self {
@@ -130,7 +130,8 @@ impl Routing {
         }
     }
 
-    /// Returns the table after phase 2 of an access (spec 8), or `None` if it is unchanged.
+    /// Returns the table after splitting the route of `key`, if its load is still at or above the threshold (spec 8).
+    /// Returns `None` if no route was split.
     pub(super) fn accessed(&self, key: &[u8]) -> Option<Self> {
         let at = self.owner(key)?;
         let load = self.loads.load(at);
@@ -159,7 +160,7 @@ impl Routing {
         Ok(Some(self.installed(engine, layout)))
     }
 
-    /// Returns whether `engine`, a copy of this table's engine, still shares its list.
+    /// Returns whether `engine`, a clone of this table's engine, still shares its route list and so is unchanged.
     pub(super) fn is_table_of(&self, engine: &Engine) -> bool {
         // Compare the addresses of the vectors: those of empty slices are meaningless.
         let [mine, its] = [&self.engine, engine].map(|engine| &**engine.shared_routes());

@@ -1,4 +1,5 @@
-//! Counts of accesses, one array for each stripe.
+//! Striped access counters: each thread counts in its own array, a *stripe*, and a route's load is the sum over all
+//! stripes.
 
 use crossbeam_utils::CachePadded;
 
@@ -9,19 +10,20 @@ use super::faulty;
 /// The number of counts per block. Blocks are cache-padded, so stripes never share a cache line.
 const BLOCK: usize = 8;
 
-/// A crossing of the threshold is noticed within `threshold / LATE` further accesses.
+/// The divisor that bounds how late a split can be: reaching the threshold is noticed within `threshold / LATE` further
+/// accesses.
 const LATE: u64 = 8;
 
 /// How accesses are counted. [`Strategies::CORRECT`] is the production setting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Strategies {
     pub counting: Counting,
-    /// How a route's load is read.
+    /// How a route's load is summed from its per-thread counters.
     pub collect: Collect,
 }
 
 impl Strategies {
-    /// The correct strategies: no access is lost, and every load read really occurred.
+    /// The correct strategies: no access is lost, and every load that is read was the true total at some instant.
     pub const CORRECT: Self = Self {
         counting: Counting::Add,
         collect: Collect::Double,
@@ -34,53 +36,55 @@ impl Default for Strategies {
     }
 }
 
-/// How an access is counted.
+/// How a thread increments an access counter that it shares with other threads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Counting {
     /// The count is incremented atomically.
     Add,
-    /// By a separate read and write in a shared stripe (C1). A seeded bug.
+    /// The count is read and written in separate steps, which can lose accesses (C1). A seeded bug.
     ReadAndWrite,
 }
 
-/// How a load is summed while the counts change.
+/// How a route's per-thread counters are summed while other threads change them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Collect {
-    /// Repeat the sum until no load was subtracted during it.
+    /// The sum is repeated until no concurrent reset of the load has overlapped it.
     Double,
-    /// Sum once, which can return a load that never occurred. A seeded bug.
+    /// The counters are summed only once, which can return a load that never occurred. A seeded bug.
     Once,
 }
 
-/// The index of an accessor's stripe: the shared one, or its own.
+/// The index of the counter array (stripe) that a thread counts in: 0 for the shared one, or the thread's own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Stripe(usize);
 
 impl Stripe {
     pub(super) const SHARED: Self = Self(0);
 
-    /// Returns `stripes` unshared stripes.
+    /// Returns the indices of the `stripes` stripes that a thread can own exclusively.
     pub(super) fn own(stripes: usize) -> impl DoubleEndedIterator<Item = Self> {
         (1..=stripes).map(Self)
     }
 }
 
-/// The counts of some slots, stripe by stripe, followed by the load that refused splits subtracted from each slot.
+/// Access counters, with one row per stripe and one column (slot) per route. An extra row holds the load that was
+/// subtracted from each slot when its route could not be split.
 #[derive(Debug)]
 pub(super) struct Stripes {
     blocks: Vec<CachePadded<[StripeCount; BLOCK]>>,
-    /// The number of blocks per stripe.
+    /// The number of cache-padded blocks in each stripe's row of counters.
     stride: usize,
     /// The number of stripes, including the shared one; 0 if nothing is counted.
     stripes: usize,
     slots: usize,
 }
 
-/// The count of one stripe in one slot.
+/// One stripe's access counter for one route.
 #[derive(Debug, Default)]
 struct StripeCount {
     count: Count,
-    /// The count at which this stripe next checks the load. Other threads may see a stale value.
+    /// The count at which this stripe next compares the total load with the threshold. Other threads may see a stale
+    /// value.
     look: AtomicU64,
 }
 
@@ -89,7 +93,7 @@ struct StripeCount {
 pub(super) struct Threshold(pub(super) u64);
 
 impl Stripes {
-    /// Creates zero counts. O(stripes × slots).
+    /// Creates `stripes` rows of `slots` counters, all 0. O(stripes × slots).
     pub(super) fn new(stripes: usize, slots: usize) -> Self {
         let stride = slots.div_ceil(BLOCK);
         let blocks = match stripes {
@@ -117,7 +121,7 @@ impl Stripes {
         &self.at(self.stripes, slot).count
     }
 
-    /// Counts an access, and returns the load if a threshold check is due.
+    /// Counts an access in `stripe`, and returns the slot's total load if it is time to compare it with the threshold.
     ///
     /// The check is exact for thresholds below 16 per stripe, and if only one stripe counts. Otherwise a stripe checks
     /// again after counting its share of the remaining distance. Of two checks, the later one sees the other stripe's
@@ -156,8 +160,9 @@ impl Stripes {
         Some(load)
     }
 
-    /// Returns the load of a slot at some instant during the call: counts grow by ones, so their sum passes every
-    /// intermediate value. Of two threads that count and then call this, at least one sees both counts. O(stripes).
+    /// Returns a slot's total count over all stripes at some instant during the call: counts grow by ones, so their sum
+    /// passes every intermediate value. Of two threads that count and then call this, at least one sees both counts.
+    /// O(stripes).
     pub(super) fn load(&self, slot: usize, collect: Collect) -> u64 {
         if self.stripes == 0 {
             return 0;

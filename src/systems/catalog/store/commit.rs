@@ -11,7 +11,7 @@ use crate::catalog::error::Error;
 use crate::catalog::strategy::Strategies;
 use faulty::Stage;
 
-/// A batch that is to be committed.
+/// A batch of mutations that is being committed to a store.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Commit {
     mutations: Arc<[Mutation]>,
@@ -24,9 +24,9 @@ pub struct Commit {
 /// The state of a commit after a step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CommitStep {
-    /// The commit continues.
+    /// The commit needs another step; this is its new state.
     Next(Commit),
-    /// The commit timestamp, or why nothing was written.
+    /// The commit has ended, with its commit timestamp or an error.
     Done(Result<u64, Error>),
 }
 
@@ -41,7 +41,7 @@ impl Commit {
         }
     }
 
-    /// Replaces the commit timestamp, even if a variant has already fixed or announced it.
+    /// Replaces the choice of commit timestamp, even if a defective commit has already fixed or published it.
     #[must_use]
     pub const fn with_at(mut self, at: CommitAt) -> Self {
         self.at = at;
@@ -58,12 +58,12 @@ impl Commit {
         self.start_ts
     }
 
-    /// Returns the choice of commit timestamp.
+    /// Returns how the commit timestamp is chosen.
     pub const fn at(&self) -> CommitAt {
         self.at
     }
 
-    /// Commits the batch. This is one atomic step, unless a defect splits it.
+    /// Takes the next step of committing the batch. Without defects, there is only one step.
     pub fn advance<S: Store>(self, store: &mut S, how: &Strategies) -> CommitStep {
         if faulty::is_apart(how) {
             return faulty::advance(self, store, how);

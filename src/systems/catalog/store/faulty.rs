@@ -1,4 +1,5 @@
-//! Faulty stores that lose their last commit timestamp (C4), or look past the newest version of a key.
+//! Store defects: losing the last commit timestamp (C4), and skipping a key's newest version if it is deleted or
+//! expired.
 
 use super::Memory;
 use super::rules::Version;

@@ -1,4 +1,4 @@
-//! An in-memory store that is a plain value.
+//! An in-memory multi-version store that can be cloned, compared and hashed.
 
 use std::fmt;
 use std::ops::Bound;
@@ -27,7 +27,7 @@ const MANY: usize = 33;
 /// keys and values.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Memory {
-    /// Versions ascending by timestamp, each timestamp once; never empty.
+    /// The versions of each key: a non-empty list in strictly ascending timestamp order.
     keys: SortedMap<Bytes, Vec<Version>>,
     pub(super) last_commit_ts: u64,
     min_retained_ts: u64,
@@ -79,7 +79,7 @@ impl Memory {
         value_at(self.keys.get(key)?, ts, self.how.expiry)
     }
 
-    /// Returns the visible pairs of a range that ends at `to`.
+    /// Returns the key-value pairs visible at `ts`, from the start of `range` to the bound `to`.
     fn pairs<'a>(
         &'a self,
         range: KeyRange<'a>,
@@ -126,7 +126,7 @@ impl Memory {
         self.summarise();
     }
 
-    /// Builds the summary once the store is large enough.
+    /// Builds the summary of route records, if it is missing and the store has enough keys.
     fn summarise(&mut self) {
         if self.summary.0.is_some() || self.keys.len() < MANY || self.how != Strategies::CORRECT {
             return;
@@ -144,7 +144,7 @@ impl Memory {
         self.summary = Derived::of(summary);
     }
 
-    /// Drops the summary; the next write rebuilds it.
+    /// Drops the summary of route records; the next write rebuilds it.
     pub(super) fn forget(&mut self) {
         self.summary = Derived::NONE;
     }
@@ -269,7 +269,7 @@ impl Store for Memory {
             versions.drain(..dropped);
             !versions.is_empty()
         });
-        // The unsound records may have been removed.
+        // Compaction may have removed the invalid records.
         self.summary.0.take_if(|summary| !summary.is_sound());
         self.set_min_retained_ts(min_ts)
     }

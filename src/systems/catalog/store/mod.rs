@@ -1,4 +1,4 @@
-//! The multi-version store contract (spec 5), and a store in memory.
+//! The interface of a multi-version key-value store (spec 5), and an in-memory implementation.
 
 mod commit;
 #[doc(hidden)]
@@ -46,7 +46,7 @@ impl<'a> KeyRange<'a> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Pair {
     pub key: Bytes,
-    /// The value visible to the reader.
+    /// The key's value at the read timestamp.
     pub value: Bytes,
 }
 
@@ -70,7 +70,7 @@ pub enum Op {
     },
     /// Deletes the key.
     Delete,
-    /// Any other kind; a batch that holds one is refused.
+    /// An unrecognized operation. A batch that contains one is rejected.
     Unknown,
 }
 
@@ -96,10 +96,10 @@ impl Mutation {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CommitAt {
-    /// Exactly this timestamp, regardless of the last commit timestamp.
+    /// Commits at exactly this timestamp, regardless of the store's last commit timestamp.
     Exactly(u64),
-    /// The larger of this timestamp and the last commit timestamp plus one, chosen atomically with the write (spec 6.2
-    /// step 13). An overflow fails with `VersionOverflow`, before conflicts are checked.
+    /// Commits at the larger of this timestamp and the last commit timestamp plus one, chosen atomically with the write
+    /// (spec 6.2 step 13). An overflow fails with `VersionOverflow`, before conflicts are checked.
     After(u64),
 }
 
@@ -156,13 +156,13 @@ pub trait Store {
     ) -> Result<Vec<Pair>, Error>;
 
     /// Returns the timestamp of a key's newest version, including tombstones and expired versions, or `None` if it
-    /// never had one. The read guard does not apply.
+    /// never had one. It never fails with `ReadTsCompacted`.
     ///
     /// # Errors
     /// If the backend fails.
     fn latest_commit_ts(&self, key: &[u8]) -> Result<Option<u64>, Error>;
 
-    /// Returns the largest timestamp ever written or announced (spec 5.3); initially 0.
+    /// Returns the largest commit timestamp so far, including those of empty batches (spec 5.3); initially 0.
     ///
     /// # Errors
     /// If the backend fails.
@@ -175,8 +175,8 @@ pub trait Store {
     fn min_retained_ts(&self) -> Result<u64, Error>;
 
     /// Returns the id of the route table at `ts` and the splits that lead to it from the table `from`, if all route
-    /// records are known to be sound at this level. Returning `None` is always correct, and makes a split read all
-    /// routes. A store that supports this keeps a [`summary::Summary`].
+    /// records are known to be valid at `level`. Returning `None` is always correct, and makes a split read all routes.
+    /// A store that supports this keeps a [`summary::Summary`].
     ///
     /// # Errors
     /// `ReadTsCompacted`.
@@ -242,7 +242,7 @@ pub trait Store {
     /// If the backend fails.
     fn set_min_retained_ts(&mut self, ts: u64) -> Result<(), Error>;
 
-    /// Saves the complete state, including both global timestamps (spec 5.3).
+    /// Returns a checkpoint of the complete state, including the last commit and oldest readable timestamps (spec 5.3).
     ///
     /// # Errors
     /// If the backend fails.

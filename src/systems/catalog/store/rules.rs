@@ -47,7 +47,7 @@ impl Version {
     }
 }
 
-/// Checks that compaction has not removed timestamp `ts`: the read guard (spec 5.2).
+/// Checks that a read at `ts` is not below the oldest timestamp that compaction retained (spec 5.2).
 ///
 /// # Errors
 /// `ReadTsCompacted`. Timestamps 0 and 2^64-1 are never refused.

@@ -9,7 +9,7 @@ use super::{CommitAt, KeyRange, Memory, Mutation, Pair, Store};
 use crate::catalog::error::Error;
 use crate::catalog::strategy::Level;
 
-/// Reads share the store, and writes copy it, so model states share a store that a step leaves unchanged.
+/// A copy-on-write store: only writes copy it, so model states share a store that a step leaves unchanged.
 impl Store for Arc<Memory> {
     type Checkpoint = Self;
 

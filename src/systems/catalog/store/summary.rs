@@ -10,21 +10,22 @@ use crate::catalog::keys;
 use crate::catalog::route::Route;
 use crate::catalog::strategy::{Level, Settings};
 
-/// The number of splits that a summary keeps. A node that has missed more reads all routes.
+/// The number of recent splits that a summary keeps. A node that has missed more must read all routes.
 const SPLITS: usize = 64;
 
-/// The left and the right half of a split route, which is their parent.
+/// The left and right child routes of a split.
 pub type Halves = Arc<[Route; 2]>;
 
 /// Identifies a store's route table at one timestamp. It stays valid while the table changes only by splits.
 #[derive(Clone, Debug)]
 pub struct TableId {
-    /// An allocation whose address identifies one such sequence of splits.
+    /// A token, compared by address, that stays the same while the table changes only by splits.
     epoch: Arc<()>,
     ts: u64,
 }
 
-/// A store's knowledge of its routes at one timestamp. Its existence implies that every record is sound.
+/// The id of a store's route table at one timestamp, and the splits that led to it. It exists only if every route
+/// record is valid.
 #[derive(Clone, Debug)]
 pub struct TableInfo {
     pub id: TableId,
@@ -36,9 +37,9 @@ pub struct TableInfo {
 /// A summary of all versions of route records in a store. The store must report every write to it.
 #[derive(Debug)]
 pub struct Summary {
-    /// Whether every record is sound: it decodes at level 2, is stored under its own id, and never expires.
+    /// Whether every route record is *sound*: it decodes at level 2, is stored under its own id, and never expires.
     is_sound: bool,
-    /// Whether any record does not decode at level 1.
+    /// Whether any route record has a codec version above 1, which level 1 cannot decode.
     is_later: bool,
     largest_id: u64,
     /// The timestamp after which routes were changed only by `splits`.
@@ -74,17 +75,18 @@ impl Clone for Summary {
 }
 
 impl Summary {
-    /// Returns whether all records are sound. Once false, it stays false until the summary is rebuilt.
+    /// Returns whether all route records are valid and never expire. Once false, it stays false until the summary is
+    /// rebuilt.
     pub const fn is_sound(&self) -> bool {
         self.is_sound
     }
 
-    /// Records that some record is not sound.
+    /// Marks the store as holding an invalid or unreadable route record.
     pub const fn spoil(&mut self) {
         self.is_sound = false;
     }
 
-    /// Records that a version was written.
+    /// Updates the summary after `version` was written to `key`.
     pub fn wrote(&mut self, key: &[u8], version: &Version) {
         if !keys::is_route(key) {
             return;
@@ -103,7 +105,7 @@ impl Summary {
         }
     }
 
-    /// Records that a batch was committed. `last` is the previous commit timestamp.
+    /// Updates the summary after `batch` was committed. `last` is the previous commit timestamp.
     pub fn committed(&mut self, batch: &[Mutation], commit_ts: u64, last: u64) {
         let mut routes = batch
             .iter()
@@ -129,8 +131,8 @@ impl Summary {
         }
     }
 
-    /// Returns the table at `ts`, which must not exceed the last commit timestamp, and the splits since the table
-    /// `from`. Returns `None` if a record may be unsound at this level.
+    /// Returns the id of the route table at `ts`, and the splits since the table `from`. Returns `None` if a route
+    /// record may be invalid at `level`. `ts` must not exceed the last commit timestamp.
     pub fn at(&self, level: Level, ts: u64, from: Option<&TableId>) -> Option<TableInfo> {
         let is_sound = self.is_sound && (level == Level::Two || !self.is_later);
         if !is_sound || ts < self.since {
@@ -157,12 +159,12 @@ impl Summary {
         splits
     }
 
-    /// Returns the timestamp of the last change.
+    /// Returns the timestamp of the last change to any route.
     fn newest(&self) -> u64 {
         self.splits.back().map_or(self.since, |(ts, _)| *ts)
     }
 
-    /// Returns the halves if these mutations form a split. Does not check that the parent existed.
+    /// Returns the two child routes if these mutations form a split. Does not check that the parent existed.
     fn halves(&mut self, parent: &Mutation, left: &Mutation, right: &Mutation) -> Option<Halves> {
         let id = keys::route_id(&parent.key).filter(|_| parent.op == Op::Delete)?;
         let ((left, left_value), (right, right_value)) = (put(left)?, put(right)?);
@@ -183,7 +185,7 @@ impl Summary {
     }
 }
 
-/// Returns the route that a mutation puts and its record, if the record is sound.
+/// Returns the route that a mutation writes and its encoded record, if the record is valid and never expires.
 fn put(mutation: &Mutation) -> Option<(Route, &[u8])> {
     match &mutation.op {
         Op::Put { value, expire_at } => Some((sound(&mutation.key, value, *expire_at)?, value)),
@@ -191,7 +193,8 @@ fn put(mutation: &Mutation) -> Option<(Route, &[u8])> {
     }
 }
 
-/// Decodes a record if it is sound. Level 2 accepts every record of level 1, with the same result.
+/// Decodes a route record, if it is valid, is stored under its own id and never expires. Level 2 accepts every record
+/// of level 1, with the same result.
 fn sound(key: &[u8], value: &[u8], expire_at: u64) -> Option<Route> {
     let route = decode_route(value, &Settings::strict(Level::Two)).ok()?;
     (expire_at == 0 && keys::route_id(key) == Some(route.id)).then_some(route)

@@ -1,4 +1,4 @@
-//! Codes of failures (spec 15.8).
+//! The error codes with which a step of a catalog trace can fail (spec 15.8).
 
 use crate::catalog::Error;
 

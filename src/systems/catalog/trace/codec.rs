@@ -1,4 +1,4 @@
-//! Trace operations on keys and records (spec 15.2, 15.7).
+//! Parses and replays the trace operations that encode and decode keys and records (spec 15.2, 15.7).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::replay::{Args, Flaw};
 use super::json::{self, bytes, hex, read_delta, read_route, read_routes};
 use super::{Fields, StepResult};
 
-/// One call of a codec, or a function of keys.
+/// A trace operation that builds or parses a store key or record, and needs no node or store.
 #[derive(Debug)]
 pub(super) enum Call {
     VersionKey,
@@ -22,7 +22,7 @@ pub(super) enum Call {
     IsDeltaKey(Bytes),
     RouteIdFromKey(Bytes),
     DeltaVersionFromKey(Bytes),
-    /// The version and the next-id record have one layout.
+    /// Encodes the catalog version or the next route id, whose records have one layout.
     EncodeNumber(u64),
     DecodeVersion(Bytes),
     DecodeNextRouteId(Bytes),
@@ -33,10 +33,10 @@ pub(super) enum Call {
     DecodeDelta(Bytes),
 }
 
-/// Reads the arguments of one operation.
+/// A parser for the arguments of one codec operation.
 type Read = fn(&mut Fields<'_, '_>, Level) -> Result<Call, Flaw>;
 
-/// Returns the argument parser for an operation without node or store, if the level has it.
+/// Returns the argument parser for `op`, if it is a codec operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("version_key", _) => |_, _| Ok(Call::VersionKey),

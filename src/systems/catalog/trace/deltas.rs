@@ -1,4 +1,5 @@
-//! Trace operations of level 2: the delta log, deltas, the history and the commit guard (spec 15.7).
+//! Parses and replays the trace operations of feature level 2: on deltas, the table history and commit checks (spec
+//! 15.7).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -13,7 +14,7 @@ use super::json::{self, bytes, int, read_delta};
 use super::node::{self, Node, Read};
 use super::store::Shared;
 
-/// One operation of level 2.
+/// A trace operation on deltas, the table history or commit checks, which exist only at feature level 2.
 #[derive(Debug)]
 pub(super) enum Call {
     Floor,

@@ -1,4 +1,4 @@
-//! Trace operations on the catalog: reads, saves, splits and bootstraps (spec 15.5).
+//! Parses and replays the trace operations on the durable catalog: reads, saves, splits and bootstraps (spec 15.5).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use super::node::{self, Node, Plan, Read, plan};
 use super::store::Shared;
 use super::{Fields, StepResult};
 
-/// One operation on the catalog.
+/// A trace operation on the durable catalog.
 #[derive(Debug)]
 pub(super) enum Call {
     Version,
@@ -49,7 +49,7 @@ pub(super) struct SplitArgs {
     key: Bytes,
 }
 
-/// Returns the argument parser for a catalog operation, if the level has it.
+/// Returns the argument parser for `op`, if it is an operation on the durable catalog at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("version", _) => |_, _| call(Call::Version),

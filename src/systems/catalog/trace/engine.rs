@@ -1,4 +1,4 @@
-//! Trace operations on a node's engine (spec 15.6).
+//! Parses and replays the trace operations on a node's in-memory route table, its engine (spec 15.6).
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use super::StepResult;
 use super::json::{self, bytes, nullable_bytes, read_routes};
 use super::node::{self, Node, Plan, Read, plan};
 
-/// One operation of the engine.
+/// A trace operation on a node's engine.
 #[derive(Debug)]
 pub(super) enum Call {
     UpdateRoute {
@@ -40,7 +40,7 @@ pub(super) enum Call {
     FinishAccess(SmolStr),
 }
 
-/// Returns the argument parser for an engine operation, if the level has it.
+/// Returns the argument parser for `op`, if it is an engine operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("update_route", _) => |of, _| {

@@ -1,4 +1,4 @@
-//! Replays on code with defects.
+//! Replays catalog traces with defects enabled.
 
 use std::io::{self, BufRead, Seek};
 
@@ -6,7 +6,7 @@ use super::{Replay, Words};
 use crate::catalog::strategy::Strategies;
 use crate::replay::{self, Replayed};
 
-/// Replays a trace on a variant, to see whether the trace distinguishes it from the correct code.
+/// Replays a trace with the defects in `strategies`, to see whether the trace distinguishes them from the correct code.
 ///
 /// # Errors
 /// If reading `source` fails.

@@ -138,7 +138,7 @@ pub(super) fn engine_routes<'a>(routes: impl IntoIterator<Item = &'a EngineRoute
     routes.into_iter().map(engine_route).collect()
 }
 
-/// Converts a table of the history to JSON, or `None` to null.
+/// Converts a route table from an engine's history to JSON, or `None` to null.
 pub(super) fn table(table: Option<&Table>) -> Value {
     table.map_or(
         Value::Null,
@@ -146,7 +146,7 @@ pub(super) fn table(table: Option<&Table>) -> Value {
     )
 }
 
-/// Converts mutations to JSON (form M of the spec). Plans contain only puts and deletes.
+/// Converts mutations to JSON (form M of the spec). Saves and splits produce only puts and deletes.
 pub(super) fn mutations(mutations: &[Mutation]) -> Value {
     let told = |mutation: &Mutation| {
         let key = hex(&mutation.key);

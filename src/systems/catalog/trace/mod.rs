@@ -28,8 +28,8 @@ use store::Shared;
 #[allow(deprecated, reason = "keeps the old path")]
 pub use crate::compat::replay_on;
 
-/// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the plans, not
-/// with the length of the trace.
+/// Replays a trace on the correct code. Memory grows with the store, its checkpoints, the engines and the pending
+/// operations, not with the length of the trace.
 ///
 /// # Errors
 /// If reading `source` fails.
@@ -37,7 +37,7 @@ pub fn replay(source: impl BufRead + Seek) -> io::Result<Replayed> {
     faulty::replay(source, Strategies::CORRECT)
 }
 
-/// The header's configuration (spec 15.1).
+/// The configuration in a trace's header, which determines how its steps are parsed (spec 15.1).
 #[derive(Debug)]
 struct Words {
     level: Level,
@@ -49,7 +49,7 @@ struct Words {
 /// One step of a trace.
 #[derive(Debug)]
 enum Step {
-    /// An operation that needs no node or store (spec 15.2).
+    /// An operation that encodes or decodes a key or record, and needs no node or store (spec 15.2).
     Codec(codec::Call),
     /// An operation directly on the store (spec 15.3).
     Store(store::Call),
@@ -59,10 +59,10 @@ enum Step {
     },
 }
 
-/// The members of a step's `args`.
+/// A reader for the members of a trace step's `args` object, which rejects unknown members.
 type Fields<'a, 'b> = Exact<'a, 'b>;
 
-/// The result of a step.
+/// The outcome of a replayed step: its JSON result or its error code.
 type StepResult = Result<Value, Code>;
 
 const ADMISSIONS: &[(&str, Admission)] = &[
@@ -128,7 +128,7 @@ fn read_nodes(config: &Args<'_>) -> Result<BTreeMap<SmolStr, usize>, Flaw> {
     }
 }
 
-/// The state of a replay on the correct code or a variant.
+/// The state of a trace replay: the settings, the store and the nodes.
 #[derive(Debug)]
 struct Replay {
     settings: Settings,

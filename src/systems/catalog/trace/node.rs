@@ -1,4 +1,5 @@
-//! Nodes and their plans (spec 15.4).
+//! Replays the trace operations that run on a node, and tracks each node's engine and half-finished operations, which
+//! traces call *plans* (spec 15.4).
 
 use std::collections::BTreeMap;
 
@@ -14,30 +15,30 @@ use super::code::{Code, NODE_DOWN, NODE_RUNNING, UNKNOWN_PLAN};
 use super::store::Shared;
 use super::{Fields, StepResult, deltas, durable, engine, watcher};
 
-/// The nodes that the header declares; `None` while a node is down.
+/// The nodes that the trace's header declares; `None` while a node is down.
 #[derive(Debug)]
 pub(super) struct Nodes(Vec<Option<Node>>);
 
-/// A running node.
+/// A running node in a replay: its engine, and its half-finished operations by name.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) engine: Engine,
     plans: BTreeMap<SmolStr, Plan>,
 }
 
-/// The first half of an operation.
+/// An operation that one trace step has prepared, and that a later step completes.
 #[derive(Debug)]
 pub(super) enum Plan {
     Save(SavePlan),
     Split(Box<SplitPlan>),
     Bootstrap(Bootstrapping),
-    /// The key of an access that found its route hot.
+    /// A counted access to this key, whose route reached the split threshold.
     Access(Bytes),
-    /// The snapshot that a watcher read, if it was newer.
+    /// The snapshot that a watcher read; `None` if the engine was up to date.
     Watch(Option<Snapshot>),
 }
 
-/// An operation on one node.
+/// A trace operation that runs on one node.
 #[derive(Debug)]
 pub(super) enum Call {
     Start { default_route: bool, threshold: u64 },
@@ -48,10 +49,10 @@ pub(super) enum Call {
     Deltas(deltas::Call),
 }
 
-/// Reads the arguments of one operation, except `node`.
+/// A parser for the arguments of one node operation, except the argument `node`.
 pub(super) type Read = fn(&mut Fields<'_, '_>, Level) -> Result<Call, Flaw>;
 
-/// Returns the argument parser for a node operation, if the level has it.
+/// Returns the argument parser for `op`, if it is a node operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match op {
         "start" => |of, level| {
@@ -74,7 +75,7 @@ pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     })
 }
 
-/// Reads the name of a plan.
+/// Reads the argument `plan`, which names a half-finished operation.
 pub(super) fn plan(of: &mut Fields<'_, '_>) -> Result<SmolStr, Flaw> {
     of.read("plan", Args::string).map(SmolStr::new)
 }
@@ -121,12 +122,13 @@ impl Nodes {
 }
 
 impl Node {
-    /// Stores a plan; one of that name is replaced.
+    /// Stores a half-finished operation under `name`, replacing any previous one.
     pub(super) fn keep(&mut self, name: SmolStr, plan: Plan) {
         self.plans.insert(name, plan);
     }
 
-    /// Removes and returns a plan, which is consumed even if applying it fails. A plan of another kind stays.
+    /// Removes and returns the half-finished operation `name`, so it is consumed even if completing it fails. If
+    /// `of_kind` rejects it, it stays, and the error is `unknown_plan`.
     pub(super) fn take<T>(
         &mut self,
         name: SmolStr,
@@ -139,7 +141,7 @@ impl Node {
         })
     }
 
-    /// Returns a save plan without consuming it.
+    /// Returns the prepared save with this name, without removing it.
     pub(super) fn save_plan(&mut self, name: &SmolStr) -> Result<&mut SavePlan, Code> {
         match self.plans.get_mut(name) {
             Some(Plan::Save(plan)) => Ok(plan),

@@ -1,4 +1,5 @@
-//! The store that all nodes share, its checkpoints, and injected faults (spec 15.3).
+//! Parses and replays the trace operations on the shared store, including checkpoints and injected read failures (spec
+//! 15.3).
 
 use std::collections::BTreeMap;
 
@@ -19,11 +20,11 @@ use super::{Fields, StepResult};
 pub(super) struct Shared {
     pub(super) store: Memory,
     checkpoints: BTreeMap<SmolStr, Memory>,
-    /// The number of upcoming version reads that will fail.
+    /// The number of upcoming reads of the catalog version that fail by injection.
     faults: u64,
 }
 
-/// One operation on the store.
+/// A trace operation on the store.
 #[derive(Debug)]
 pub(super) enum Call {
     Put {
@@ -72,7 +73,7 @@ pub(super) struct Scan {
     ts: u64,
 }
 
-/// Reads the arguments of one operation.
+/// A parser for the arguments of one store operation.
 type Read = fn(&mut Fields<'_, '_>) -> Result<Call, Flaw>;
 
 /// Returns the argument parser for `op`, if it is a store operation.
@@ -171,7 +172,8 @@ impl Shared {
         }
     }
 
-    /// Consumes an injected fault, if one is pending. Call it before each version read that can fail.
+    /// Fails if an injected read failure is pending, and consumes it. Call it before each read of the catalog version
+    /// that a trace can make fail.
     pub(super) fn version_read(&mut self) -> Result<(), Code> {
         match self.faults.checked_sub(1) {
             None => Ok(()),

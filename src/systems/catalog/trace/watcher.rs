@@ -1,4 +1,4 @@
-//! Trace operations on a node's watcher (spec 15.6).
+//! Parses and replays the trace operations of a node's watcher, which syncs its engine with the catalog (spec 15.6).
 
 use serde_json::{Value, json};
 use smol_str::SmolStr;
@@ -14,7 +14,7 @@ use super::node::{self, Node, Plan, Read, plan};
 use super::store::Shared;
 use super::{Fields, StepResult};
 
-/// One operation of the watcher. `batch` applies only at level 2.
+/// A trace operation of a node's watcher. `batch`, the maximum number of deltas per sync, applies only at level 2.
 #[derive(Debug)]
 pub(super) enum Call {
     SyncOnce { batch: i64 },
@@ -23,7 +23,7 @@ pub(super) enum Call {
     Apply(SmolStr),
 }
 
-/// Returns the argument parser for a watcher operation, if the level has it.
+/// Returns the argument parser for `op`, if it is a watcher operation at this feature level.
 pub(super) fn reader(op: &str, level: Level) -> Option<Read> {
     Some(match (op, level) {
         ("sync_once", _) => |of, level| {

@@ -1,6 +1,6 @@
-//! Faulty commits, in which choosing the timestamp, the conflict check, raising the watermark and the write are
-//! separate steps (D2, C3, C4). They use only the store contract: the check is `latest_commit_ts`, the watermark is an
-//! empty batch, and an unchecked write starts at the largest timestamp.
+//! Faulty commits, in which choosing the timestamp, checking for conflicts, raising the last commit timestamp and
+//! writing are separate steps (D2, C3, C4). They use only the `Store` trait: the check calls `latest_commit_ts`, an
+//! empty batch raises the timestamp, and an unchecked write has the largest start timestamp.
 
 use serde::Serialize;
 
@@ -12,17 +12,17 @@ use crate::catalog::strategy::{ConflictCheck, Strategies, Timestamp, Watermark};
 /// The progress of a multi-step commit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Stage {
-    /// No step was taken.
+    /// The commit has taken no step yet.
     Begun,
-    /// Its timestamp is fixed (D2).
+    /// The commit timestamp is fixed, but nothing is written yet (D2).
     Timed,
-    /// No conflict was found (C3).
+    /// The conflict check has passed, but nothing is written yet (C3).
     Checked,
-    /// No conflict was found, and others see its timestamp (C4).
+    /// The conflict check has passed and the store's last commit timestamp is raised, but nothing is written yet (C4).
     Announced,
 }
 
-/// Returns whether commits may take several steps.
+/// Returns whether `how` enables a defect that divides a commit into several steps.
 pub(super) fn is_apart(how: &Strategies) -> bool {
     how.timestamp == Timestamp::BeforeWrite
         || how.conflict_check == ConflictCheck::BeforeWrite
