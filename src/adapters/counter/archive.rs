@@ -14,19 +14,20 @@ use crate::merkle::{MerkleTables, Next};
 /// The database of a counter.
 pub(crate) type Store = Database<MerkleTables<Ids>>;
 
-/// A write to other tables in the counter's database.
+/// A write to other tables in the counter's database, which is committed together with counts.
 pub(crate) type ExtraWrite = Box<dyn FnOnce(&WriteTransaction) -> Result<(), redb::Error> + Send>;
 
-/// The operations that a counter's file has beyond those of any backend `B`, which may fail with `E`.
+/// The on-demand lookups and extra writes that a counter's database file supports, but a generic backend `B` does not.
+/// `E` is their error.
 #[derive(Debug)]
 pub(super) struct Archive<B, E> {
-    /// Returns an encoded block.
+    /// Looks up the encoded block with this address on the disk.
     pub(super) block: fn(&B, &Address) -> Option<Vec<u8>>,
     pub(super) records: fn(&B, &Lookups<Ids>) -> Result<Records<Ids>, E>,
-    /// Returns the sub-counters of a data key.
+    /// Loads all sub-counters of one counter from the disk.
     pub(super) counter: fn(&B, &DataKey) -> Result<Records<Ids>, E>,
     pub(super) scan: fn(&B, &str, &mut Visitor<'_>) -> Result<(), E>,
-    /// Writes without a sync.
+    /// Writes to other tables of the database, without a sync.
     pub(super) write_extra: fn(&mut B, Vec<ExtraWrite>) -> Result<(), E>,
     pub(super) issue_ticket: fn(&mut B, Generation) -> Result<Option<Ticket>, E>,
 }

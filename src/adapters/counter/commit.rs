@@ -29,7 +29,7 @@ impl<E: std::error::Error> Clone for CommitError<E> {
 type WriteTotals<E> = Arc<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
 type BoxedWrite<E> = Box<dyn Fn(&[Counted]) -> Result<(), CommitError<E>> + Send + Sync>;
 
-/// Commits live counts in groups, and with them everything that is staged.
+/// A group commit of the in-memory counts, which also writes the amounts and extra writes staged in the engine.
 pub(super) struct Commit<E: std::error::Error + 'static> {
     group: GroupCommit<CommitError<E>, BoxedWrite<E>>,
     write: WriteTotals<E>,
@@ -37,7 +37,7 @@ pub(super) struct Commit<E: std::error::Error + 'static> {
 }
 
 impl<E: std::error::Error + 'static> Commit<E> {
-    /// `write` must make the given totals and everything staged durable.
+    /// Creates a group commit for `live`. `write` must make the given totals and all staged changes durable.
     pub(super) fn new(live: Live, signals: Arc<Signals>, write: WriteTotals<E>) -> Self {
         let shared = Arc::clone(&write);
         Self {

@@ -26,7 +26,7 @@ use crate::error::Error;
 use crate::merkle::MerkleTables;
 use crate::merkle::codec::{encode_block, sha256};
 
-/// A durable counter for one thread. Each open starts a new incarnation (spec section 3).
+/// A durable counter for one thread (spec section 3). Each open starts a new incarnation of the node.
 ///
 /// It writes one block per increment and keeps them all. [`SharedCounter`](super::SharedCounter) does not.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ where
     calls: CallId,
     /// Whether the database has failed; memory may then be ahead of the disk.
     pub(super) stopped: bool,
-    /// Finds records on the disk. Without it all of them stay in memory.
+    /// The functions that load records from the disk on demand. If `None`, all records stay in memory.
     archive: Option<Archive<B, B::Error>>,
 }
 
@@ -89,7 +89,7 @@ impl Counter {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
-    /// Opens the counter on any disk. The generation must never have been used before.
+    /// Opens a counter on a custom storage backend. The generation must never have been used before.
     ///
     /// # Errors
     /// If the node id is invalid or the disk cannot be read.
@@ -121,7 +121,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         }
     }
 
-    /// Loads the records that a step with this input reads.
+    /// Loads from the disk the records that the core needs to handle `input`.
     pub(super) fn supply(&mut self, input: &Input<Ids>) -> Result<(), CallError<B::Error>> {
         let Some(archive) = &self.archive else {
             return Ok(());
@@ -135,7 +135,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Counter<B> {
         Ok(())
     }
 
-    /// Loads the sub-counters of a data key.
+    /// Loads the sub-counters of the counter `key` from the disk into the core.
     fn supply_counter(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
         if let Some(archive) = &self.archive {
             let records = (archive.counter)(&self.disk, key);

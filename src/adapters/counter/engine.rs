@@ -1,4 +1,4 @@
-//! The part of a shared counter that its lock guards. It drives [`Replica`] on a disk.
+//! The lock-protected part of a shared counter, which runs a [`Replica`] and performs its disk writes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
@@ -24,10 +24,10 @@ use crate::merkle::codec::{encode_block, sha256};
 
 type Sum = (Direction, DataKey);
 
-/// The state that threads use without the engine's lock.
+/// The signals that threads use without holding the shared counter's lock.
 #[derive(Default)]
 pub(super) struct Signals {
-    /// Notified when there may be a new message for a peer, or a peer has replied.
+    /// A condition variable that is notified when there may be a new message for a peer, or a peer has replied.
     pub(super) changed: Condvar,
     /// Whether [`Engine::stage`] was called since the last commit.
     pub(super) has_staged: AtomicBool,
@@ -39,9 +39,9 @@ pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     pub(super) network: N,
     live: Live,
     signals: Arc<Signals>,
-    /// The part of each live total that is in the table.
+    /// The part of each in-memory total that is already committed to the disk.
     committed: HashMap<Sum, u64>,
-    /// Amounts and writes for the next commit.
+    /// The amounts that the next commit adds, by direction and counter.
     staged: BTreeMap<Sum, u64>,
     staged_writes: Vec<ExtraWrite>,
     pub(super) retention: Retention,
@@ -50,16 +50,16 @@ pub(super) struct Engine<B: Backend<Disk<Ids>, Write<Ids>>, N> {
     pub(super) is_stopped: bool,
 }
 
-/// Whether the block log is kept (CTR-26).
+/// Whether, and for how long, a counter keeps its block log (CTR-26).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Retention {
-    /// The next write prunes it.
+    /// The block log is not needed, and the next write prunes it.
     Unused,
-    /// It was pruned, or the backend cannot prune.
+    /// The block log was pruned, or the backend cannot prune.
     Pruned,
-    /// It is kept until the node's last block peer is gone.
+    /// The block log is kept until the last peer that replicates by blocks is gone.
     ForPeers,
-    /// It is kept until the counter is closed, because the program uses it.
+    /// The block log is kept until the counter is closed, because the calling program uses it.
     ForCaller,
 }
 
@@ -105,12 +105,12 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         CallError::Database { applied, source }
     }
 
-    /// Stops the counter if an operation that applied nothing has failed.
+    /// Passes `result` on. On an error, stops the counter and reports that nothing was applied.
     fn check<T>(&mut self, result: Result<T, B::Error>) -> Result<T, CallError<B::Error>> {
         result.map_err(|source| self.stop(Applied::No, source))
     }
 
-    /// Loads the sums of a key, which readers then get without the lock.
+    /// Loads a counter's stored sums into memory, so that readers no longer need the lock.
     pub(super) fn load(&mut self, key: &DataKey) -> Result<(), CallError<B::Error>> {
         let mut sums = [0; 2];
         for direction in [Direction::Incr, Direction::Decr] {
@@ -124,7 +124,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Returns whether the store has a log and entries of other nodes, and so is replicated by blocks.
+    /// Returns whether the store has both a block log and entries of other nodes, which shows that it replicates by
+    /// blocks.
     pub(super) fn has_merged_blocks(&self) -> Result<bool, B::Error> {
         let (node, mut has_others) = (&*self.replica.config().node, false);
         if !self.heads().is_empty() {
@@ -143,7 +144,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(has_others)
     }
 
-    /// Returns all entries.
+    /// Returns all stored sub-counters, in key order.
     pub(super) fn entries(&self) -> Result<Entries, B::Error> {
         let mut entries = Entries::default();
         self.storage.scan("", &mut |key, version| {
@@ -153,9 +154,9 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(entries)
     }
 
-    /// Counts an amount at once for readers, and leaves it to the next commit together with `write`.
+    /// Adds an amount to a counter, visible to readers at once, and queues it and `write` for the next commit.
     ///
-    /// Live counts only grow by ones, which is what makes their reads atomic. Larger amounts take this way instead.
+    /// Per-thread counts only grow by ones, which makes their reads atomic. Larger amounts use this method instead.
     pub(super) fn stage(&mut self, count: Option<(Sum, u64)>, write: Option<ExtraWrite>) {
         if let Some((sum, amount)) = count.filter(|(_, amount)| *amount > 0) {
             self.live.raise(&sum.1, sum.0, amount);
@@ -166,7 +167,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.signals.has_staged.store(true, Ordering::SeqCst);
     }
 
-    /// Makes these live totals and everything staged durable, in one transaction.
+    /// Makes these in-memory totals and all staged amounts and writes durable, in one transaction.
     pub(super) fn commit(&mut self, totals: &[Counted]) -> Result<(), CallError<B::Error>> {
         self.prepare_write()?;
         if let TicketState::Issued(issued) = self.ticket {
@@ -189,7 +190,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Prunes an unused log, before a write would add to it.
+    /// Checks that the counter is running, and prunes an unused block log before a write would add to it.
     fn prepare_write(&mut self) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         if self.retention == Retention::Unused {
@@ -198,7 +199,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// Removes the block log, if the backend can. No exchange may be in progress.
+    /// Removes the block log, if the backend supports pruning. No announcement or repair may be in progress.
     pub(super) fn prune(&mut self) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         let is_pruned = self.storage.disk.prune();
@@ -285,7 +286,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         }
     }
 
-    /// Like [`Engine::keep_blocks`], but permanent, for a counter that is being opened.
+    /// Turns the block log on for a counter that is being opened. Unlike [`Engine::keep_blocks`], always permanently.
     pub(super) fn keep_blocks_from_open(&mut self) -> Result<(), B::Error> {
         self.retention = Retention::ForCaller;
         if !self.replica.is_logging() {
@@ -303,7 +304,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         Ok(())
     }
 
-    /// See [`Replica::set_block_peer`].
+    /// Records whether a peer may replicate by blocks, and persists any resulting blocks: see
+    /// [`Replica::set_block_peer`].
     pub(super) fn set_block_peer(
         &mut self,
         peer: &str,
@@ -314,7 +316,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
         self.write(update.writes, Vec::new(), update.head)
     }
 
-    /// See [`Replica::age_withheld`].
+    /// Writes blocks for the entries withheld from the log for more than `max_age` timer periods: see
+    /// [`Replica::age_withheld`].
     pub(super) fn age_withheld(&mut self, max_age: u32) -> Result<(), CallError<B::Error>> {
         self.ensure_running()?;
         let update = self.replica.age_withheld(max_age, sha256);
@@ -372,7 +375,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>, N: Network> Engine<B, N> {
 }
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>, N> Engine<B, N> {
-    /// Lets the next process resume this generation, if that was requested. A later commit takes the right back.
+    /// Issues a ticket that lets the next process resume this generation, if resuming was requested. A later commit
+    /// revokes the ticket.
     pub(super) fn issue_ticket(&mut self) {
         if let (TicketState::Wanted, false, Some(archive)) =
             (self.ticket, self.is_stopped, &self.storage.archive)

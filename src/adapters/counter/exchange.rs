@@ -126,14 +126,15 @@ impl<F: FnMut(&Address) -> Option<Vec<u8>>> Source for F {
     }
 }
 
-/// The progress of an announcement or a repair.
+/// The state in which the processing of an announcement or a repair pauses or ends.
 pub(crate) enum Progress {
-    /// It waits for this block: see [`fetched`].
+    /// The block with this address must be fetched before processing continues: see [`fetched`].
     Fetch(Address),
     Ended(Exchanged<Ids>),
 }
 
-/// Returns the input that answers [`Progress::Fetch`]. The correct strategies treat an undecodable block as missing.
+/// Returns the input that answers [`Progress::Fetch`] with the fetched bytes. A block that does not decode or match its
+/// address counts as unavailable.
 pub(crate) fn fetched(address: Address, bytes: Option<Vec<u8>>) -> merkle::Input<Ids> {
     let block = bytes.and_then(|bytes| verified(&address, &bytes));
     merkle::Input::Fetched {

@@ -24,13 +24,13 @@ pub enum OpenError<E: std::error::Error = Error> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CallError<E: std::error::Error = Error> {
-    /// The core rejected or failed the call; the failure says whether it was applied.
+    /// The counter's state machine rejected or failed the call; the `Failure` says whether the call was applied.
     #[error(transparent)]
     Failed(Failure),
     /// The database failed; the counter must be reopened.
     #[error("{applied}: {source}; open the counter again")]
     Database {
-        /// Whether a bump was applied, or blocks were merged.
+        /// Whether the call took effect before the database failed.
         applied: Applied,
         /// The database error.
         source: E,
@@ -60,11 +60,11 @@ impl<E: std::error::Error> CallError<E> {
 /// Whether a call was applied before the database failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Applied {
-    /// Not applied. The call can be repeated after reopening the counter.
+    /// The call was not applied. It can be repeated after reopening the counter.
     No,
-    /// None, some or all of its writes were applied. Reopen the counter and read to find out.
+    /// None, some or all of the call's writes were applied. Reopen the counter and read to find out.
     Unknown,
-    /// Possibly applied in part. Repeating the call is harmless.
+    /// The call may have been applied in part. Repeating it is harmless.
     Partly,
 }
 

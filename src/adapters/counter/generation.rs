@@ -1,4 +1,4 @@
-//! Chooses the generation under which a process writes.
+//! Opens a counter's file, and chooses the generation (the unique writer id) under which the process writes.
 
 use std::path::Path;
 
@@ -18,8 +18,8 @@ pub(super) struct Opened {
     pub(super) recorded: Option<Generation>,
 }
 
-/// Opens or creates a counter's file. The generation is fresh (CTR-5), unless `resume` is set and this process can prove
-/// that it owns the store's (CTR-21).
+/// Opens or creates a counter's file. The generation is fresh (CTR-5), unless `resume` is set and this process can
+/// prove that it owns the stored generation (CTR-21).
 pub(super) fn open(path: &Path, node: &str, resume: bool) -> Result<Opened, OpenError> {
     // These come first, so that their failure leaves no file behind (C-13).
     fit(node).map_err(OpenError::Node)?;

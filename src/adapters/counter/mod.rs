@@ -1,4 +1,4 @@
-//! The counter on a database.
+//! The replicated counter, made durable in an embedded database.
 //!
 //! [`Counter`] is for one thread, [`SharedCounter`] is for many, and a [`Node`] also replicates with peers.
 

@@ -1,4 +1,4 @@
-//! A durable counter that threads share: live counts in memory, committed in groups.
+//! A durable counter that threads share: it counts in memory, and commits in groups.
 //!
 //! A crash loses nothing that a completed commit covers. Reads include every local increment and every merged
 //! sub-counter. [`Durability`] determines how much a crash can lose. See section 12 of `docs/spec/counter.md`.
@@ -30,8 +30,8 @@ use crate::threads::locked;
 /// When increments become durable, and so how many a crash can lose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Durability {
-    /// An increment returns once it is durable: nothing that returned is lost. Increments of many
-    /// threads share one sync.
+    /// An increment returns once it is durable, so a crash loses no increment that returned. Concurrent increments
+    /// share one sync.
     EachIncrement,
     /// Increments return immediately and are committed at this interval. A crash loses at most the counts since the
     /// start of the last completed commit.
@@ -41,7 +41,7 @@ pub enum Durability {
     OnDemand,
 }
 
-/// A durable counter shared by the threads of a process. Each open starts a new incarnation.
+/// A durable counter shared by the threads of a process. Each open starts a new incarnation of the node.
 ///
 /// It stores one entry per sub-counter, and blocks only if its [`Network`] needs them, if it has merged blocks of
 /// other nodes, or once one of `heads`, `announcements`, `receive` and `repair` was called. Otherwise its first commit
@@ -60,13 +60,13 @@ where
     commit: Arc<Commit<B::Error>>,
     pub(super) durability: Durability,
     timer: Option<Timer<B::Error>>,
-    /// The generation that the store recorded when it was opened for resuming.
+    /// The generation found in the store, if the counter was opened with `resume`.
     pub(super) recorded: Option<Generation>,
 }
 
-/// Sees the entries that each merge changes. A node's trace records them before any read of them.
+/// A hook that observes the entries that each merge changes, so that a node's trace can record them before any read.
 pub(super) trait Observer {
-    /// Runs a merge, which returns the changed entries and its result.
+    /// Runs `merge`, observes the changed entries that it returns, and returns its other result.
     fn observe<T, E>(&self, merge: impl FnOnce() -> Result<(Entries, T), E>) -> Result<T, E>;
 }
 
@@ -129,7 +129,7 @@ where
     B: Backend<Disk<Ids>, Write<Ids>> + Send + 'static,
     N: Network + Send + 'static,
 {
-    /// Opens the counter on any disk. The generation must never have been used before.
+    /// Opens a shared counter on a custom storage backend. The generation must never have been used before.
     ///
     /// # Errors
     /// If the node id is invalid or the disk cannot be read.
@@ -378,7 +378,7 @@ where
         engine
     }
 
-    /// Ignores poisoning: a thread that panics leaves the core at the end of a step.
+    /// Locks the engine, ignoring poisoning: a thread that panics leaves the core at the end of a step.
     pub(super) fn locked(&self) -> MutexGuard<'_, Engine<B, N>> {
         locked(&self.engine)
     }

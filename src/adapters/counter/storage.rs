@@ -1,4 +1,4 @@
-//! The disk of a shared counter, as the table that its core reads.
+//! The storage of a shared counter: it performs the replica's writes, and serves its scans of entries.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use super::failure::Applied;
 use super::network::{Address, Ids};
 use crate::merkle::codec::sha256;
 
-/// A backend, with access to its entries.
+/// A storage backend, wrapped so that a replica can scan its entries.
 pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
     pub(super) disk: B,
-    /// Finds records on the disk. Without it, all entries are in `entries`.
+    /// The functions that load records from the disk on demand. If `None`, all entries are kept in `entries`.
     pub(super) archive: Option<Archive<B, B::Error>>,
     entries: SortedMap<Arc<str>, Version>,
 }
@@ -25,7 +25,7 @@ pub(super) struct Storage<B: Backend<Disk<Ids>, Write<Ids>>> {
 pub(super) type WriteError<E> = (Applied, E);
 
 impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
-    /// Opens a replica on a disk whose image is `image`.
+    /// Opens a replica and its storage on `disk`, whose loaded contents are `image`. Prunes an incomplete block log.
     pub(super) fn open(
         disk: B,
         archive: Option<Archive<B, B::Error>>,
@@ -48,7 +48,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
         Ok((storage, replica))
     }
 
-    /// Makes the writes durable together. `extra` needs an archive.
+    /// Makes `writes` and `extra` durable with one sync. `extra` is ignored unless `archive` is set.
     pub(super) fn write(
         &mut self,
         writes: Vec<Write<Ids>>,
@@ -77,7 +77,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Storage<B> {
             .map_err(|source| (Applied::Unknown, source))
     }
 
-    /// Lets the replica forget the blocks and marks that can be found on the disk.
+    /// Drops the replica's in-memory blocks and processed marks, if they can be reloaded from the disk.
     pub(super) fn release(&self, replica: &mut Replica<Address>) {
         if self.archive.is_some() {
             replica.blocks_mut().release_records();
@@ -113,7 +113,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Table for Storage<B> {
     }
 }
 
-/// Returns a disk and its image. If the disk was pruned, first restores its block log.
+/// Loads the contents of `disk`, and returns the disk with them. If its block log was pruned, first rebuilds the log
+/// from the entries.
 pub(super) fn load_with_blocks<B: Backend<Disk<Ids>, Write<Ids>>>(
     mut disk: B,
     archive: Option<Archive<B, B::Error>>,

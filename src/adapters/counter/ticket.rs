@@ -1,4 +1,5 @@
-//! Resuming the generation of a store (CTR-21).
+//! Lets a restarted process keep writing under its store's generation, if the store is provably the latest copy
+//! (CTR-21).
 //!
 //! A graceful close writes a [`Ticket`] to the store, and creates an empty file named after its secret in shared
 //! memory, which backups and volume snapshots do not contain. Only the process that removes this file may resume.
@@ -16,16 +17,18 @@ use super::archive::Store;
 use crate::database::schema::{Flaw, META};
 use crate::error::Error;
 
-/// The ticket in the table `meta`: the generation, then the secret.
+/// The key of the record in the table `meta` that holds the resume ticket: the generation, then the secret.
 const TICKET: &str = "ticket";
 
-/// The generation that release ce9eec1 resumed without a proof.
+/// The key of the record in the table `meta` where release ce9eec1 stored its generation, without a ticket.
 const UNPROVED: &str = "generation";
 
-/// A file system in memory on Linux. Where it is missing, every start begins a new generation.
+/// The directory for ticket secrets: an in-memory file system on Linux. Without it, every start begins a new
+/// generation.
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// Uses up the ticket of a store. Returns the generation that the store names, and whether this process may continue it.
+/// Consumes a store's resume ticket. Returns the generation that the store records, and whether this process may resume
+/// it.
 pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error> {
     let ticket = record::<2>(store, TICKET)?.map(|[generation, secret]| Ticket {
         generation: Generation(generation),
@@ -36,15 +39,15 @@ pub(super) fn redeem(store: &Store) -> Result<(Option<Generation>, bool), Error>
     Ok((generation, ticket.is_some_and(revoke)))
 }
 
-/// Destroys the second copy of a ticket's secret, and returns whether it still existed.
+/// Invalidates a ticket by deleting its file in shared memory, and returns whether that file still existed.
 pub(super) fn revoke(ticket: Ticket) -> bool {
     ticket
         .redeem(|secret| fs::remove_file(path(secret)).is_ok())
         .is_some()
 }
 
-/// Lets the next process resume `generation`. Returns the ticket, unless the system cannot keep its secret. Revoke it
-/// before writing under the generation again.
+/// Issues a ticket that lets the next process resume `generation`. Returns `None` if the system cannot create or keep
+/// its secret. Revoke the ticket before writing under the generation again.
 pub(super) fn issue(store: &mut Store, generation: Generation) -> Result<Option<Ticket>, Error> {
     let mut secret = [0; 16];
     if getrandom::fill(&mut secret).is_err() {

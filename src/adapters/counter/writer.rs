@@ -1,4 +1,4 @@
-//! Counting by key on a shared counter.
+//! A per-thread writer that increments and decrements a shared counter by key.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Schemas: the mapping from a disk image and its writes to database tables.
+//! Schemas: how a replica's durable state (its *disk image*) and the writes to it map to database tables.
 
 use redb::{ReadTransaction, ReadableTable, TableDefinition, Value, WriteTransaction};
 
@@ -8,19 +8,22 @@ pub(crate) type Table<V> = TableDefinition<'static, &'static [u8], V>;
 /// The table of named single records: the file format, and any single values of the schema.
 pub(crate) const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 
-/// Name of the format in [`META`].
+/// The key of the record in [`META`] that holds the file format.
 pub(crate) const FORMAT: &str = "format";
 
-/// Ends the format of a file with [runs](super::runs). Releases that would overlook them refuse it.
+/// The suffix of the format name for a file with [runs](super::runs). It makes older releases, which would overlook the
+/// runs, reject the file.
 const WITH_RUNS: &str = ", with runs";
 
-/// Follows the format of a file whose entries may have no blocks. Releases that would never replicate these refuse it.
+/// The suffix of the format name for a file whose entries may have no blocks. It makes older releases, which would
+/// never replicate these entries, reject the file.
 const PRUNED: &str = ", pruned";
 
-/// A mapping from a disk image and its writes to tables. A schema can delegate part of its image to another schema, as
-/// long as their table names differ. The record `format` of the table `meta` is reserved.
+/// A mapping from a replica's durable state (its disk image) and its writes to database tables. A schema can delegate
+/// part of its image to another schema, as long as their table names differ. The record `format` of the table `meta` is
+/// reserved.
 pub trait Schema: 'static {
-    /// The in-memory image of the disk.
+    /// The replica's durable state, as loaded into memory.
     type Disk;
     /// One atomic write to the disk.
     type Write;
@@ -34,7 +37,7 @@ pub trait Schema: 'static {
     /// If the database fails.
     fn clear(to: &WriteTransaction) -> Result<(), redb::Error>;
 
-    /// Reads the whole image and checks every record.
+    /// Loads the whole durable state from the tables, and validates every record.
     ///
     /// # Errors
     /// If the database fails, or a record is invalid.
@@ -48,8 +51,8 @@ pub trait Schema: 'static {
         Self::load(from)
     }
 
-    /// Removes the history as [`Backend::prune`](concord_systems::merkle::driver::Backend::prune) describes. Returns
-    /// whether there was any, or `None` if this schema does not support pruning.
+    /// Removes the block history as [`Backend::prune`](concord_systems::merkle::driver::Backend::prune) describes.
+    /// Returns whether there was any, or `None` if this schema does not support pruning.
     ///
     /// # Errors
     /// If the database fails.
@@ -57,14 +60,14 @@ pub trait Schema: 'static {
         Ok(None)
     }
 
-    /// Applies one write.
+    /// Applies one atomic write to the tables, within the transaction `to`.
     ///
     /// # Errors
     /// If the database fails.
     fn apply(to: &WriteTransaction, write: &Self::Write) -> Result<(), redb::Error>;
 }
 
-/// An error loading a disk image.
+/// An error loading a replica's durable state from the database.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Flaw {
@@ -85,12 +88,12 @@ pub(crate) fn write_format(to: &WriteTransaction, format: &str) -> Result<(), re
     Ok(())
 }
 
-/// Marks the file's format as having runs.
+/// Records in the file's format name that it contains sorted runs, so that older releases reject it.
 pub(super) fn note_runs(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, WITH_RUNS)
 }
 
-/// Marks the file's format as pruned.
+/// Records in the file's format name that its blocks were pruned, so that older releases reject it.
 pub(crate) fn note_pruned(to: &WriteTransaction) -> Result<(), redb::Error> {
     note(to, PRUNED)
 }

@@ -94,8 +94,8 @@ impl Totals {
         }
     }
 
-    /// Returns the join of two counters. Each step depends on the previous comparison, so two disjoint halves are
-    /// joined in an interleaved loop.
+    /// Returns the join of two counters. Each merge step depends on the previous comparison, so the lower and upper
+    /// halves of the ids are joined in one interleaved loop, to overlap their latencies.
     fn joined(&self, other: &Self) -> Self {
         let [mine, theirs] = [self, other].map(|totals| Part {
             ids: &totals.ids,
@@ -147,7 +147,7 @@ fn close_gap<T: Copy>(numbers: &mut Vec<T>, low: usize, high: Range<usize>) {
     numbers.truncate(len);
 }
 
-/// A slice of the sub-counters of [`Totals`].
+/// A contiguous range of the ids and totals of a [`Totals`].
 #[derive(Clone, Copy)]
 struct Part<'a> {
     ids: &'a [u32],
@@ -162,14 +162,14 @@ impl Part<'_> {
     }
 }
 
-/// Two parts that are being joined.
+/// A merge in progress of two sorted ranges of sub-counters into an output buffer.
 struct Join<'a> {
     mine: Part<'a>,
     theirs: Part<'a>,
-    /// The number of consumed sub-counters of each part.
+    /// The number of sub-counters consumed from `mine`; `their_done` counts those from `theirs`.
     my_done: usize,
     their_done: usize,
-    /// The output, with room for both parts.
+    /// The output ids, with room for all sub-counters of both inputs.
     ids: &'a mut [u32],
     totals: &'a mut [u64],
     len: usize,
@@ -194,7 +194,8 @@ impl<'a> Join<'a> {
         self.my_done < self.mine.ids.len() && self.their_done < self.theirs.ids.len()
     }
 
-    /// Joins the next id, without branching, since the order of ids is unpredictable.
+    /// Writes the smallest remaining id and its larger total to the output. It does not branch, since the order of ids
+    /// is unpredictable.
     #[inline(always)]
     fn step(&mut self) {
         let (mine, theirs) = (
@@ -212,7 +213,7 @@ impl<'a> Join<'a> {
         self.their_done += usize::from(takes_theirs);
     }
 
-    /// Joins the rest, and returns the length of the result.
+    /// Merges the remaining sub-counters, and returns the length of the output.
     fn finish(mut self) -> usize {
         while self.has_both() {
             self.step();
@@ -238,7 +239,7 @@ mod tests {
 
     type Entries = BTreeMap<u32, u64>;
 
-    /// Few ids, so that sets meet; totals of any size, so that sums wrap.
+    /// Generates sub-counters with few ids, so that sets overlap, and with totals of any size, so that sums wrap.
     fn entries() -> impl Strategy<Value = Entries> {
         let total = prop_oneof![0..9_u64, any::<u64>()];
         prop::collection::btree_map(0..40_u32, total, 0..40)

@@ -8,7 +8,7 @@ use super::state::{Pending, Read, State, Writer};
 use super::step::returned;
 use super::strategy::{FlushedTotal, Fold, Lock, PublishFailure, Snapshot, TotalSource};
 
-/// Returns the total that a bump builds on if totals are not cached (C-H1, C-H4).
+/// Returns the total that an increment or decrement adds to, under the defects that do not cache totals (C-H1, C-H4).
 pub(super) fn base<S: Space>(
     state: &State<S>,
     (direction, key): (Direction, &S::DataKey),
@@ -23,7 +23,8 @@ pub(super) fn base<S: Space>(
     }
 }
 
-/// Returns the writes of a bump that folds the sub-counters of earlier incarnations into its own.
+/// Returns the writes of a seeded bug that adds the counts of the node's earlier incarnations to `total`, and zeroes
+/// their sub-counters.
 pub(super) fn fold<S: Space>(
     state: &State<S>,
     fold: Fold,
@@ -51,7 +52,8 @@ pub(super) fn fold<S: Space>(
     merkle::Input::PutAll(writes)
 }
 
-/// Returns a full key for the next bump that no other bump writes (C-H4).
+/// Returns a new store key for the next increment or decrement, under the defect that writes one key per operation
+/// (C-H4).
 pub(super) fn event_key<S: Space>(
     state: &State<S>,
     direction: Direction,
@@ -61,7 +63,7 @@ pub(super) fn event_key<S: Space>(
     S::full(direction, key, &state.node, &event)
 }
 
-/// Lets a call keep the mutex during its publication (C-9).
+/// Keeps the write mutex locked while a call's block is announced, if defect C-9 is enabled.
 pub(super) fn keep_mutex<S: Space>(state: &mut State<S>, call: CallId, write: &Pending<S>) {
     if state.strategies.lock == Lock::AcrossPublication {
         let write = write.clone();
@@ -69,7 +71,7 @@ pub(super) fn keep_mutex<S: Space>(state: &mut State<S>, call: CallId, write: &P
     }
 }
 
-/// Ends a publication that delayed caching the total (C-1) or releasing the mutex (C-9).
+/// Caches the total (C-1) or releases the mutex (C-9), under the defects that delay these until a block is announced.
 pub(super) fn published<S: Space>(state: &mut State<S>, write: &Pending<S>, ok: bool) {
     if ok && state.strategies.publish_failure == PublishFailure::ForgetsTotal {
         state.remember(write);
@@ -79,7 +81,8 @@ pub(super) fn published<S: Space>(state: &mut State<S>, write: &Pending<S>, ok: 
     }
 }
 
-/// Sums the result of a read's query: only one of the two directions (C-3), or a truncated result (C-8).
+/// Handles a finished query for a defective read, which sums increments and decrements in separate queries (C-3), or
+/// accepts a truncated result (C-8).
 pub(super) fn queried<S: Space>(
     state: &mut State<S>,
     call: CallId,
@@ -102,7 +105,7 @@ pub(super) fn queried<S: Space>(
     outputs.push(returned(call, result.map(Some)));
 }
 
-/// Returns whether a counter has entries; without any, reads fail under C-H6.
+/// Returns whether a counter has any stored entries. Under defect C-H6, reading one without entries fails.
 pub(super) fn has_entries<S: Space>(state: &State<S>, key: &S::DataKey) -> bool {
     [Direction::Incr, Direction::Decr].iter().any(|direction| {
         let view = S::view(*direction, key);
@@ -113,7 +116,7 @@ pub(super) fn has_entries<S: Space>(state: &State<S>, key: &S::DataKey) -> bool 
     })
 }
 
-/// Lets a bump return with the flush in progress, which does not write it.
+/// Makes a call return with the flush in progress, if any, although that flush does not write its count. A seeded bug.
 pub(super) fn join_any_flush<S: Space>(state: &mut State<S>, call: CallId) {
     let under_way = state.holder.as_mut().map(|writer| &mut writer.write);
     match under_way {

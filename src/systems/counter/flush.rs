@@ -1,4 +1,5 @@
-//! Grouped commits: bumps raise totals in memory, a flush makes all of them durable together.
+//! Grouped commits: increments and decrements (*bumps*) raise totals in memory, and a flush makes all of them durable
+//! together.
 //!
 //! Bumps that a completed flush covers survive a crash, and the entries equal those of writing each bump separately. A
 //! failed or interrupted flush loses only in-memory counts. A flush writes absolute totals as one group of puts with
@@ -12,7 +13,7 @@ use super::state::{Flush, Pending, State, Writer};
 use super::step::returned;
 use super::strategy::{Acknowledged, Commit, FlushedTotal};
 
-/// A sub-counter of this generation.
+/// The direction and counter name that identify one of this generation's sub-counters.
 type SubCounter<S> = (Direction, <S as Space>::DataKey);
 
 impl<S: Space> State<S> {
@@ -32,7 +33,7 @@ impl<S: Space> State<S> {
         !self.counted.is_empty()
     }
 
-    /// Returns whether a flush holds the mutex. New counts are then left to the next flush.
+    /// Returns whether a flush is writing. New counts are then left to the next flush.
     pub fn is_flushing(&self) -> bool {
         self.flush_under_way().is_some()
     }
@@ -125,8 +126,8 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Begins a flush that has just acquired the mutex, covering all current counts and waiting calls. Returns its
-    /// writes, if any.
+    /// Begins a flush that has just acquired the write mutex, covering all current counts and waiting calls. Returns
+    /// the keys and values to write, if any.
     pub(super) fn begin(&mut self, flush: &mut Flush<S>) -> Option<Vec<(S::Key, S::Value)>> {
         flush.callers = std::mem::take(&mut self.callers);
         let counted = self.counted.iter();
@@ -155,7 +156,7 @@ impl<S: Space> State<S> {
 }
 
 impl<S: Space> Pending<S> {
-    /// Returns `result` to all calls that the write's flush covers, or to `call` if it is not a flush.
+    /// Outputs `result` to every call that waits for this write: all callers of a flush, or otherwise `call`.
     pub(super) fn end(
         &self,
         call: CallId,

@@ -7,7 +7,7 @@ use crate::merkle;
 
 use super::space::Space;
 
-/// The id of a call in progress. The caller chooses it, unique within an incarnation.
+/// The id of a call in progress. The caller chooses it, unique until the replica restarts.
 pub type CallId = u32;
 
 /// The maximum amount of one increment or decrement on a node. It keeps a few mistaken requests from wrapping a sum
@@ -25,7 +25,7 @@ pub enum Direction {
 }
 
 impl Direction {
-    /// Returns the direction's segment in a full key (CTR-3).
+    /// Returns `incr` or `decr`, the direction's path segment in a store key (CTR-3).
     pub const fn segment(self) -> &'static str {
         match self {
             Self::Incr => "incr",
@@ -38,53 +38,54 @@ impl Direction {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Input<S: Space> {
-    /// A caller increments or decrements (CTR-8). With grouped commits it is counted in memory, and
+    /// A caller increments or decrements a counter by one (CTR-8). With grouped commits it is counted in memory, and
     /// [`super::Acknowledged`] determines when the call returns.
     Bump {
         call: CallId,
         /// Whether to increment or decrement.
         direction: Direction,
         key: S::DataKey,
-        /// Whether reading this generation's total back would fail. Used only by [`super::TotalSource::ReadBack`].
+        /// Whether reading this generation's stored total fails during this call. Used only by
+        /// [`super::TotalSource::ReadBack`].
         unreadable: bool,
     },
-    /// A driver that counts externally reports this generation's total. Ignored after closing, or if it is not ahead of
-    /// the known total, since reports may arrive late. For grouped commits only.
+    /// A caller that keeps the counts itself reports this generation's total of a counter. Ignored after closing, or if
+    /// it is not ahead of the known total, since reports may arrive late. For grouped commits only.
     Count {
-        /// The sum that the total belongs to.
+        /// Whether the total counts increments or decrements.
         direction: Direction,
         key: S::DataKey,
         /// This generation's total, modulo 2^64 (CTR-7). It is ahead if it exceeds the known total by at most 2^63 - 1.
         total: u64,
     },
-    /// Make all counts so far durable. The call returns once they are, whichever flush wrote them. Flushes that wait
-    /// for the mutex together are coalesced.
+    /// A caller asks to make all counts so far durable. The call returns once they are, whichever flush wrote them.
+    /// Flushes that wait for the mutex together are coalesced.
     Flush { call: CallId },
-    /// A caller writes any value under any full key: a foreign writer (C-12).
+    /// A caller writes an arbitrary value under an arbitrary store key, as a foreign writer could (C-12).
     RawPut {
         call: CallId,
-        /// Full key.
+        /// The complete store key to write.
         key: S::Key,
         value: S::Value,
     },
-    /// A caller reads (CTR-9).
+    /// A caller reads the value of a counter (CTR-9).
     Read { call: CallId, key: S::DataKey },
-    /// A read's query has run.
+    /// The store query that `Output::Query` requested for a read has finished.
     Queried {
         call: CallId,
-        /// How its result stream ended.
+        /// Whether the query completed, was cut short or failed.
         end: QueryEnd,
     },
-    /// The publication of a write ended (CTR-17 step 6).
+    /// The announcement that `Output::Publish` requested has finished (CTR-17 step 6).
     Published {
         call: CallId,
         /// Whether the network accepted the announcement, which does not imply delivery.
         ok: bool,
     },
-    /// An input to the replicated store.
+    /// An input that is forwarded to the underlying Merkle-CRDT store.
     Store(merkle::Input<S>),
-    /// A graceful shutdown (CTR-15). A flush in progress continues. Counts that it does not cover are never written,
-    /// and their calls fail; flush first to keep them.
+    /// The replica shuts down gracefully (CTR-15). A flush in progress continues. Counts that it does not cover are
+    /// never written, and their calls fail; flush first to keep them.
     Close,
 }
 
@@ -92,11 +93,11 @@ pub enum Input<S: Space> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum QueryEnd {
-    /// The stream ended after the last entry.
+    /// The query returned all entries.
     Complete,
-    /// The stream ended after this many entries, because the store was closed.
+    /// The query returned only this many entries, because the store was closed.
     Cut(usize),
-    /// The stream ended with an error.
+    /// The query failed with an error.
     Failed,
 }
 
@@ -104,21 +105,21 @@ pub enum QueryEnd {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub enum Output<S: Space> {
-    /// An output of the replicated store.
+    /// An effect that the underlying Merkle-CRDT store requests.
     Store(merkle::Output<S>),
-    /// Announce this block and answer with [`Input::Published`].
+    /// A request to announce a block to the peers, and to answer with [`Input::Published`].
     Publish {
-        /// The waiting call; for a flush, the call that requested it.
+        /// The call that waits for the announcement; for a flush, the call that requested the flush.
         call: CallId,
         /// The block to announce; for a flush, the last one, which descends from the others.
         block: S::Address,
     },
-    /// Run a query now and answer with [`Input::Queried`].
+    /// A request to run a read's store query now, and to answer with [`Input::Queried`].
     Query {
         /// The read call that waits for the query.
         call: CallId,
     },
-    /// A call returns.
+    /// A call has ended, with this result for its caller.
     Returned {
         call: CallId,
         /// The counter's value for a read, or `None` for a write.
@@ -171,7 +172,7 @@ pub enum Failure {
     /// The store was closed before the call was done.
     #[error("the store is closed; nothing was applied")]
     Closed,
-    /// The key has no entries ([`super::EmptyRead::Error`] only).
+    /// The counter that was read has no entries. Occurs only with [`super::EmptyRead::Error`].
     #[error("the key has no entries; nothing was changed")]
     NotFound,
 }

@@ -1,4 +1,5 @@
-//! A PN-counter with per-process generations on a Merkle-CRDT key-value store.
+//! A PN-counter on a Merkle-CRDT key-value store. Each process writes its own sub-counters, under a unique id called
+//! its *generation*.
 //!
 //! With [`Strategies::CORRECT`] and honest writers, replicas converge, and an acknowledged bump (increment or
 //! decrement) is lost only with the last disk that holds it (CTR-S1 to S15, CTR-L1 to L4). With grouped commits

@@ -1,4 +1,7 @@
-//! The keys of sub-counters: text as in the spec, or small integers for models.
+//! The store keys of sub-counters: text paths as in the spec, or small integers for models.
+//!
+//! A *sub-counter* is one generation's total for one direction of one counter. A *data key* names a counter, and a
+//! *full key* is the store key of a sub-counter.
 
 use std::borrow::Borrow;
 use std::fmt::Debug;
@@ -16,7 +19,7 @@ use crate::merkle::{Block, Ids};
 
 use super::message::Direction;
 
-/// A key space: how full keys are built and parsed (CTR-2 to CTR-4), and how totals are encoded.
+/// A key space: how the store keys of sub-counters are built and parsed (CTR-2 to CTR-4), and how totals are encoded.
 pub trait Space: Ids {
     /// The name of a counter, always in normal form.
     type DataKey: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
@@ -24,10 +27,10 @@ pub trait Space: Ids {
     type Node: Clone + Ord + Hash + Debug + Serialize + Send + Sync;
     /// The key prefix of a counter, built once per query.
     type View;
-    /// The identity under which an incarnation writes (CTR-5).
+    /// The id under which a process writes its sub-counters, distinct from that of other runs (CTR-5).
     type Generation: Copy + Ord + Hash + Debug + Serialize + Send + Sync;
 
-    /// Returns the full key of a sub-counter (CTR-3).
+    /// Returns the store key of the sub-counter with this direction, counter, node and generation (CTR-3).
     fn full(
         direction: Direction,
         key: &Self::DataKey,
@@ -41,16 +44,17 @@ pub trait Space: Ids {
     /// Returns the smallest possible key under a prefix. All keys under the prefix follow it contiguously.
     fn floor(view: &Self::View) -> Self::Key;
 
-    /// Classifies the key `full` relative to a prefix.
+    /// Returns whether the store key `full` is outside the prefix `view`, a sub-counter of its counter, or nested
+    /// deeper.
     fn place(view: &Self::View, full: &Self::Key) -> Place;
 
-    /// Encodes a total as a value (CTR-6).
+    /// Encodes a sub-counter's total as a store value (CTR-6).
     fn encode(total: u64) -> Self::Value;
 
-    /// Decodes the total in a value (CTR-6).
+    /// Decodes a sub-counter's total from a store value (CTR-6).
     fn decode(value: &Self::Value) -> u64;
 
-    /// Returns the direction and the counter of a full key, if they can be determined.
+    /// Returns the direction and the counter that a store key belongs to, if they can be determined.
     fn counter(_: &Self::Key) -> Option<(Direction, Self::DataKey)> {
         None
     }
@@ -64,10 +68,10 @@ pub trait Space: Ids {
     fn event(generation: &Self::Generation, nth: u64) -> Self::Generation;
 }
 
-/// The position of a full key relative to a counter's prefix.
+/// The position of a store key relative to a counter's key prefix.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
-    /// The key is not under the prefix.
+    /// The store key is not under the counter's prefix.
     Outside,
     /// The key is exactly two segments under the prefix: a sub-counter of this counter.
     Own,
@@ -80,12 +84,12 @@ pub enum Place {
 #[serde(bound = "")]
 pub struct Text<A>(PhantomData<A>);
 
-/// A data key in normal form (CTR-2).
+/// The name of a counter: a slash-separated path in normal form (CTR-2).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct DataKey(Arc<str>);
 
 impl DataKey {
-    /// Normalizes `key`. O(length).
+    /// Creates a counter name by normalizing the path `key`. O(length).
     pub fn new(key: &str) -> Self {
         Self(norm(key).into())
     }
@@ -103,12 +107,12 @@ impl Borrow<str> for DataKey {
     }
 }
 
-/// A generation: 16 random bytes (CTR-5), drawn by the caller.
+/// The id under which a process writes its sub-counters: 16 random bytes, drawn by the caller (CTR-5).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub [u8; 16]);
 
 impl Generation {
-    /// Reads 32 lower-case hex digits.
+    /// Parses a generation from 32 lower-case hex digits.
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok()?;
         Some(Self(bytes))
@@ -158,7 +162,7 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Ids for T
 impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for Text<A> {
     type DataKey = DataKey;
     type Node = Arc<str>;
-    /// The prefix with a trailing slash, which is also its floor.
+    /// A counter's key prefix with a trailing slash, which is also the lower bound of its keys.
     type View = Arc<str>;
     type Generation = Generation;
 
@@ -208,7 +212,7 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> Space for
     }
 }
 
-/// [`Space::place`] for borrowed text.
+/// Classifies the store key `full` relative to the prefix `view`, like [`Space::place`] but for borrowed text.
 #[inline]
 pub(super) fn place(view: &str, full: &str) -> Place {
     match full.strip_prefix(view) {
@@ -245,14 +249,14 @@ fn slashes(text: &str) -> usize {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 pub struct Small;
 
-/// The full key of a sub-counter over [`Small`].
+/// The store key of a sub-counter in the key space [`Small`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct SmallKey {
-    /// The sum that the sub-counter belongs to.
+    /// Whether the sub-counter counts increments or decrements.
     pub direction: Direction,
     pub key: u8,
     pub node: u8,
-    /// The incarnation that writes the sub-counter.
+    /// The number of the node's run (incarnation) that writes the sub-counter.
     pub generation: u8,
 }
 
@@ -347,7 +351,7 @@ impl SmallAddress {
     }
 }
 
-/// For example `a0+k1`: the increments of counter 1 by node a in generation 0.
+/// Formats a key as, for example, `a0+k1`: the increments of counter 1 by node a in generation 0.
 impl Debug for SmallKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let node = char::from(b'a' + self.node);
@@ -359,7 +363,7 @@ impl Debug for SmallKey {
     }
 }
 
-/// For example `a0+k1=2@3`: node a in generation 0 raised counter 1 to 2 at height 3.
+/// Formats an address as, for example, `a0+k1=2@3`: node a in generation 0 raised counter 1 to 2 at height 3.
 impl Debug for SmallAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let field = |from: u32, bits: u32| self.0 >> from & ((1 << bits) - 1);

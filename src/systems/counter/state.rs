@@ -12,7 +12,7 @@ use super::message::{CallId, Direction, Failure, Input, Output};
 use super::space::{Place, Space};
 use super::strategy::{Difference, EmptyRead, Isolation, Strategies, TotalSource};
 
-/// An open counter replica (spec section 3). Only its disk image survives a crash (CTR-13).
+/// The state of a running counter replica (spec section 3). Only its store's disk contents survive a crash (CTR-13).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct State<S: Space> {
@@ -20,17 +20,17 @@ pub struct State<S: Space> {
     pub(super) generation: S::Generation,
     pub(super) strategies: Strategies,
     pub(super) store: Store<S>,
-    /// This generation's written totals; absent means 0.
+    /// The totals that this generation has written to the store, by direction and counter; absent means 0.
     pub(super) totals: SortedMap<(Direction, S::DataKey), u64>,
-    /// The in-memory totals that are ahead of the written ones.
+    /// The totals that were raised in memory and are not yet flushed, by direction and counter.
     pub(super) counted: SortedMap<(Direction, S::DataKey), u64>,
-    /// Calls that return with the next flush to begin, oldest first.
+    /// The calls that wait for the next flush to begin and complete, oldest first.
     pub(super) callers: Vec<CallId>,
-    /// The call that holds the mutex.
+    /// The call that holds the write mutex, with its write.
     pub(super) holder: Option<Writer<S>>,
-    /// Calls waiting for the mutex, oldest first.
+    /// The calls that wait for the write mutex, oldest first.
     pub(super) waiting: VecDeque<Writer<S>>,
-    /// Calls whose write is done here and whose publication has not ended.
+    /// The calls whose block is stored locally and is still being announced to peers.
     pub(super) publishing: SortedMap<CallId, Publication<S>>,
     /// Reads in progress, each with its sum of increments once that is known.
     pub(super) reads: SortedMap<CallId, Read<S>>,
@@ -39,7 +39,7 @@ pub struct State<S: Space> {
     pub(super) closed: bool,
 }
 
-/// A call that writes.
+/// A call that holds or waits for the write mutex, with its pending write.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Writer<S: Space> {
@@ -55,7 +55,7 @@ pub(super) enum Pending<S: Space> {
         direction: Direction,
         key: S::DataKey,
         unreadable: bool,
-        /// The total being written; 0 until the mutex is held.
+        /// The new total to write; 0 until the call holds the write mutex.
         total: u64,
     },
     Raw {
@@ -65,17 +65,17 @@ pub(super) enum Pending<S: Space> {
     Flush(Flush<S>),
 }
 
-/// The totals and calls that a flush covers; empty until it holds the mutex.
+/// The totals and calls that a flush covers; empty until the flush holds the write mutex.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Flush<S: Space> {
-    /// The counted totals that it makes durable, ascending.
+    /// The totals that the flush writes, sorted by direction and counter.
     pub(super) totals: Vec<((Direction, S::DataKey), u64)>,
     /// The calls that return when the flush ends.
     pub(super) callers: Vec<CallId>,
 }
 
-/// A write that waits for its publication.
+/// A locally stored write whose block is being announced to peers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Publication<S: Space> {
@@ -92,12 +92,12 @@ pub(super) struct Read<S: Space> {
 }
 
 impl<S: Space> State<S> {
-    /// Opens the store (CTR-12) with a fresh generation, drawn by the caller (CTR-5).
+    /// Opens a replica on the contents of `disk` (CTR-12), with a fresh generation that the caller draws (CTR-5).
     pub fn new(node: S::Node, generation: S::Generation, disk: Disk<S>) -> Self {
         Self::open(node, generation, disk, Strategies::CORRECT)
     }
 
-    /// Like [`State::new`], with a choice of defects and of when bumps become durable.
+    /// Like [`State::new`], but `strategies` selects defects and when counts become durable.
     pub fn open(
         node: S::Node,
         generation: S::Generation,
@@ -131,13 +131,13 @@ impl<S: Space> State<S> {
         &self.node
     }
 
-    /// Renames a node that has written nothing, so that models can compare such nodes.
+    /// Renames a node that has written nothing, so that models can treat such nodes as interchangeable.
     #[doc(hidden)]
     pub fn rename(&mut self, node: S::Node) {
         self.node = node;
     }
 
-    /// Returns the generation of this incarnation.
+    /// Returns the generation under which this replica writes its sub-counters.
     pub fn generation(&self) -> S::Generation {
         self.generation
     }
@@ -169,17 +169,17 @@ impl<S: Space> State<S> {
         self.strategies.total == TotalSource::Seeded
     }
 
-    /// See [`Store::release`].
+    /// Drops the store's in-memory blocks that the disk holds: see [`Store::release`].
     pub fn release(&mut self) {
         self.store.release();
     }
 
-    /// See [`Store::release_records`].
+    /// Drops the store's in-memory records that can be reloaded from the disk: see [`Store::release_records`].
     pub fn release_records(&mut self) -> bool {
         self.store.release_records()
     }
 
-    /// See [`Store::lookups`].
+    /// Returns the records that must be loaded from the disk before a step with `input`: see [`Store::lookups`].
     pub fn lookups(&self, input: &Input<S>) -> Lookups<S> {
         let own = match input {
             Input::Store(input) => return self.store.lookups(input),
@@ -197,17 +197,17 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// See [`Store::supply`].
+    /// Gives the store the records that were loaded from the disk: see [`Store::supply`].
     pub fn supply(&mut self, records: Records<S>) {
         self.store.supply(records);
     }
 
-    /// Returns whether any call waits for the mutex.
+    /// Returns whether any call waits for the write mutex.
     pub fn has_waiting_writers(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Returns the publications in progress, each as its call and block.
+    /// Returns the call and the block of each announcement in progress.
     pub fn publications(&self) -> impl Iterator<Item = (CallId, S::Address)> {
         let publishing = self.publishing.iter();
         publishing.map(|(call, publication)| (*call, publication.block))

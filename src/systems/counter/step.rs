@@ -78,7 +78,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// Gives the mutex to the caller that has waited longest (CTR-8 step 1).
+    /// Starts the write of the call that has waited longest, if the write mutex is free (CTR-8 step 1).
     fn grant(&mut self, outputs: &mut Vec<Output<S>>) {
         if self.holder.is_some() || self.closed {
             return;
@@ -168,7 +168,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// Caches the total that a bump wrote (CTR-8 step 3).
+    /// Caches the total that an increment or decrement wrote (CTR-8 step 3).
     pub(super) fn remember(&mut self, write: &Pending<S>) {
         if let Pending::Bump {
             direction,
@@ -181,7 +181,7 @@ impl<S: Space> State<S> {
         }
     }
 
-    /// Handles the end of a publication. An unexpected one is ignored.
+    /// Ends the calls that waited for a block's announcement. Ignores a call that has no announcement in progress.
     fn published(&mut self, call: CallId, ok: bool, outputs: &mut Vec<Output<S>>) {
         let Some(publication) = self.publishing.remove(&call) else {
             return;
@@ -192,7 +192,7 @@ impl<S: Space> State<S> {
         self.grant(outputs);
     }
 
-    /// Handles the result of a read's query (CTR-9). An unexpected one is ignored.
+    /// Handles the result of a read's store query (CTR-9). Ignores a call that has no read in progress.
     fn queried(&mut self, call: CallId, end: QueryEnd, outputs: &mut Vec<Output<S>>) {
         let Some(read) = self.reads.remove(&call) else {
             return;

@@ -1,4 +1,7 @@
-//! The choices in which the correct counter differs from upstream's current and former versions, and from seeded bugs.
+//! The counter's switches between correct and defective behaviour: for the defects of upstream's current and former
+//! versions, and for seeded bugs.
+//!
+//! A *bump* is an increment or a decrement.
 
 use serde::Serialize;
 
@@ -9,134 +12,139 @@ use crate::merkle;
 /// production; [`Strategies::UPSTREAM`] reproduces upstream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Strategies {
-    /// The effect of a failed publication on the cached total (C-1).
+    /// Whether a write's total is cached even if announcing its block fails (C-1).
     pub publish_failure: PublishFailure,
-    /// Whether both sums of a read come from one snapshot (C-3).
+    /// Whether a read sums increments and decrements from one snapshot (C-3).
     pub snapshot: Snapshot,
     /// Whether a read also sums nested counters (C-6).
     pub isolation: Isolation,
-    /// The result of a read that closing interrupts (C-8).
+    /// The result of a read that is interrupted by closing the store (C-8).
     pub closed_reads: ClosedReads,
-    /// Whether the mutex is held during publication (C-9).
+    /// Whether a write holds the mutex while its block is announced to peers (C-9).
     pub lock: Lock,
     /// The result of reading a key without entries (C-H6).
     pub empty_read: EmptyRead,
-    /// The source of a bump's total, and the key that it writes (C-H1, C-H3, C-H4). Grouped commits use only the key.
+    /// Where an increment or decrement gets the previous total, and which key it writes (C-H1, C-H3, C-H4). Grouped
+    /// commits use only the choice of key.
     pub total: TotalSource,
-    /// When a bump is durable, and when its call returns.
+    /// When an increment or decrement becomes durable, and when its call returns.
     pub commit: Commit,
     /// The value that a flush writes for a sub-counter.
     pub flushed: FlushedTotal,
-    /// Whether a sum wraps (CTR-7) and is clamped (CTR-10).
+    /// Whether a read's result is clamped at 0 (CTR-10) or wraps (CTR-7) if decrements exceed increments.
     pub difference: Difference,
     /// The strategies of the replicated store.
     pub store: merkle::Strategies,
 }
 
 choices! {
-    /// The effect of a failed publication on the cached total.
+    /// Whether a write's total is cached even if announcing its block fails.
     PublishFailure {
-        /// The cache keeps the old total, so the next bump writes the same one again (C-1).
+        /// After a failed announcement the cache keeps the old total, so the next write repeats the same total (C-1).
         ForgetsTotal,
-        /// The cache is raised as soon as the entry is.
+        /// The new total is cached as soon as it is stored locally, even if its announcement fails.
         KeepsTotal,
     }
-    /// Whether both sums of a read come from one snapshot.
+    /// Whether a read sums increments and decrements from one snapshot.
     Snapshot {
-        /// One query each, at different times (C-3).
+        /// A read sums increments and decrements in two queries, at different times (C-3).
         PerQuery,
-        /// One snapshot for both.
+        /// A read sums increments and decrements from one snapshot of the store.
         Shared,
     }
-    /// Which entries below the prefix a read sums.
+    /// Which entries under a counter's key prefix a read sums.
     Isolation {
-        /// Entries at any depth, including those of other counters (C-6).
+        /// A read sums entries at any depth under the counter's prefix, including those of nested counters (C-6).
         AnyDepth,
-        /// Only entries exactly two segments below the prefix.
+        /// A read sums only the counter's own entries, exactly two segments under its prefix.
         OwnSubCounters,
     }
-    /// The result of a read whose query is interrupted by closing.
+    /// The result of a read that is interrupted by closing the store.
     ClosedReads {
-        /// The read returns the partial sum (C-8).
+        /// A read that is interrupted by closing the store returns a partial sum (C-8).
         Truncated,
-        /// The read fails.
+        /// A read fails if the store is closed before or during it.
         Refused,
     }
-    /// How long the mutex of CTR-8 is held.
+    /// How long a write holds the counter's mutex (CTR-8).
     Lock {
-        /// Until the publication has ended: every other bump waits for the network (C-9).
+        /// A write holds the mutex until its block is announced, so all other writes wait for the network (C-9).
         AcrossPublication,
-        /// Until the local write is done.
+        /// A write holds the mutex only until its block is stored locally.
         LocalWrite,
     }
     /// The result of reading a key without entries.
     EmptyRead {
-        /// The read returns 0.
+        /// Reading a counter without entries returns 0.
         Zero,
-        /// The read fails (C-H6).
+        /// Reading a counter without entries fails (C-H6).
         Error,
     }
-    /// Where a bump takes the total from, and under which key it writes.
+    /// Where an increment or decrement gets the previous total, and which key it writes.
     TotalSource {
-        /// The total is cached in memory, with one key per incarnation.
+        /// The previous total is cached in memory, and each run of a process writes its own key.
         Remembered,
-        /// The stored entry is read back on every bump, and a failed read counts as 0 (C-H1).
+        /// Every write reads the previous total back from the store, and a failed read counts as 0 (C-H1).
         ReadBack,
-        /// The stored entry is read once per incarnation. This is correct if a generation belongs to a store and is
-        /// lost with it. With one permanent generation it is defect C-H3.
+        /// The previous total is read from the store once per process run, then cached. This is correct if a generation
+        /// belongs to a store and is lost with it. With one permanent generation it is defect C-H3.
         Seeded,
-        /// There is no total: every bump writes 1 under a new key (C-H4).
+        /// No total is kept: every increment or decrement writes 1 under a new key (C-H4).
         Events,
-        /// The total is cached, and the first bump also takes over the counts of the node's earlier incarnations and
+        /// The total is cached, and the first write also takes over the counts of the node's earlier incarnations and
         /// zeroes their sub-counters. A seeded bug: these are separate blocks, and a peer may see one without the
         /// other.
         Folded(Fold),
     }
-    /// The order of the writes that fold sub-counters. A peer merges the last block first.
+    /// The order of the writes that move the counts of old sub-counters into the current one. A peer merges the last
+    /// block first.
     Fold {
         /// The current sub-counter is raised, then the old ones are zeroed.
         RaisedFirst,
         /// The old sub-counters are zeroed, then the current one is raised.
         RaisedLast,
     }
-    /// When a bump is durable, and when its call returns.
+    /// When an increment or decrement becomes durable, and when its call returns.
     Commit {
-        /// Every bump is a separate write, durable before its call returns (CTR-8).
+        /// Every increment or decrement is a separate write, durable before its call returns (CTR-8).
         EachBump,
-        /// Bumps count in memory. A flush ([`super::Input::Flush`]) writes all changed totals with one sync, and then
-        /// the waiting calls return.
+        /// Increments and decrements are counted in memory. A flush ([`super::Input::Flush`]) writes all changed totals
+        /// with one sync, and then the waiting calls return.
         Grouped(Acknowledged),
     }
-    /// When the call of a bump returns if commits are grouped.
+    /// When an increment or decrement returns if commits are grouped.
     Acknowledged {
-        /// Once a flush that began after the bump is durable, so a bump that returned without error survives a crash.
+        /// A call returns once a flush that began after it is durable, so a count that returned without error survives
+        /// a crash.
         Flushed,
-        /// Immediately, for periodic or on-demand flushes. A crash loses at most the counts since the start of the last
-        /// completed flush.
+        /// A call returns as soon as it is counted in memory, for periodic or on-demand flushes. A crash loses at most
+        /// the counts since the start of the last completed flush.
         Counted,
-        /// Once any flush is durable, even one that began before the bump and does not write it. A seeded bug.
+        /// A call returns once any flush is durable, even one that began earlier and does not write its count. A seeded
+        /// bug.
         AnyFlush,
     }
     /// The value that a flush writes for a sub-counter.
     FlushedTotal {
-        /// The total when the flush begins. It is absolute, so writing it again is harmless.
+        /// A flush writes the total as of its start. The total is absolute, so writing it again is harmless.
         Counted,
-        /// The total as of the previous flush, without later counts. A seeded bug.
+        /// A flush writes the total of the previous flush again, omitting later counts. A seeded bug.
         Stale,
-        /// The increase since the previous flush. A seeded bug, since an entry must hold a total (CTR-8).
+        /// A flush writes only the increase since the previous flush. A seeded bug, since an entry must hold a total
+        /// (CTR-8).
         Difference,
     }
     /// How a read subtracts decrements from increments.
     Difference {
-        /// The difference is clamped at 0 (CTR-9).
+        /// A read returns 0 if decrements exceed increments (CTR-9).
         Clamped,
-        /// The difference wraps modulo 2^64. A seeded bug.
+        /// A read wraps modulo 2^64 if decrements exceed increments. A seeded bug.
         Wrapping,
     }
 }
 
 impl Strategies {
-    /// The correct behaviour, with a separate write for each bump.
+    /// The correct behaviour, with a separate write for each increment or decrement.
     pub const CORRECT: Self = Self {
         publish_failure: PublishFailure::KeepsTotal,
         snapshot: Snapshot::Shared,

@@ -1,4 +1,5 @@
-//! Replication with peers that know only blocks, as release ce9eec1 does, and pruning once they are gone (CTR-26).
+//! Replication with older peers that exchange only blocks, as release ce9eec1 does, and pruning of the block log once
+//! they are gone (CTR-26).
 
 use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
@@ -49,7 +50,8 @@ impl Shared {
         }
     }
 
-    /// Merges the first frame of a connection, which has all heads of the peer, or is a heartbeat if it has none.
+    /// Reads the first frame of a peer's connection, and merges the heads that it announces. A peer without heads sends
+    /// a heartbeat instead.
     fn merge_greeting(&self, link: &mut Link, peer: &str) -> Result<(), ConnectionError> {
         let greeting = link.read()?;
         let Some((_, heads)) = greeting.as_deref().and_then(announced) else {
@@ -72,7 +74,8 @@ impl Shared {
         (!heads.is_empty()).then(|| announcement("", &heads))
     }
 
-    /// Handles a request for a block that is not here (CTR-27).
+    /// Handles a peer's request for a block that is not stored, by exporting all entries as blocks at most once per
+    /// connection (CTR-27).
     pub(super) fn note_unknown_block(&self) {
         let mut engine = self.counter.locked();
         let exported = if engine.replica.exports_for_unknown_block() {
@@ -124,7 +127,7 @@ impl Shared {
                     self.exchange(input, "")?;
                 }
             }
-            // Each stays listed while it is fetched, so the node does not appear complete meanwhile.
+            // Each late block stays listed while it is fetched, so the node does not appear complete meanwhile.
             let late = locked(&self.late).clone();
             for (sender, blocks) in late {
                 self.exchange(Input::Announced(blocks), &sender)?;
@@ -145,7 +148,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Keeps the log for another period. A peer is heard at least at every heartbeat, and a restart may take longer.
+    /// Delays pruning of the block log by the re-announcement interval or three heartbeats, whichever is longer. A
+    /// connected peer sends at least every heartbeat, but a restart may take longer.
     fn postpone_pruning(&self) {
         let period = self
             .limits
@@ -154,7 +158,8 @@ impl Shared {
         *locked(&self.prune_at) = Instant::now() + period;
     }
 
-    /// Prunes a log that is kept only for peers, if `is_due` holds while no exchange is in progress.
+    /// Prunes the block log if it is kept only for peers, no announcement or repair is in progress, and `is_due`
+    /// returns true.
     pub(super) fn prune_if(&self, is_due: impl FnOnce() -> bool) -> Result<(), CallError> {
         let Ok(_exchange) = self.counter.exchange.try_lock() else {
             return Ok(());
@@ -184,7 +189,8 @@ impl Shared {
         }
         let is_missing = |block: &Address| exchanged.missing.binary_search(block).is_ok();
         let (missing, found): (Vec<_>, Vec<_>) = announced.into_iter().partition(is_missing);
-        // A repair finds what is missing below a merged block. An announced block leaves no such trace (CTR-18).
+        // A repair finds missing ancestors of merged blocks, but not a missing announced block (CTR-18), so remember
+        // it.
         let mut late = locked(&self.late);
         if !missing.is_empty() {
             late.insert(sender.to_owned(), missing);
@@ -193,7 +199,7 @@ impl Shared {
         }
         late.retain(|_, blocks| !blocks.is_empty());
         drop(late);
-        // Listeners of this node need not listen to the sender.
+        // Relay the blocks, since this node's listeners may not listen to the sender.
         if !exchanged.merged.is_empty() && !found.is_empty() {
             self.announcer.send(&found);
         }

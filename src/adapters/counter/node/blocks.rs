@@ -63,14 +63,15 @@ fn blocks(mut answer: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Gets the blocks of one exchange from peers.
+/// A block source that fetches from peers, with prefetching, during one announcement or repair.
 pub(super) struct Fetcher<'a> {
     peers: &'a Peers,
     /// The peer that announced the blocks, if known. It is asked first.
     sender: &'a str,
     /// Prefetched blocks, by address.
     ahead: HashMap<Address, Vec<u8>>,
-    /// The size of the next request. It grows, so a small gap fetches little and a large one needs few round trips.
+    /// The number of blocks to ask for in the next request. It doubles, so a small gap fetches little and a large one
+    /// needs few round trips.
     most: u16,
 }
 

@@ -70,10 +70,11 @@ pub struct Config {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// Whether it continues the generation of its store if that is safe: see [`Counter::resume`](crate::Counter::resume).
+    /// Whether the node continues the generation of its store if that is safe: see
+    /// [`Counter::resume`](crate::Counter::resume).
     pub resume: bool,
-    /// Whether it writes a block for every change and never prunes. By default it does so only while a peer of release
-    /// ce9eec1 is connected.
+    /// Whether the node writes a block for every change and never prunes. By default it writes blocks only while a peer
+    /// of release ce9eec1 is connected.
     pub keep_blocks: bool,
     /// The file to write a trace to, if any. It records only requests made through [`Node::requests`] and
     /// [`Node::posts`].
@@ -113,7 +114,7 @@ pub enum Event<'a> {
     Peers(peers::Event<'a>),
     /// The database failed: further counts are not persisted.
     Failed(&'a CallError),
-    /// The node was asked to resume, but cannot prove that it owns the generation of its store.
+    /// The node started a new generation, because it was asked to resume but cannot prove that it owns the stored one.
     NewGeneration,
 }
 
@@ -121,8 +122,8 @@ pub enum Event<'a> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Status {
-    /// The generation of the node's latest count. A node that was asked to resume reports that of its store until its
-    /// first commit.
+    /// The generation under which the node writes. A node that was asked to resume reports the stored generation until
+    /// its first commit.
     pub generation: Generation,
     /// The number of heads in the block log, which is 0 after pruning.
     pub heads: usize,
@@ -266,11 +267,11 @@ struct Shared {
     trace: Option<Arc<Recorder>>,
     announcer: Announcer,
     incarnation: Incarnation,
-    /// The numbers of connections that have begun and ended.
+    /// The number of peer connections opened so far; `ended_sessions` counts those that have ended.
     sessions: AtomicU64,
     ended_sessions: AtomicU64,
     inbox: Inbox<Vec<u8>>,
-    /// The time from which a block log may be pruned.
+    /// The earliest time at which the block log may be pruned.
     prune_at: Mutex<Instant>,
     has_met_block_peer: AtomicBool,
     /// Announced blocks that no peer supplied, by their last announcer. They are requested again.
@@ -306,7 +307,7 @@ impl Node {
         Self::start_dyn(config, options, Arc::new(tell))
     }
 
-    /// Not generic, so that the node is compiled once rather than in every calling crate.
+    /// Starts a node. Not generic, so that it is compiled once rather than in every calling crate.
     fn start_dyn(
         config: Config,
         options: Options,
@@ -314,7 +315,7 @@ impl Node {
     ) -> Result<Self, NodeError> {
         let limits = config.limits;
         let service = Service::default();
-        // Peers that connect while the store is opened wait here.
+        // Peers that connect while the store is being opened block on this lock.
         let mut served = locked(&service.0);
         let connecting = peers::Config {
             name: config.name.clone(),
@@ -504,7 +505,7 @@ fn open(
     } else if !engine.heads().is_empty() {
         engine.retention = Retention::ForPeers;
     }
-    // After the store, which only one process can open.
+    // The trace is opened after the store, which only one process can open.
     let trace = options.trace.map(|file| {
         let begun = Recorder::open(&file, &announcer.name, had_store).and_then(|trace| {
             let entries = engine.entries().map_err(io::Error::other)?;
@@ -527,7 +528,7 @@ impl Observer for Shared {
     }
 }
 
-/// Answers the peers that connect to a node.
+/// The handler for incoming peer connections: it serves blocks and accepts state transfers.
 #[derive(Clone, Default)]
 struct Service(Arc<Mutex<Weak<Shared>>>);
 
@@ -575,12 +576,12 @@ impl Network for Announcer {
         Ok(())
     }
 
-    /// Never fetches, since that would block the counter.
+    /// Always returns `None`, since fetching here would block the counter.
     fn fetch(&mut self, _: &Address) -> Option<Vec<u8>> {
         None
     }
 
-    /// The node turns the block log on when a peer needs it.
+    /// Returns `false`: the node turns the block log on only when a peer needs it.
     fn needs_blocks(&self) -> bool {
         false
     }

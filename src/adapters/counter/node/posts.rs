@@ -30,7 +30,7 @@ pub enum PostError {
     /// The action is invalid.
     #[error(transparent)]
     Refused(#[from] Failure),
-    /// The action is valid, but the request failed.
+    /// The action is valid, but counting, committing or tracing it failed.
     #[error(transparent)]
     Request(#[from] RequestError),
 }
@@ -58,7 +58,7 @@ impl Posts {
     /// Performs a user's action, and returns once it is durable.
     ///
     /// # Errors
-    /// If it is refused, or the store fails.
+    /// If the action is invalid, or the store fails.
     pub fn act(&self, op: Op<Arc<str>>) -> Result<Returns<Arc<str>>, PostError> {
         let returned = self.stage(op)?;
         self.recorded.commit()?;
@@ -129,7 +129,7 @@ impl Posts {
         })
     }
 
-    /// Stages changes together with the unit that they count.
+    /// Queues the records of a user's action, and the increment or decrement that it causes, for the next commit.
     fn stage_changes(&self, changes: Vec<Change<Arc<str>>>) -> Result<(), RequestError> {
         let counted = changes.iter().find_map(|change| match change {
             Change::Counter(stat, post, _) => Some(key(*stat, post)),

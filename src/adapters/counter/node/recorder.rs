@@ -32,7 +32,8 @@ struct TraceFile {
 }
 
 impl Recorder {
-    /// Opens or creates a node's trace, and records a loss of the store since the last run.
+    /// Opens or creates a node's trace file. If the file has earlier steps and `has_store` is false, records the loss
+    /// of the store.
     pub(super) fn open(path: &Path, node: &str, has_store: bool) -> io::Result<Self> {
         let mut options = File::options();
         let options = options.read(true).write(true).create(true).truncate(false);
@@ -64,7 +65,8 @@ impl Recorder {
         Ok(recorder)
     }
 
-    /// Records how the previous incarnation ended, unless the trace already does.
+    /// Records that the node's previous run crashed, unless the trace already shows its end. `end` is the offset after
+    /// the last complete line, and `len` the file's length.
     fn end_life(&mut self, end: u64, len: u64) -> io::Result<()> {
         let trace = &mut locked(&self.writing).trace;
         let mut begun = String::new();
@@ -93,7 +95,7 @@ impl Recorder {
         Ok(())
     }
 
-    /// Records the start of an incarnation with these entries.
+    /// Records that the node has started, with the entries found in its store.
     pub(super) fn start(
         &self,
         generation: Generation,
@@ -108,7 +110,7 @@ impl Recorder {
         self.step("start", args)
     }
 
-    /// Runs a request that returns nothing, and records it before and after.
+    /// Runs a request that has no return value. Records its arguments before it runs, and its success afterwards.
     pub(super) fn request<E>(
         &self,
         op: &str,

@@ -144,7 +144,7 @@ pub(super) struct TracedCounter {
 }
 
 impl TracedCounter {
-    /// Runs a request that returns nothing.
+    /// Runs a request that has no return value, and records it in the trace, if there is one.
     fn request<E>(
         &self,
         op: &str,
@@ -160,7 +160,7 @@ impl TracedCounter {
         }
     }
 
-    /// Runs a count that a later commit makes durable.
+    /// Runs `count`, and traces it as an increment or decrement that becomes durable only at a later commit.
     fn count(
         &self,
         direction: Direction,
@@ -179,7 +179,7 @@ impl TracedCounter {
         })
     }
 
-    /// Stages a count, and a write that becomes durable together with it.
+    /// Adds `amount` to a counter without committing, and queues `write` to become durable in the same commit.
     pub(super) fn stage(
         &self,
         direction: Direction,

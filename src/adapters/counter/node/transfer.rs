@@ -1,4 +1,4 @@
-//! The connections that carry state (spec section 12).
+//! The peer connections over which nodes transfer their counter entries (spec section 12).
 //!
 //! A node dials each peer twice, once to receive and once to send, so one `--peer` replicates both ways. On each
 //! connection the sender writes one message and waits for its reply. An empty frame is a heartbeat.
@@ -18,13 +18,14 @@ use crate::counter::shared::Observer as _;
 use crate::net::tls::{ConnectionError, failed};
 use crate::peers::{Attempt, Link};
 
-/// The topic under which senders count as listeners. Nothing is published on it.
+/// The topic under which outgoing transfers are counted as listeners. Nothing is published on it.
 const TOPIC: &str = "state";
 
 /// The maximum time that a shutdown waits for peers to acknowledge the last changes.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A connection with a peer. The node is incomplete until some connection with that peer has reported a depth.
+/// A guard that registers one peer connection with the replica. The node does not count as caught up until some
+/// connection with that peer has reported its progress (depth, CTR-25).
 pub(super) struct Session<'a> {
     node: &'a Shared,
     peer: &'a str,
@@ -59,7 +60,8 @@ impl Drop for Session<'_> {
 }
 
 impl Shared {
-    /// Dials a peer and runs one direction of the transfer. A peer without state transfer is heard by blocks instead.
+    /// Dials a peer and runs one direction of the state transfer. If the peer lacks state transfer, listens to its
+    /// block announcements instead.
     pub(super) fn dial(
         &self,
         peer: &str,
@@ -87,7 +89,7 @@ impl Shared {
         }
     }
 
-    /// Runs one direction of the transfer, until the connection ends.
+    /// Sends or receives entries on a connection, as `sends` selects, until the connection ends.
     pub(super) fn transfer(
         &self,
         link: &mut Link,

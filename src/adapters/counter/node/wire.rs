@@ -4,14 +4,15 @@ use concord_systems::counter::transfer::{
     Entries, Incarnation, Message, RangeDigest, Reply, Version,
 };
 
-/// Begins the question that turns a connection into a transfer. Release ce9eec1 answers that it has no such block.
+/// The prefix of the handshake that switches a connection to state transfer. Release ce9eec1 treats the handshake as a
+/// request for an unknown block.
 const PROTOCOL: &[u8] = b"concord-state/1";
 
 const COMPARE: u8 = 1;
 const MERGE: u8 = 2;
 const MERGE_WITH_DEPTH: u8 = 3;
 
-/// The first question on a connection. The answer is the incarnation of the other node.
+/// The first request on a state transfer connection. The response is the incarnation id of the other node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Handshake<'a> {
     /// Whether the node that dialed is the sender.
@@ -109,7 +110,7 @@ pub(super) fn decode_reply(bytes: &[u8]) -> Reply {
 }
 
 fn put_text(text: &str, out: &mut Vec<u8>) {
-    // A frame of this size is refused when it is written.
+    // A frame with a longer string is rejected when it is written.
     out.extend(u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes());
     out.extend(text.as_bytes());
 }

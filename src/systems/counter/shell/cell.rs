@@ -1,4 +1,4 @@
-//! The counts of one data key, and how they are read without a lock.
+//! The in-memory counts of one counter (data key), and their lock-free read.
 
 use crossbeam_utils::CachePadded;
 
@@ -8,26 +8,27 @@ use crate::sync::{Arc, OnceLock, SeqCstU64, SmallMutex, fence, lock_small};
 use super::counts::{Counts, Owner};
 use super::single::{Arena, Node, Single, Singles};
 
-/// The maximum number of slots per direction. Further threads share them.
+/// The maximum number of per-handle slots for a counter's increments or decrements. Further handles share them.
 const STRIPES: u64 = 16;
 
 /// How a read sums counts that change concurrently.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Collect {
-    /// Repeat until two collects agree. The result was the value at some instant during the call (CTR-S9).
+    /// The read sums the counts repeatedly until two passes agree, so it returns the value at some instant during the
+    /// call (CTR-S9).
     Double,
-    /// Collect once, which can return a value that never occurred (C-3). A seeded bug.
+    /// The read sums the counts only once, which can return a value that never occurred (C-3). A seeded bug.
     Once,
 }
 
-/// The counts of one data key.
+/// The in-memory increment and decrement counts of one counter.
 #[derive(Debug)]
 pub(super) struct Cell {
     pub(super) key: DataKey,
-    /// The cell's index in the table.
+    /// This cell's index in the table of all counters.
     place: usize,
-    /// The registry of new counts, for flushes.
+    /// The registry to which new per-thread counts are added, so that flushes find them.
     counts: Arc<Counts>,
     incr: Side,
     decr: Side,
@@ -52,14 +53,14 @@ impl Cell {
         Owner { direction, place }
     }
 
-    /// Returns a slot for a new handle, unshared unless all slots are taken.
+    /// Returns the atomic slot in which a new handle counts. It is unshared unless all slots are taken.
     pub(super) fn hand_out(&self, direction: Direction) -> Arc<PaddedSlot> {
         let tell = |slot: &_| self.counts.tell_slot(self.owner(direction), slot);
         self.side(direction).hand_out(tell)
     }
 
-    /// Returns a count that one thread owns until [`Node::leave`]. Reuses a released count, or allocates one in
-    /// `arena`.
+    /// Returns a single-writer count that the calling thread owns until [`Node::leave`]. Reuses a released count, or
+    /// allocates one in `arena`.
     pub(super) fn take_single(&self, direction: Direction, arena: &mut Arena) -> Arc<Node> {
         let make = || {
             let (count, block) = arena.make(self.owner(direction));
@@ -102,41 +103,42 @@ impl Cell {
     }
 }
 
-/// One direction of a data key.
+/// The increments or the decrements of one counter: this process's per-thread counts, and the sum of all other
+/// sub-counters.
 #[derive(Debug)]
 pub(super) struct Side {
     /// The sum of all sub-counters except this generation's.
     pub(super) others: SeqCstU64,
-    /// The number of slots that reads must visit and, above bit [`SINGLES`], the number of single-writer counts. Raised
-    /// before a new one is used.
+    /// The number of slots that a read must sum, packed with the number of single-writer counts from bit [`SINGLES`]
+    /// up. Each number is raised before a new slot or count is used.
     visited: SeqCstU64,
-    /// The head of the list of slots.
+    /// The head of the linked list of atomic count slots.
     first: OnceLock<Arc<PaddedSlot>>,
     singles: Singles,
     admin: SmallMutex<SideState>,
 }
 
-/// The bit offset of the number of single writers in `visited`.
+/// The bit offset at which `Side::visited` stores the number of single-writer counts.
 const SINGLES: u32 = 8;
 
-/// The state that only merges and new handles use.
+/// The lock-protected part of a `Side`, which only merges and the creation of handles use.
 #[derive(Debug, Default)]
 struct SideState {
-    /// The sub-counters that make up `others`, if they were merged individually.
+    /// The sub-counters of other generations that `Side::others` sums, if they were merged individually.
     totals: Option<Box<Totals>>,
-    /// A copy of `others`.
+    /// The sum of the other generations' sub-counters: a copy of `Side::others`.
     sum: u64,
-    /// The next slot to share, once the maximum number exists.
+    /// The index of the slot that the next handle shares, once all slots are taken.
     next: u64,
-    /// A copy of `visited`, unpacked.
+    /// The number of allocated slots, as also packed into `Side::visited`.
     slots: u64,
     singles: u64,
 }
 
-/// A slot on its own cache line.
+/// A thread's atomic count, padded to its own cache line.
 pub(super) type PaddedSlot = CachePadded<Slot>;
 
-/// The count of one thread, or of several that share the slot.
+/// A list node with the atomic count of one handle, or of several that share it.
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) count: SeqCstU64,
@@ -174,8 +176,8 @@ impl Side {
         self.visited.load() >> SINGLES != 0
     }
 
-    /// Returns the sum of this direction at some instant during the call. Merges raise it by more than one, so it
-    /// retries after a concurrent merge; see [`Self::own`].
+    /// Returns the sum of all sub-counters in this direction at some instant during the call. Merges raise it by more
+    /// than one, so it retries after a concurrent merge; see [`Self::own`].
     #[inline]
     fn sum(&self) -> u64 {
         let mut others = self.others.load();
@@ -189,7 +191,8 @@ impl Side {
         }
     }
 
-    /// Returns a slot for a new handle, unshared unless all slots are taken. Calls `tell` for a new slot.
+    /// Returns the atomic slot in which a new handle counts. It is unshared unless all slots are taken. Calls `tell` if
+    /// the slot is newly allocated.
     fn hand_out(&self, tell: impl FnOnce(&Arc<PaddedSlot>)) -> Arc<PaddedSlot> {
         let mut admin = lock_small(&self.admin);
         let mut slot = &self.first;
@@ -246,12 +249,12 @@ impl Side {
         Arc::clone(slot)
     }
 
-    /// Sets the sum of all other sub-counters.
+    /// Sets the sum of the other generations' sub-counters.
     pub(super) fn merged(&self, sum: u64) {
         self.tell(&mut lock_small(&self.admin), sum);
     }
 
-    /// Adds to the sum of all other sub-counters.
+    /// Adds `amount` to the sum of the other generations' sub-counters.
     pub(super) fn raise(&self, amount: u64) {
         let mut admin = lock_small(&self.admin);
         let sum = admin.sum.wrapping_add(amount);

@@ -5,13 +5,13 @@ use crate::sync::{Condvar, Mutex, MutexGuard, lock};
 use super::flush::Counted;
 use super::live::Live;
 
-/// The round of writing that a caller waits for.
+/// The round of group commit that a caller waits for.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Join {
-    /// The next round to begin, which reads its totals after the call.
+    /// The caller waits for the next round to begin, which includes all of its increments.
     Next,
-    /// The running round, if any, whose totals may lack the caller's increments. A seeded bug.
+    /// The caller waits for the round in progress, if any, which may lack its increments. A seeded bug.
     Running,
 }
 
@@ -27,15 +27,15 @@ pub struct GroupCommit<E, W> {
     ended: Condvar,
 }
 
-/// The state of the rounds, which are numbered from 1.
+/// The progress of a group commit's write rounds, which are numbered from 1.
 #[derive(Debug)]
 struct Rounds<E> {
     begun: u64,
-    /// Whether the latest round is in progress.
+    /// Whether a write round is in progress.
     running: bool,
-    /// The last round that ended, successfully or not.
+    /// The number of the last write round that ended, successfully or not.
     ended: u64,
-    /// The last successful round. It covers all earlier rounds.
+    /// The number of the last successful write round, which covers all earlier rounds.
     durable: u64,
     /// The error of the last failed round.
     error: Option<E>,
@@ -70,7 +70,7 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         self.wait_for(Join::Next)
     }
 
-    /// As [`Self::wait`], with a choice of the round.
+    /// Like [`Self::wait`], but `join` selects which write round to wait for.
     ///
     /// # Errors
     /// As [`Self::wait`].
@@ -96,7 +96,7 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
         }
     }
 
-    /// Runs a round.
+    /// Runs one write round on this thread, with the lock released, and wakes the waiting callers.
     fn lead<'a>(&'a self, mut rounds: MutexGuard<'a, Rounds<E>>) -> MutexGuard<'a, Rounds<E>> {
         rounds.begun += 1;
         rounds.running = true;
@@ -123,7 +123,8 @@ impl<E: Clone, W: Fn(&[Counted]) -> Result<(), E>> GroupCommit<E, W> {
     }
 }
 
-/// A round in progress. It ends when dropped, even if the write panics, so that another caller can lead the next.
+/// A guard for the write round in progress. Dropping it ends the round, even if the write panics, so that another
+/// caller can run the next.
 struct Round<'a, E> {
     rounds: &'a Mutex<Rounds<E>>,
     ended: &'a Condvar,

@@ -1,4 +1,4 @@
-//! A registry of all counts, in which flushes find the changed ones.
+//! A registry of all per-thread counts, which a flush scans to find the counters that changed.
 
 use crate::counter::Direction;
 use crate::sync::{Arc, Mutex, lock};
@@ -6,15 +6,15 @@ use crate::sync::{Arc, Mutex, lock};
 use super::cell::PaddedSlot;
 use super::single::Block;
 
-/// The data key and direction that a count belongs to.
+/// The counter and direction that a per-thread count belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Owner {
     pub(super) direction: Direction,
-    /// The index of the key's cell in the table.
+    /// The counter's index in the table of all counters.
     pub(super) place: usize,
 }
 
-/// The registry to which each new count is added before its first use.
+/// The registry to which each new per-thread count is added before its first use, so that flushes find it.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     new: Mutex<CountList>,
@@ -36,7 +36,7 @@ impl Counts {
     }
 }
 
-/// The registered counts, each with its value at the last scan.
+/// A list of registered per-thread counts, each with its value at the last scan.
 #[derive(Debug, Default)]
 pub(super) struct CountList {
     slots: Vec<TrackedSlot>,
@@ -51,8 +51,8 @@ struct TrackedSlot {
 }
 
 impl CountList {
-    /// Appends the owners of all counts that changed since the last call, possibly with duplicates. Reads 8 bytes per
-    /// key that a thread counts by name, and one cache line per handle.
+    /// Appends to `owners` the counter and direction of each count that changed since the last call, possibly with
+    /// duplicates. Reads 8 bytes per key that a thread counts by name, and one cache line per handle.
     pub(super) fn changed(&mut self, counts: &Counts, owners: &mut Vec<Owner>) {
         let mut new = std::mem::take(&mut *lock(&counts.new));
         self.slots.append(&mut new.slots);

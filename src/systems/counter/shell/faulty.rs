@@ -6,7 +6,7 @@ use super::cell::{Cell, Collect, Side};
 use super::handle::Reader;
 
 impl Reader {
-    /// Like [`Self::value`], with a choice of how the counts are collected.
+    /// Like [`Self::value`], but `collect` selects between the correct read and a defective single pass.
     #[doc(hidden)]
     pub fn value_by(&self, collect: Collect) -> u64 {
         match collect {

@@ -7,18 +7,18 @@ use super::cell::Cell;
 use super::counts::{CountList, Owner};
 use super::live::Live;
 
-/// The total of one of this incarnation's sub-counters, with its direction and key.
+/// This process's total for one direction of one counter, as ((direction, key), total).
 pub type Counted = ((Direction, DataKey), u64);
 
-/// The totals that are known to be durable.
+/// The state kept between flushes: the totals known to be durable, and the counts that changed since.
 #[derive(Debug, Default)]
 pub(super) struct Flushed {
-    /// All cells as of the last flush, in table order.
+    /// The cells of all counters known at the last flush, in table order.
     cells: Vec<Arc<Cell>>,
-    /// The durable totals of each cell, by direction.
+    /// The durable increment and decrement totals of each counter in `cells`.
     durable: Vec<[u64; 2]>,
     counts: CountList,
-    /// The owners of the counts that changed since they were last durable, possibly with duplicates.
+    /// The counters and directions that changed since they were last durable, possibly with duplicates.
     changed: Vec<Owner>,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Flushed {
 pub struct Flush<'a> {
     live: &'a Live,
     flushed: MutexGuard<'a, Flushed>,
-    /// The totals that this flush has taken.
+    /// The changed totals that this flush has collected, which `done` marks as durable.
     taken: Vec<(Owner, u64)>,
 }
 
@@ -58,7 +58,7 @@ impl<'a> Flush<'a> {
         counts.changed(self.live.counts(), changed);
         changed.sort_unstable();
         changed.dedup();
-        // After the counts: a cell is in the table before anything is counted there.
+        // This follows the scan of the counts: a cell is in the table before anything is counted in it.
         self.live.with_table(|table| {
             let known = cells.len();
             cells.extend_from_slice(&table.cells[known..]);
@@ -78,7 +78,7 @@ impl<'a> Flush<'a> {
         out[from..].sort_unstable();
     }
 
-    /// Marks the totals that were last taken as durable.
+    /// Ends the flush, marking the totals from the last call of `counted` as durable.
     pub fn done(mut self) {
         for (owner, total) in self.taken.drain(..) {
             self.flushed.durable[owner.place][owner.direction as usize] = total;
@@ -87,7 +87,7 @@ impl<'a> Flush<'a> {
     }
 }
 
-/// Returns this incarnation's totals of every cell, as (index, direction, total).
+/// Returns this process's increment and decrement totals of every counter, as (cell index, direction, total).
 pub(super) fn totals(cells: &[Arc<Cell>]) -> impl Iterator<Item = (usize, Direction, u64)> {
     cells.iter().enumerate().flat_map(|(at, cell)| {
         let directions = [Direction::Incr, Direction::Decr];

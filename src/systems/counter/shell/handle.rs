@@ -1,4 +1,4 @@
-//! Handles for counting or reading one data key.
+//! Handles that increment, decrement or read one counter without looking up its key.
 
 use crate::counter::Direction;
 use crate::sync::{Arc, on_drop};
@@ -6,8 +6,8 @@ use crate::sync::{Arc, on_drop};
 use super::cell::{Cell, PaddedSlot};
 use super::single::{Arena, Node, Single};
 
-/// A handle that counts one direction of one data key. Each clone counts in a separate cache line, so give every thread
-/// its own.
+/// A handle that counts either the increments or the decrements of one counter. Each clone counts in a separate cache
+/// line, so give every thread its own.
 #[derive(Debug)]
 pub struct Handle {
     slot: Arc<PaddedSlot>,
@@ -25,13 +25,14 @@ impl Handle {
         }
     }
 
-    /// Adds one, with a single atomic addition (CTR-8 steps 1 and 3; the flush is step 2).
+    /// Counts one increment or decrement in memory, with a single atomic addition (CTR-8 steps 1 and 3; the flush is
+    /// step 2).
     #[inline]
     pub fn add_one(&self) {
         self.slot.count.add_one();
     }
 
-    /// Sets the count to `total`, to continue from it.
+    /// Sets the handle's count to `total`, the durable total of an earlier process.
     pub(super) fn resume(&self, total: u64) {
         self.slot.count.store(total);
     }
@@ -49,12 +50,12 @@ impl Clone for Handle {
     }
 }
 
-/// A single-thread handle that counts one direction of one data key. It is several times faster than a [`Handle`],
-/// which threads may share.
+/// A single-thread handle that counts either the increments or the decrements of one counter. It is several times
+/// faster than a [`Handle`], which threads may share.
 #[derive(Debug)]
 pub struct LocalHandle {
     count: Single,
-    /// The handle's list node, which is released on drop.
+    /// The list node that reserves `count` for this handle until it is dropped.
     node: Arc<Node>,
     cell: Arc<Cell>,
 }
@@ -66,7 +67,7 @@ impl LocalHandle {
         Self { count, node, cell }
     }
 
-    /// Adds one, with a load and a store (CTR-8 steps 1 and 3; the flush is step 2).
+    /// Counts one increment or decrement in memory, with a load and a store (CTR-8 steps 1 and 3; the flush is step 2).
     #[inline]
     pub fn add_one(&mut self) {
         self.count.add_one();
@@ -85,7 +86,7 @@ impl Drop for LocalHandle {
     }
 }
 
-/// A handle that reads one data key.
+/// A handle that reads the value of one counter.
 #[derive(Clone, Debug)]
 pub struct Reader {
     pub(super) cell: Arc<Cell>,

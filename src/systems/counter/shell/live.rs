@@ -1,4 +1,4 @@
-//! The table of data keys.
+//! The in-memory table of all counters of a process, by key.
 
 use hashbrown::HashTable;
 
@@ -11,7 +11,7 @@ use super::flush::{Counted, Flush, Flushed, totals};
 use super::handle::{Handle, LocalHandle, Reader};
 use super::writer::{Lane, Writer, hash};
 
-/// The in-memory counts of one incarnation. Clones share them.
+/// The in-memory counts of all counters in one run of a process. Clones share them.
 ///
 /// Nothing is ever removed: memory grows with the number of different data keys in normal form.
 #[derive(Clone, Debug)]
@@ -23,15 +23,15 @@ pub struct Live {
 struct Shared {
     table: Mutex<Table>,
     flushed: Mutex<Flushed>,
-    /// The lanes of dropped writers, for reuse.
+    /// The key caches of dropped writers, which new writers reuse.
     lanes: Mutex<Vec<Lane>>,
     counts: Arc<Counts>,
 }
 
-/// The cells of all data keys, by name and in order of first use.
+/// The in-memory counts (cells) of all counters, indexed by key and listed in order of first use.
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    /// The index of each key's cell.
+    /// A hash index from each counter's key to its position in `cells`.
     index: HashTable<usize>,
     pub(super) cells: Vec<Arc<Cell>>,
 }
@@ -84,7 +84,8 @@ impl Live {
         cell.map_or(0, |cell| cell.value())
     }
 
-    /// Continues from the durable totals of an earlier incarnation, each above 0. Call it before counting.
+    /// Initializes this generation's totals with the durable, non-zero totals of an earlier process. Call it before
+    /// counting.
     pub fn resume(&self, totals: impl IntoIterator<Item = Counted>) {
         for ((direction, key), total) in totals {
             self.handle(&key, direction).resume(total);
@@ -105,8 +106,8 @@ impl Live {
         self.cell(key).side(direction).merged(sum_of_others);
     }
 
-    /// Sets both sums of the other sub-counters, like [`Self::merged`], and marks the key as loaded. For callers that
-    /// load keys on demand.
+    /// Sets the other generations' increment and decrement sums of `key`, like [`Self::merged`], and marks the key as
+    /// loaded. For callers that load keys on demand.
     pub fn load(&self, key: &DataKey, sums_of_others: [u64; 2]) {
         let cell = self.cell(key);
         for direction in [Direction::Incr, Direction::Decr] {
@@ -117,8 +118,8 @@ impl Live {
         let _ = cell.loaded.set(());
     }
 
-    /// Atomically adds to a sum of other sub-counters, if the key was [loaded](Self::load). Call it under the lock that
-    /// guards loading.
+    /// Atomically adds `amount` to the other generations' sum for `key`, if the key was [loaded](Self::load). Call it
+    /// under the lock that guards loading.
     pub fn raise(&self, key: &DataKey, direction: Direction, amount: u64) {
         let cell = lock(&self.shared.table).find(key.as_str(), hash(key.as_str()));
         if let Some(cell) = cell.filter(|cell| cell.loaded.get().is_some()) {
@@ -149,8 +150,8 @@ impl Live {
         Flush::new(self, lock(&self.shared.flushed))
     }
 
-    /// Appends to `out` all non-zero totals of this incarnation, sorted. They are not synchronized with flushes or with
-    /// each other.
+    /// Appends to `out` all non-zero totals that this process has counted, sorted. They are not synchronized with
+    /// flushes or with each other.
     pub fn totals(&self, out: &mut Vec<Counted>) {
         let cells = lock(&self.shared.table).cells.clone();
         let from = out.len();
@@ -169,7 +170,7 @@ impl Live {
         use_table(&lock(&self.shared.table))
     }
 
-    /// Returns the cell of `key`, creating it if needed.
+    /// Returns the in-memory counts of the counter `key`, creating them if needed.
     pub(super) fn cell(&self, key: &DataKey) -> Arc<Cell> {
         self.cell_by(key, hash(key.as_str()))
     }
@@ -179,7 +180,7 @@ impl Live {
         lock(&self.shared.table).intern(key, hash, &self.shared.counts)
     }
 
-    /// Returns the lane of a dropped writer, or an empty one.
+    /// Returns a key cache for a new writer: that of a dropped writer, or an empty one.
     pub(super) fn take_lane(&self) -> Lane {
         lock(&self.shared.lanes).pop().unwrap_or_default()
     }

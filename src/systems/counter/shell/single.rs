@@ -10,14 +10,14 @@ use super::counts::Owner;
 /// The number of counts in a pair of cache lines, which processors fetch together.
 const LINE: usize = 16;
 
-/// The maximum number of lines in a block.
+/// The maximum size of a `Block`, in padded lines of `LINE` counts.
 const MOST_LINES: usize = 64;
 
-/// Contiguous counts that one thread at a time writes. A flush scans a million of them at about memory speed.
+/// An array of counts that only one thread at a time writes. A flush scans a million counts at about memory speed.
 #[derive(Debug)]
 pub(super) struct Block {
     lines: Box<[CachePadded<[SingleWriterU64; LINE]>]>,
-    /// The packed [`Owner`] of each count.
+    /// The counter and direction ([`Owner`]) of each count, packed into one number.
     owners: Box<[AtomicU64]>,
     /// The number of counts handed out, starting from the first.
     used: AtomicU64,
@@ -44,7 +44,7 @@ impl Block {
         counts.take(used).map(SingleWriterU64::load)
     }
 
-    /// Returns the owner of the count at index `at`.
+    /// Returns the counter and direction that the count at index `at` belongs to.
     pub(super) fn owner(&self, at: usize) -> Owner {
         let packed = self.owners[at].load(Ordering::Relaxed);
         let direction = match packed % 2 {
@@ -94,7 +94,7 @@ pub(super) struct Arena {
 }
 
 impl Arena {
-    /// Allocates a count. Also returns its block if that is new.
+    /// Allocates a single-writer count for `owner`. Also returns the block that holds it, if that block is new.
     pub(super) fn make(&mut self, owner: Owner) -> (Single, Option<Arc<Block>>) {
         let full = self.block.as_ref().filter(|block| self.used < block.len());
         let (block, new) = match full {
@@ -135,7 +135,7 @@ impl Singles {
         }
     }
 
-    /// Returns the sum of the first `counts` counts.
+    /// Returns the sum of the first `counts` single-writer counts in the list.
     #[inline]
     pub(super) fn sum(&self, counts: u64) -> u64 {
         let mut node = &self.first;
@@ -148,14 +148,15 @@ impl Singles {
         sum
     }
 
-    /// Takes over a released count, if any. Only one thread at a time may call this.
+    /// Reserves and returns a count that its previous thread has released, if any. Only one thread at a time may call
+    /// this.
     pub(super) fn take(&self) -> Option<Arc<Node>> {
         let left = self.nodes().find(|node| !node.is_taken())?;
         left.taken.store(1, Ordering::Relaxed);
         Some(Arc::clone(left))
     }
 
-    /// Appends a count, marked as taken. Only one thread at a time may call this.
+    /// Appends a count to the list, reserved for the calling thread. Only one thread at a time may call this.
     pub(super) fn append(&self, count: Single) -> Arc<Node> {
         let node = Arc::new(Node {
             count,

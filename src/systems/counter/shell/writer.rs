@@ -1,4 +1,4 @@
-//! Counting by name.
+//! A per-thread writer that increments and decrements counters by key.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -11,10 +11,11 @@ use crate::sync::on_drop;
 use super::live::Live;
 use super::single::{Arena, Single};
 
-/// A single-thread handle that counts any data key by name. It caches its counts, so a known key costs a hash, a
-/// comparison, a load and a store, and no lock.
+/// A single-thread handle that increments or decrements any counter by key. It caches its counts, so a known key costs
+/// a hash, a comparison, a load and a store, and no lock.
 ///
-/// Only keys in normal form are cached (CTR-2). Other spellings count the same, but are normalized on every call.
+/// Only keys in normal form are cached (CTR-2). Other spellings reach the same counter, but are normalized on every
+/// call.
 #[derive(Debug)]
 pub struct Writer {
     live: Live,
@@ -28,7 +29,7 @@ pub(super) struct Lane {
     arena: Arena,
 }
 
-/// The counts of a data key, by direction.
+/// A writer's cache entry: a counter's key, with the writer's own increment and decrement counts.
 #[derive(Debug)]
 struct Key {
     key: DataKey,

@@ -90,7 +90,7 @@ enum Op {
     LoseData,
 }
 
-/// The block name and the injected fault of a writing step.
+/// The name that a trace step gives to the block it writes, and the fault to inject.
 #[derive(Debug)]
 struct Put {
     /// Index of the block's name, in order of mention.
@@ -233,9 +233,9 @@ impl Words {
 struct Replay<B> {
     nodes: Vec<Replica<State<Ids>, B>>,
     blocks: Interner<Ids>,
-    /// The address of each block name, by index; absent until the name is used.
+    /// The address of each named block, by the name's index; absent until a step stores that block.
     addresses: BTreeMap<usize, u32>,
-    /// The first name of each block, by address.
+    /// The first name that the trace gave to each block, indexed by address.
     names: Vec<String>,
 }
 
@@ -312,7 +312,7 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         Ok(Answer::Returns(Value::Null))
     }
 
-    /// Runs one call to its end, or to the step after which the process dies. Reads have no `put`.
+    /// Runs one call until it returns, or until an injected crash. `put` is `None` for reads.
     fn call(&mut self, node: usize, input: Input<Ids>, put: Option<&Put>) -> Result<Answer, Flaw> {
         let Replica { running, disk, .. } = &mut self.nodes[node];
         let machine = running.as_mut().expect("stopped nodes are answered first");
@@ -408,7 +408,8 @@ impl<B: Backend<Disk<Ids>, Write<Ids>>> Replay<B> {
         addresses.collect()
     }
 
-    /// Runs an announcement or repair. With `crash` the dirty flag is not written.
+    /// Runs an announcement or a repair on `node`, fetching blocks from the nodes `from`, except those in `withhold`.
+    /// With `crash`, the dirty flag is not written.
     fn exchange(
         &mut self,
         node: usize,

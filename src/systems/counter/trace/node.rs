@@ -52,7 +52,7 @@ enum Op {
         direction: Direction,
         key: DataKey,
         amount: u64,
-        /// Whether the count waits for a later commit, even in a durable incarnation.
+        /// Whether the count becomes durable only at a later commit, even if the node was started as `durable`.
         is_deferred: bool,
         crashes: bool,
     },
@@ -66,7 +66,7 @@ enum Op {
     LoseData,
 }
 
-/// A stored entry, or the entry that a block writes.
+/// A store entry as a trace records it: either found at start-up, or merged from a peer.
 struct TracedEntry {
     key: Arc<str>,
     value: Bytes,
@@ -115,7 +115,7 @@ impl Vocabulary for Words {
     }
 }
 
-/// Reads whether the process died during a request.
+/// Parses the argument `fault`, and returns whether the process crashed during the request.
 fn crashes(args: &Args<'_>) -> Result<bool, Flaw> {
     let fault = args.optional_choice("fault", &[("crash", ())])?;
     Ok(fault.is_some())
@@ -142,15 +142,15 @@ struct Node {
     left: ExpectedDisk,
 }
 
-/// One incarnation of a node.
+/// The replayed state of one run of a node, from its start to its stop.
 struct Incarnation {
     core: State<Ids>,
     durable: bool,
-    /// The address of the next block. Block contents do not matter here.
+    /// A counter that gives each new block a unique address. Block contents do not matter here.
     next: u32,
 }
 
-/// The required contents of a stopped node's disk.
+/// The constraints that a stopped node's disk must satisfy at its next start.
 #[derive(Default)]
 struct ExpectedDisk {
     /// The durable entries by key, with their priorities.
@@ -266,7 +266,8 @@ impl Node {
 }
 
 impl ExpectedDisk {
-    /// Checks that `found` is a possible content of the stopped node's store.
+    /// Checks that the entries `found` at a restart neither lose durable counts nor invent any. The error is the trace
+    /// error code.
     fn judge(&self, node: &Arc<str>, found: &[TracedEntry]) -> Result<(), &'static str> {
         let found: BTreeMap<&Arc<str>, &TracedEntry> =
             found.iter().map(|entry| (&entry.key, entry)).collect();
@@ -295,7 +296,7 @@ impl ExpectedDisk {
         Ok(())
     }
 
-    /// Returns whether the last incarnation counted, or could have counted, under this key.
+    /// Returns whether the store key `full` belongs to the generation of the node's last run.
     fn wrote(&self, node: &Arc<str>, full: &str) -> bool {
         let (Some(generation), Some((direction, key))) =
             (self.generation, Text::<u32>::counter_of(full))

@@ -1,8 +1,8 @@
-//! Seeded bugs, which the variants of the models enable.
+//! The seeded bugs of state transfer, which model variants enable.
 
 use serde::Serialize;
 
-/// A seeded bug. The variants in `models/counter/transfer` describe each one.
+/// A seeded bug in state transfer. The variants in `models/counter/transfer` describe each one.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Defect {

@@ -13,7 +13,7 @@ use crate::merkle::{Entry, Ids};
 /// stands for a missing entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize)]
 pub struct Version {
-    /// Rises with every write of the sub-counter.
+    /// The version's rank in merges. It rises with every write of the sub-counter.
     pub priority: u64,
     pub total: u64,
 }
@@ -41,23 +41,24 @@ impl fmt::Debug for Version {
     }
 }
 
-/// Sub-counters, sorted by full key (CTR-3).
+/// A list of sub-counters with their versions, sorted by store key (CTR-3).
 #[derive(Clone, PartialEq, Eq, Hash, Default, Serialize)]
 pub struct Entries {
     /// All keys, concatenated, so that equal sets of keys are recognized by one comparison.
     keys: String,
-    /// The end of each key in `keys`.
+    /// The end offset of each key in `keys`.
     ends: Vec<usize>,
     versions: Vec<Version>,
 }
 
-/// The effect of a merge or a commit.
+/// The sub-counters and sums that a merge or a commit changed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Changes {
     /// The sub-counters that changed, with their new versions.
     pub entries: Entries,
-    /// The amounts by which sums rose, modulo 2^64. A sum can be listed more than once.
+    /// The amounts by which the counters' increment and decrement sums rose, modulo 2^64. A sum can be listed more than
+    /// once.
     pub increases: Vec<((Direction, DataKey), u64)>,
 }
 
@@ -72,7 +73,7 @@ impl Entries {
         self.ends.is_empty()
     }
 
-    /// Returns the approximate size in memory and in a message.
+    /// Returns the approximate size of the entries in bytes, in memory and in a message.
     pub(super) fn bytes(&self) -> usize {
         self.keys.len() + self.len() * (size_of::<usize>() + size_of::<Version>())
     }
@@ -228,7 +229,7 @@ impl<K: AsRef<str>> FromIterator<(K, Version)> for Entries {
     }
 }
 
-/// Not generic, so that the sort is compiled once.
+/// Sorts entries by key, keeping the greatest version of each key. Not generic, so that the sort is compiled once.
 fn sorted(mut entries: Vec<(&str, Version)>) -> Entries {
     entries.sort_unstable_by(|a, b| a.0.cmp(b.0).then(b.1.cmp(&a.1)));
     entries.dedup_by_key(|(key, _)| *key);

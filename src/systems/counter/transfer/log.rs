@@ -1,4 +1,5 @@
-//! The block log, for peers that replicate by blocks (CTR-26 to CTR-29).
+//! The block log: a Merkle-DAG history of changes, kept only for peers that replicate by blocks instead of by state
+//! transfer (CTR-26 to CTR-29).
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -15,7 +16,8 @@ use crate::counter::Text;
 use crate::merkle::value::{Bytes, encode};
 use crate::merkle::{Block, Disk, Input, Store, Write};
 
-/// The bounds of [`Ids::Address`](crate::merkle::Ids::Address).
+/// A type that can be the address of a block: shorthand for the bounds of
+/// [`Ids::Address`](crate::merkle::Ids::Address).
 pub trait BlockAddress: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static {}
 
 impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> BlockAddress for A {}
@@ -23,37 +25,38 @@ impl<A: Copy + Ord + Hash + Debug + Serialize + Send + Sync + 'static> BlockAddr
 /// Computes the content address of a block.
 pub type BlockHash<A> = fn(&Block<Text<A>>) -> A;
 
-/// The key of blocks that carry no sub-counter. No read sees it.
+/// The key of filler blocks, which carry no sub-counter. No counter read includes it.
 const MARKER: &str = "/LOG";
 
-/// The key of a block that is stored, but not marked as processed, for as long as entries are withheld.
+/// The key prefix of a flag block, which stays stored but unprocessed while some entries have no block yet (CTR-29).
 const FLAG: &str = "/WITHHELD";
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub(super) struct Log<A: BlockAddress> {
-    /// Its entries are only a cache: [`Replica::merge_blocks`] joins them into the table.
+    /// The log's blocks and heads. The store's entries are only a cache: [`Replica::merge_blocks`] joins them into the
+    /// table.
     store: Store<Text<A>>,
-    /// Whether every entry can be reached from the heads.
+    /// Whether the log is on: every entry has a block that is reachable from the heads.
     is_on: bool,
-    /// Whether a peer has connected since the last export.
+    /// Whether a peer has connected for blocks since all entries were last exported as blocks.
     has_new_peer: bool,
-    /// The export in progress, and the key at which it continues.
+    /// The export of all entries as blocks, if in progress: its chain, and the key at which it continues.
     export: Option<(Chain<A>, String)>,
     withheld: Withheld,
-    /// The address of the [`FLAG`] block.
+    /// The address of the [`FLAG`] block, while entries are withheld from the log.
     flag: Option<A>,
 }
 
-/// New blocks, each the parent of the next.
+/// A chain of new blocks under construction, each the parent of the next.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 struct Chain<A: BlockAddress> {
     /// The parents of the next block.
     tips: Vec<A>,
-    /// The height of the last block.
+    /// The height of the chain's last block; 0 while the chain is empty.
     height: u64,
-    /// The greatest height in and below the chain.
+    /// The greatest height among the chain's blocks and the heads that it extends.
     max_height: u64,
 }
 
@@ -82,7 +85,8 @@ impl<A: BlockAddress> Chain<A> {
         ]);
     }
 
-    /// Adds the block of an entry. Its height is the priority, so every peer orders it like the original write.
+    /// Appends a block that carries an entry. The block's height is the entry's priority, so every peer orders it like
+    /// the original write.
     fn push_entry(
         &mut self,
         (key, version): (&str, Version),
@@ -149,7 +153,8 @@ impl<A: BlockAddress> Log<A> {
         update.head = logged.head;
     }
 
-    /// Ends a chain that may be empty, and records its writes.
+    /// Completes an update: makes the chain's last block, if any, the only head, and applies the update's writes to the
+    /// in-memory log.
     fn finish(
         &mut self,
         mut chain: Chain<A>,
@@ -165,7 +170,8 @@ impl<A: BlockAddress> Log<A> {
         update
     }
 
-    /// Keeps a trace on the disk while entries are withheld, since these are only in memory.
+    /// Writes or retires the flag block, so that the disk shows whether entries are withheld. The list of withheld
+    /// entries is only in memory.
     fn update_flag(&mut self, writes: &mut Vec<Write<Text<A>>>, hash: BlockHash<A>) {
         match (self.withheld.entries.iter().next(), self.flag) {
             (Some((key, (version, _))), None) => {
@@ -209,13 +215,13 @@ impl<A: BlockAddress> Log<A> {
 }
 
 impl<A: BlockAddress> Replica<A> {
-    /// Returns the blocks, heads and marks of the log.
+    /// Returns the store that holds the log's blocks, heads and processed marks.
     pub fn blocks(&self) -> &Store<Text<A>> {
         &self.log.store
     }
 
-    /// Returns the log for an announcement or a repair. The log must be on. Pass the writes of its steps to
-    /// [`Replica::merge_blocks`] instead of carrying them out.
+    /// Returns the log's store, to run an announcement or a repair on it. The log must be on. Pass the writes of its
+    /// steps to [`Replica::merge_blocks`] instead of performing them.
     pub fn blocks_mut(&mut self) -> &mut Store<Text<A>> {
         &mut self.log.store
     }
@@ -225,7 +231,8 @@ impl<A: BlockAddress> Replica<A> {
         self.log.is_on
     }
 
-    /// Turns the writes of an announcement or a repair into an update (CTR-28).
+    /// Joins the entries that an announcement or a repair wrote into the table, and returns the update to persist
+    /// (CTR-28).
     ///
     /// # Errors
     /// If the table cannot be read.
@@ -269,8 +276,8 @@ impl<A: BlockAddress> Replica<A> {
         self.release_withheld(u32::MAX, hash)
     }
 
-    /// Counts one timer period, and makes blocks for the entries that were withheld for more than `max_age` periods
-    /// (CTR-29). Call it only when all announcements and repairs are done.
+    /// Advances the age of the entries that are withheld from the log by one timer period, and creates blocks for those
+    /// older than `max_age` periods (CTR-29). Call it only when all announcements and repairs are done.
     pub fn age_withheld(&mut self, max_age: u32, hash: BlockHash<A>) -> Update<A> {
         self.log.withheld.entries.change_each(|(_, age)| *age += 1);
         self.release_withheld(max_age, hash)
@@ -284,8 +291,8 @@ impl<A: BlockAddress> Replica<A> {
         self.log.finish(chain, update, &self.config, hash)
     }
 
-    /// Returns whether an earlier process ended while it withheld entries. The log then lacks them, and the driver must
-    /// prune it before anything else.
+    /// Returns whether an earlier process ended before it wrote the blocks for some entries. The log then lacks them,
+    /// and the caller must prune it before anything else.
     pub fn has_stale_log(&self) -> bool {
         let Disk {
             blocks, processed, ..
@@ -316,26 +323,26 @@ impl<A: BlockAddress> Replica<A> {
         [Input::Announced(missing), Input::Repair]
     }
 
-    /// Turns the log off and forgets it (CTR-26). The driver must have removed all blocks, marks and heads from its
-    /// disk, atomically. No announcement or repair may be in progress.
+    /// Turns the block log off and drops it from memory (CTR-26). The caller must have removed all blocks, processed
+    /// marks and heads from its disk, atomically. No announcement or repair may be in progress.
     pub fn pruned(&mut self) {
         let peers = std::mem::take(&mut self.log.withheld.peers);
         self.log = Log::open(Disk::default(), true);
         self.log.withheld.peers = peers;
     }
 
-    /// Notes that a peer has connected for blocks.
+    /// Records that a peer that replicates by blocks has connected.
     pub fn block_peer_connected(&mut self) {
         self.log.has_new_peer = true;
     }
 
-    /// Returns whether a request for an unknown block calls for an export. The block may be pruned, in which case it
-    /// stops all repairs of the peer. One export per connection suffices.
+    /// Returns whether a peer's request for an unknown block should trigger an export of all entries as blocks. The
+    /// block may have been pruned, which would stop all of the peer's repairs. One export per connection suffices.
     pub fn exports_for_unknown_block(&self) -> bool {
         self.log.has_new_peer && !self.config.has(Defect::NoExportForHoles)
     }
 
-    /// Writes the next page of entries as blocks (CTR-27). The update of the last page has a head, and turns the log
+    /// Exports the next page of entries as blocks (CTR-27). The update for the last page has a head, and turns the log
     /// on. Until then, call nothing else that changes the replica. `nonce` must differ for each export.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! The messages of a transfer (CTR-23).
+//! The messages with which one replica transfers its entries to another (CTR-23).
 
 use std::ops::ControlFlow;
 
@@ -12,17 +12,19 @@ use super::table::Table;
 /// A message from a sender to a receiver. The receiver answers each one with a [`Reply`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub enum Message {
-    /// Asks which of these ranges differ.
+    /// Asks the receiver in which of these key ranges its entries differ from the sender's.
     Compare(Vec<RangeDigest>),
     /// Asks the receiver to join these entries into its own.
     Merge {
         entries: Entries,
-        /// The sender's depth (CTR-25), if the receiver now has all entries that the sender has.
+        /// The number of hops within which the sender has caught up with all nodes (CTR-25). Set only if this message
+        /// gives the receiver all of the sender's remaining entries.
         depth: Option<u8>,
     },
 }
 
-/// For each range of a [`Message::Compare`], whether it differs. Empty for a [`Message::Merge`].
+/// The receiver's answer: for each range of a [`Message::Compare`], whether its entries differ. Empty for a
+/// [`Message::Merge`].
 pub type Reply = Vec<bool>;
 
 /// A summary of the sender's entries from `first` to `last`, inclusive.
@@ -30,14 +32,14 @@ pub type Reply = Vec<bool>;
 pub struct RangeDigest {
     pub first: String,
     pub last: String,
-    /// The number of entries, which bounds the receiver's scan.
+    /// The number of the sender's entries in the range, which bounds the receiver's scan.
     pub len: u64,
-    /// XXH3 with 128 bits. Peers are trusted, so it need not resist forgery.
+    /// The 128-bit XXH3 hash of the range's keys and versions. Peers are trusted, so it need not resist forgery.
     pub digest: [u8; 16],
 }
 
 impl RangeDigest {
-    /// Summarizes the entries at these indices, of which there must be at least one.
+    /// Returns the digest of the entries of `page` at `indices`, which must not be empty.
     pub(super) fn of(
         page: &Entries,
         indices: std::ops::Range<usize>,
@@ -55,7 +57,7 @@ impl RangeDigest {
         }
     }
 
-    /// Returns whether `table` has other entries in this range than the sender.
+    /// Returns whether the entries of `table` in this key range differ from the sender's.
     pub(super) fn differs<T: Table>(
         &self,
         table: &T,

@@ -1,24 +1,25 @@
-//! The proof that a store may continue its generation (CTR-21).
+//! Tickets: the proof that a store is the latest copy, so that a restarted process may keep writing under its
+//! generation (CTR-21).
 
 use serde::Serialize;
 
 use super::defect::Defect;
 use crate::counter::Generation;
 
-/// The record that a graceful close leaves in a store.
+/// The record that a graceful close leaves in a store, so that the next process may resume its generation.
 ///
 /// No content of a store can prove that it is the latest copy. The driver therefore keeps `secret` a second time, where
 /// no backup of the store reaches, and destroys it at the first use.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Ticket {
     pub generation: Generation,
-    /// A random number that is drawn for each close.
+    /// A random one-time secret, drawn anew at each close.
     pub secret: [u8; 16],
 }
 
 impl Ticket {
-    /// Returns the generation if the caller may continue it. `destroy` must atomically destroy the second copy of a
-    /// secret, and return whether there was one.
+    /// Returns the ticket's generation if the caller may resume it. `destroy` must atomically destroy the copy of the
+    /// secret that is kept outside the store, and return whether it existed.
     pub fn redeem(self, destroy: impl FnOnce(&[u8; 16]) -> bool) -> Option<Generation> {
         self.redeem_with(destroy, None)
     }

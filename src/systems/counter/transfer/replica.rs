@@ -1,4 +1,4 @@
-//! One open replica: its commits, merges and connections.
+//! A replica that replicates by state transfer: its commits, merges and peer connections.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -26,11 +26,11 @@ pub struct Config {
     pub generation: Generation,
     /// Whether an earlier process wrote under this generation: see [`Ticket`](super::Ticket).
     pub is_resumed: bool,
-    /// The size at which a page of a transfer or of an export ends.
+    /// The size, in bytes, at which a page of entries in a transfer or an export is full.
     pub page_bytes: usize,
-    /// The number of entries per digest.
+    /// The maximum number of entries that one range digest covers.
     pub range_len: usize,
-    /// The maximum size of the changes that wait for one peer.
+    /// The maximum size, in bytes, of the queue of unsent changes for one peer.
     pub max_pending_bytes: usize,
     /// The number of hops that [`Replica::is_complete`] covers.
     pub max_depth: u8,
@@ -58,8 +58,8 @@ impl Config {
     }
 }
 
-/// The result of a step. The driver must make `writes` durable, atomically, before it does anything else with the
-/// replica or acknowledges the step.
+/// The writes and changes that result from a replica's step. The caller must make `writes` durable, atomically, before
+/// it does anything else with the replica or acknowledges the step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Update<A: BlockAddress> {
@@ -79,7 +79,8 @@ impl<A: BlockAddress> Default for Update<A> {
     }
 }
 
-/// An open replica. `A` is the address of a block. After an error of the [`Table`], open a new one.
+/// A counter replica that replicates by state transfer. `A` is the address of a block. After an error of the [`Table`],
+/// open a new replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(bound = "")]
 pub struct Replica<A: BlockAddress> {
@@ -88,14 +89,15 @@ pub struct Replica<A: BlockAddress> {
     own: SortedMap<Arc<str>, Version>,
     pub(super) log: Log<A>,
     senders: SortedMap<Incarnation, Sender>,
-    /// The depth that each incoming connection reported last, by the peer's name and the connection's number.
+    /// The depth (hops caught up, CTR-25) that each incoming connection last reported, by peer name and connection
+    /// number.
     depths: SortedMap<(Arc<str>, u64), Option<u8>>,
-    /// The peers without which this replica is incomplete.
+    /// The configured peers, which must be connected for this replica to count as caught up.
     required: Vec<Arc<str>>,
 }
 
 impl<A: BlockAddress> Replica<A> {
-    /// Opens a replica on its table and on the blocks of `image`, whose entries it ignores.
+    /// Opens a replica with the entries in `table` and the block log in `image`. The entries of `image` are ignored.
     ///
     /// # Errors
     /// If the table cannot be read.
@@ -115,7 +117,7 @@ impl<A: BlockAddress> Replica<A> {
         })
     }
 
-    /// Returns the identity and the limits.
+    /// Returns the replica's identity and limits.
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -243,7 +245,7 @@ impl<A: BlockAddress> Replica<A> {
         sender.map_or(Ok(None), |sender| sender.next(table, depth, &self.config))
     }
 
-    /// Takes a peer's reply to the last message.
+    /// Handles a peer's reply to the last message sent to it.
     pub fn replied(&mut self, peer: Incarnation, reply: &Reply) {
         if let Some(sender) = self.senders.get_mut(&peer) {
             sender.replied(reply, &self.config);
@@ -255,13 +257,14 @@ impl<A: BlockAddress> Replica<A> {
         self.senders.values().all(Sender::is_drained)
     }
 
-    /// Makes the replica incomplete whenever this peer is not connected.
+    /// Adds a required peer: `is_complete` is false whenever this peer is not connected.
     pub fn require(&mut self, peer: &str) {
         self.required.push(peer.into());
         self.log.add_peer(peer, &self.config);
     }
 
-    /// Records the depth that an incoming connection has reported. A new connection has none.
+    /// Records the depth that an incoming connection has reported: the number of hops within which its peer has caught
+    /// up (CTR-25). Pass `None` for a new connection.
     pub fn set_depth(&mut self, peer: &str, connection: u64, depth: Option<u8>) {
         self.depths.insert((peer.into(), connection), depth);
     }
@@ -271,7 +274,7 @@ impl<A: BlockAddress> Replica<A> {
         self.depths.remove(&(peer.into(), connection));
     }
 
-    /// Handles a message from the incoming connection with this peer and number.
+    /// Handles a message that arrived on a peer's incoming connection. Returns the update to persist, and the reply.
     ///
     /// # Errors
     /// If the table cannot be read.

@@ -10,20 +10,21 @@ use super::message::{Message, RangeDigest};
 use super::replica::Config;
 use super::table::{self, Table};
 
-/// Sends a peer the ranges in which it differs, and every later change. One message is in flight at a time, so changes
-/// accumulate while the peer is busy.
+/// The sending state of one connection. It makes a pass over the table to send the key ranges in which the peer
+/// differs, and sends every later change. One message is in flight at a time, so changes accumulate while the peer is
+/// busy.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Sender {
     /// The key at which the current pass over the table continues.
     cursor: Option<String>,
-    /// Whether changes were dropped since the current pass began.
+    /// Whether a new pass over the table is needed: at the start, and after queued changes were dropped.
     needs_pass: bool,
-    /// The page whose digests are in flight. After the reply, its ranges that differ.
+    /// The page of entries whose digests are in flight. After the reply, only the entries in ranges that differ.
     page: Entries,
-    /// Changes that are not yet sent.
+    /// The changed entries that are queued for the peer.
     pending: Entries,
     awaits_reply: bool,
-    /// The depth that the peer was last sent.
+    /// The depth (hops caught up, CTR-25) that was last reported to the peer.
     reported_depth: Option<u8>,
 }
 
@@ -48,7 +49,7 @@ impl Sender {
         !self.is_in_pass() && !self.awaits_reply && self.page.is_empty() && self.pending.is_empty()
     }
 
-    /// Queues changes. If the queue is full, drops it in favor of another pass.
+    /// Queues changed entries for the peer. If the queue overflows, drops it and schedules another pass over the table.
     pub(super) fn enqueue(&mut self, changes: &Entries, config: &Config) {
         let is_skipped = config.has(Defect::ChangesDuringPassDropped) && self.cursor.is_some();
         // A pass that has not begun will read these changes from the table.
@@ -99,7 +100,8 @@ impl Sender {
         Ok(Some(Message::Merge { entries, depth }))
     }
 
-    /// Takes the reply to the message in flight. A range that the reply omits counts as different.
+    /// Handles the reply to the message in flight, keeping the entries of the ranges that differ. A range that the
+    /// reply omits counts as different.
     pub(super) fn replied(&mut self, differs: &[bool], config: &Config) {
         self.awaits_reply = false;
         let page = std::mem::take(&mut self.page);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use super::entries::{Entries, Version};
 use crate::map::SortedMap;
 
-/// Receives the entries of a scan, until it breaks.
+/// A callback that receives each entry of a scan, and returns `Break` to stop the scan.
 pub type Visitor<'a> = dyn FnMut(&str, Version) -> ControlFlow<()> + 'a;
 
-/// The entries of a replica, with every earlier [`Update`](super::Update) applied.
+/// Read access to a replica's stored entries, with every earlier [`Update`](super::Update) applied.
 pub trait Table {
-    /// A failure to read.
+    /// The error of a failed read of the entries.
     type Error;
 
     /// Visits the entries whose keys are at least `first`, in ascending order.
@@ -32,7 +32,7 @@ impl Table for SortedMap<Arc<str>, Version> {
     }
 }
 
-/// Skipping this many entries costs about as much as starting a new scan.
+/// The number of entries that a lookup skips before it starts a new scan, which costs about as much.
 const MAX_SKIPPED: usize = 32;
 
 /// Returns the stored version of each key of `wanted`, or the default version where there is none.

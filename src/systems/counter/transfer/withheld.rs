@@ -1,4 +1,5 @@
-//! Entries that the block log leaves to their writers' own blocks (CTR-29).
+//! Withheld entries: merged entries for which the log creates no block, because their writer's own block should arrive
+//! (CTR-29).
 //!
 //! A node of release ce9eec1 that resumes stops when it merges a new block of its own generation. The log therefore
 //! makes no block for an entry of such a node until it is clear that the original block will not arrive.
@@ -14,12 +15,13 @@ use crate::map::{SortedMap, SortedSet};
 pub(super) struct Withheld {
     /// The peers that may replicate by blocks.
     pub(super) peers: SortedSet<Arc<str>>,
-    /// Each entry, and the number of timer periods since it was withheld or a block for its key arrived.
+    /// The withheld entries by key, each with its version and its age: the timer periods since it was withheld or a
+    /// block for its key arrived.
     pub(super) entries: SortedMap<Arc<str>, (Version, u32)>,
 }
 
 impl Withheld {
-    /// Returns whether one of the peers wrote the sub-counter with this key.
+    /// Returns whether the sub-counter with this key was written by a peer that may replicate by blocks.
     pub(super) fn applies_to(&self, key: &str) -> bool {
         is_of(&self.peers, key)
     }
@@ -28,7 +30,8 @@ impl Withheld {
         self.entries.or_default(key.into()).0 = version;
     }
 
-    /// Notes that a block with this key and version is now in the log.
+    /// Records that a block with this key and version is now in the log. The entry is no longer withheld unless it is
+    /// newer, in which case its age is reset.
     pub(super) fn cover(&mut self, key: &Arc<str>, version: Version) {
         match self.entries.get_mut(key) {
             Some((withheld, age)) if *withheld > version => *age = 0,
