@@ -408,7 +408,7 @@ impl Strategies {
         rollback: Rollback::Whole,
     };
 
-    /// Upstream's behaviour, with every known defect.
+    /// Upstream's behaviour, with every known defect except C3 and C4, which upstream has fixed.
     pub const UPSTREAM: Self = Self {
         truncation: Truncation::EndOfInput,
         timestamp: Timestamp::BeforeWrite,
