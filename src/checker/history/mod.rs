@@ -44,12 +44,12 @@ use serde_json::Value;
 #[derive(Clone, Debug, Default)]
 pub struct History {
     operations: Vec<Operation>,
-    /// The position after the latest event.
+    /// The real-time position for the next event, after all recorded ones.
     end: u64,
     files: Vec<String>,
     /// The number of records that are not client operations.
     ignored: usize,
-    /// The places at which records are missing.
+    /// The file locations at which records are missing because a write was torn.
     torn: Vec<String>,
 }
 
@@ -60,7 +60,7 @@ impl History {
         Self::default()
     }
 
-    /// Adds an operation that has its positions already: see [`Operation::during`].
+    /// Adds an operation whose invocation and completion times are already set by [`Operation::during`].
     pub fn push(&mut self, operation: Operation) {
         let last = operation.completed.as_ref().unwrap_or(&operation.invoked);
         self.end = self.end.max(last.position.saturating_add(1));
@@ -145,7 +145,7 @@ impl Model {
     /// All built-in models.
     pub const ALL: &[Model] = &[Model::Register, Model::Kv, Model::Set, Model::Counter];
 
-    /// Returns the name in lower case.
+    /// Returns the model's name in lower case, such as `register`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

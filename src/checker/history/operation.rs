@@ -1,4 +1,4 @@
-//! One call of a client, from its invocation to its completion.
+//! The operations of a history: client calls, each with an invocation, a completion and an outcome.
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
@@ -25,15 +25,15 @@ pub enum Outcome {
     Info,
 }
 
-/// An invocation or a completion.
+/// The invocation or the completion of an operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Event {
-    /// The place in real-time order. Events with equal positions are concurrent.
+    /// The event's position in real-time order. Events with equal positions are concurrent.
     pub position: u64,
     /// The recorded time, for display.
     pub time: Option<Number>,
-    /// The line in the file, from 1; in a file that is one array, the element's number.
+    /// The event's line in its file, from 1. In a file that is one JSON array, the number of its element.
     pub line: Option<u64>,
 }
 
@@ -46,7 +46,7 @@ impl Event {
     }
 }
 
-/// One call of a client.
+/// One client call in a history, from its invocation to its completion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Operation {
@@ -68,7 +68,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// Returns an operation with an unknown outcome.
+    /// Creates an operation whose outcome is unknown until [`Operation::ok`] or [`Operation::failed`] sets it.
     pub fn new(process: impl Display, function: &str, argument: impl Into<Value>) -> Self {
         Operation {
             process: process.to_string(),
@@ -84,7 +84,7 @@ impl Operation {
         }
     }
 
-    /// Sets the key.
+    /// Sets the key of the object that the operation acts on.
     #[must_use]
     pub fn key(mut self, key: impl Into<Value>) -> Self {
         self.key = Some(key.into());
@@ -128,7 +128,7 @@ impl Operation {
             .is_some_and(|deadline| deadline < other.invoked.position)
     }
 
-    /// Returns the position by which the operation has certainly taken effect.
+    /// Returns the real-time position of a successful operation's completion, or `None` for any other outcome.
     pub(super) fn deadline(&self) -> Option<u64> {
         let completed = self.completed.as_ref()?;
         (self.outcome == Outcome::Ok).then_some(completed.position)

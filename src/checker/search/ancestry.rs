@@ -10,9 +10,9 @@ pub(crate) struct Ancestry {
     /// family.
     families: Vec<u64>,
     bits: usize,
-    /// For each state, the index of the step that reached it among its parent's steps.
+    /// For each state, the index of the transition that reached it, among its parent's transitions.
     steps: Vec<u8>,
-    /// The step indices that do not fit into a byte.
+    /// The transition indices that do not fit into a byte, by state id.
     large: HashMap<u32, u32>,
 }
 
@@ -20,7 +20,7 @@ pub(crate) struct Ancestry {
 const LARGE: u8 = u8::MAX;
 
 impl Ancestry {
-    /// Records the next state, which the current parent reaches by `step`.
+    /// Records a new state as a child of the current parent, reached by the parent's transition with index `step`.
     pub(crate) fn child(&mut self, step: u32) {
         let short = u8::try_from(step).unwrap_or(LARGE);
         if short == LARGE {
@@ -35,7 +35,8 @@ impl Ancestry {
         self.steps.len()
     }
 
-    /// Returns the number of complete families, including that of the initial states.
+    /// Returns the number of parents whose children are all recorded. The initial states count as one parent's
+    /// children.
     pub(crate) fn families(&self) -> u32 {
         (self.bits - self.steps.len()) as u32
     }
@@ -47,7 +48,7 @@ impl Ancestry {
         let _ = self.families.try_reserve_exact(states / 32);
     }
 
-    /// Ends the current parent's family.
+    /// Marks the current parent's children as complete, and moves to the next parent.
     pub(crate) fn end_family(&mut self) {
         self.push(1);
     }
@@ -61,7 +62,7 @@ impl Ancestry {
         self.bits += 1;
     }
 
-    /// Returns the index of the step that reached a state.
+    /// Returns the index of the transition that reached a state, among its parent's transitions.
     pub(crate) fn step(&self, state: u32) -> u32 {
         match self.steps[state as usize] {
             LARGE => self.large[&state],
@@ -69,8 +70,8 @@ impl Ancestry {
         }
     }
 
-    /// Returns a shortest path to `state` as (step index, state id) pairs. The first pair has the index of the initial
-    /// state.
+    /// Returns a shortest path to `state` as (transition index, state id) pairs. The first pair has the index of the
+    /// initial state.
     pub(crate) fn path_to(&self, state: u32) -> Vec<(u32, u32)> {
         let mut before = Vec::new();
         self.index(&mut before);
@@ -84,7 +85,7 @@ impl Ancestry {
         path
     }
 
-    /// Updates `before`, the number of children before each word of the bit string.
+    /// Extends the rank index `before`, which holds the number of states recorded before each word of the bit string.
     pub(crate) fn index(&self, before: &mut Vec<u32>) {
         for word in before.len()..self.families.len() {
             let last = word.checked_sub(1);

@@ -9,13 +9,13 @@ use serde::Serialize;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Comparison {
-    /// By `==`, on every fingerprint hit.
+    /// States were compared by `==` whenever their fingerprints matched.
     Exact,
-    /// By fingerprint, and by `==` for a sample of states.
+    /// States were compared by fingerprint, and only a sample of them also by `==`.
     Sampled,
 }
 
-/// The conditions under which a search reached its verdicts.
+/// The settings and caveats that qualify a search's verdicts, such as fingerprint width and symmetry reduction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Assurance {
@@ -29,11 +29,11 @@ pub struct Assurance {
     pub symmetry: bool,
     /// The number of transitions that `within_boundary` cut off, or `None` if the search was incomplete.
     pub cut_transitions: Option<u64>,
-    /// Signs that the check is vacuous.
+    /// Warnings that the check may be vacuous.
     pub warnings: Vec<String>,
 }
 
-/// Writes one line, without the warnings.
+/// Formats the search's settings on one line, without the warnings.
 impl fmt::Display for Assurance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits = self.fingerprint_bits;

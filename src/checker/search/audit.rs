@@ -1,14 +1,15 @@
 //! Chooses the transitions that are computed again to detect nondeterminism.
 
-/// The number of initial calls into a model that are repeated many times: a small model makes no others, and two random
-/// results are often equal.
+/// The number of calls into the model, at the start of a search, that are each repeated `EARLY_REPEATS` times. A small
+/// model makes no further calls, and a single repeat often matches by chance.
 const EARLY_CALLS: usize = 100;
 const EARLY_REPEATS: usize = 16;
-/// Up to this many calls, each is repeated once. After that, one sample in `INTERVAL` is.
+/// The number of calls into the model that are each repeated at least once. Later, only one in `INTERVAL` is repeated.
 const AUDITED_CALLS: usize = 1_000;
 const INTERVAL: usize = 64;
 
-/// Returns how often to repeat a computation that follows `calls` calls into the model, at the start of a search.
+/// Returns how many times to recompute a state's transitions after `calls` calls into the model. Only the start of a
+/// search gets repeats.
 pub(crate) fn initial_repeats(calls: usize) -> usize {
     match calls {
         ..EARLY_CALLS => EARLY_REPEATS,
@@ -17,7 +18,8 @@ pub(crate) fn initial_repeats(calls: usize) -> usize {
     }
 }
 
-/// Returns how often to repeat the computation numbered `sample`, at any point of a search.
+/// Returns how many times to recompute the transitions of the state numbered `sample`: many times early in a search,
+/// and later once for every `INTERVAL`th state.
 #[inline]
 pub(crate) fn repeats(calls: usize, sample: usize) -> usize {
     initial_repeats(calls).max(sample.is_multiple_of(INTERVAL).into())

@@ -16,7 +16,7 @@ pub(crate) enum Backend {
 }
 
 impl Backend {
-    /// Returns whether the condition holds in any process, so that all of them take the same decision.
+    /// Returns whether `condition` holds in any process of the search, so that all processes take the same decision.
     pub(crate) fn any(&self, condition: bool) -> Result<bool, SearchError> {
         #[cfg(feature = "distributed")]
         if let Backend::Distributed(process) = self {
@@ -74,7 +74,8 @@ pub enum SearchError {
     /// A file of the checkpoint is corrupt.
     #[error("{} is damaged: {why}; nothing was changed. Start again in another directory", path.display())]
     Damaged { path: PathBuf, why: String },
-    /// The model is nondeterministic, or differs from the one that wrote the checkpoint.
+    /// Replaying steps gave different states: the model is nondeterministic, or differs from the one that wrote the
+    /// checkpoint.
     #[error(
         "replaying the same steps reached different states: this search needs `actions`, `next_state` and \
          `Hash` to be deterministic across calls and processes, with equal parameters"
@@ -83,7 +84,7 @@ pub enum SearchError {
     /// The model implements its own search, and does not support this backend.
     #[error("{model} cannot be searched on disk or by several processes")]
     Unsupported { model: String },
-    /// A process did not connect before the start of the search.
+    /// A process of a distributed search did not connect, or cannot take part.
     #[error("process {process} cannot take part: {why}")]
     Absent { process: usize, why: String },
     /// Another process is running a different search.

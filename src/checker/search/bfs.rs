@@ -20,14 +20,15 @@ use super::progress::ProgressReporter;
 use super::properties::CompiledProperties;
 use super::visited::{UNKNOWN, Visited};
 
-/// The minimum number of unknown states for parallel insertion. Below it, the overhead exceeds the gain.
+/// The minimum number of successors for which the visited set is updated in parallel. For fewer, the overhead exceeds
+/// the gain.
 const MANY: usize = 1024;
 
 /// The explored state space and the results of a search.
 pub(crate) struct Explored {
     visited: Visited,
     pub(crate) ancestry: Ancestry,
-    /// The first state id of each layer.
+    /// The id of the first state at each depth.
     pub(crate) layers: Vec<u32>,
     /// The transitions, recorded only if there is a liveness property.
     pub(crate) edges: Option<Edges>,
@@ -39,7 +40,7 @@ pub(crate) struct Explored {
     pub(crate) found: Vec<Option<u32>>,
     pub(crate) ahead: LookaheadResults,
     pub(crate) transitions: u64,
-    /// Transitions that the boundary cut off.
+    /// The number of transitions that left the model's boundary and were dropped.
     pub(crate) cut: u64,
     /// The number of transitions per action kind.
     pub(crate) actions: Vec<u64>,
@@ -50,7 +51,7 @@ pub(crate) struct Explored {
 }
 
 impl Explored {
-    /// Creates an empty result.
+    /// Creates the result of a search that has not explored any state yet.
     pub(crate) fn new(compiled: &CompiledProperties) -> Self {
         Explored {
             visited: Visited::default(),
@@ -83,15 +84,15 @@ impl Explored {
     }
 }
 
-/// The goals, limits and shared resources of a search.
+/// The properties, limits and shared resources of a search.
 pub(crate) struct SearchContext<'a> {
     pub(crate) compiled: &'a CompiledProperties,
-    /// The indices of invariants: the search ends with the layer in which all are violated. An empty list never ends
-    /// it.
+    /// The indices of the invariants whose violation ends the search: it stops after the layer in which all of them are
+    /// violated. If empty, the search never stops early.
     pub(crate) enough: &'a [usize],
-    /// Whether violating one of `enough` ends the search.
+    /// Whether the search ends once any invariant in `enough` is violated, instead of all of them.
     pub(crate) fails_fast: bool,
-    /// Whether the first state that violates one of `enough` ends the search, without finishing its layer.
+    /// Whether the search ends at the first state that violates an invariant in `enough`, without finishing its layer.
     pub(crate) stops_at_once: bool,
     /// A callback that receives a property's index as soon as a state decides it.
     pub(crate) on_found: &'a dyn Fn(&Explored, usize),
@@ -104,7 +105,7 @@ pub(crate) struct SearchContext<'a> {
 }
 
 impl SearchContext<'_> {
-    /// Returns whether the search can end without expanding the last, fully generated layer.
+    /// Returns whether the search can stop before the next layer, at the depth limit or after the awaited violations.
     pub(crate) fn is_enough(&self, explored: &Explored) -> bool {
         let is_deep = self.max_depth.is_some_and(|most| explored.depth() >= most);
         let is_found = |claim: &usize| explored.found[*claim].is_some();
@@ -112,7 +113,7 @@ impl SearchContext<'_> {
         is_deep || enough.clone().any(is_found) && (self.fails_fast || enough.all(is_found))
     }
 
-    /// Returns the ids to expand next and whether they form a whole layer, or `None` if the search ends.
+    /// Returns the ids of the states to expand next and whether they form a whole layer, or `None` if the search ends.
     pub(crate) fn next_layer(&self, explored: &mut Explored) -> Option<(Range<u32>, bool)> {
         let (first, states) = (explored.ancestry.families() - 1, explored.states() as u32);
         let last = explored.layers.last().copied().unwrap_or(0);
@@ -131,7 +132,8 @@ impl SearchContext<'_> {
     }
 }
 
-/// Searches until the space is covered, a limit is reached, or enough is found.
+/// Runs the in-memory breadth-first search until all states are explored, a limit is reached, or the awaited violations
+/// are found.
 pub(crate) fn explore<'a>(
     frontier: &mut dyn Frontier,
     setting: &'a SearchContext<'a>,
@@ -196,8 +198,8 @@ impl Search<'_> {
         }
     }
 
-    /// Forgets all violating states but the first, since the size of a block depends on the threads. Returns whether
-    /// there is one.
+    /// Keeps only the violation with the lowest state id, so that the result does not depend on the number of threads.
+    /// Returns whether there is a violation.
     fn keep_first_violation(&mut self) -> bool {
         let (found, awaited) = (&mut self.explored.found, self.setting.enough);
         let first = awaited.iter().filter_map(|at| found[*at]).min();
@@ -207,7 +209,8 @@ impl Search<'_> {
         first.is_some()
     }
 
-    /// Counts the transitions of a block, numbers their new targets, and evaluates the properties on them.
+    /// Processes a batch of expanded states: counts their transitions, assigns ids to their new successors, and
+    /// evaluates the properties on those.
     fn take(
         &mut self,
         frontier: &mut dyn Frontier,
@@ -251,8 +254,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Inserts the unknown successors of a block in parallel, and returns which are new. Returns an empty list if they
-    /// are few, if their ids are needed, or if the state limit may be reached among them.
+    /// Inserts a batch's successors into the visited set in parallel, and returns which are new. Does nothing and
+    /// returns an empty list if they are few, if their ids are needed, or if they may exceed the state limit.
     fn insert(&mut self, block: &[Steps]) -> Vec<Vec<bool>> {
         let unknown: usize = block.iter().map(|steps| steps.unknown.len()).sum();
         let visited = &mut self.explored.visited;
@@ -271,8 +274,8 @@ impl Search<'_> {
         visited.insert_all(self.setting.pool, &lists)
     }
 
-    /// Returns whether each unknown successor is new, using the result of [`Search::insert`] if there is one. Stops at
-    /// a limit.
+    /// Assigns ids to the new successors in `steps`, and appends to `new` whether each unknown successor is new. Uses
+    /// the result of [`Search::insert`] if there is one. Fails at the state limit.
     fn number(
         &mut self,
         steps: &mut Steps,

@@ -16,7 +16,7 @@ pub(super) fn memory_limit(root: &Path) -> Option<u64> {
     limits.min()
 }
 
-/// Returns the lowest limit that is visible through one line of `mountinfo`.
+/// Returns the lowest memory limit that is visible through the cgroup mount on one line of `mountinfo`.
 fn mount_limit(root: &Path, mount: &str, groups: &str) -> Option<u64> {
     let (mount, file_system) = mount.split_once(" - ")?;
     let mut fields = file_system.split(' ');
@@ -71,7 +71,7 @@ fn unescape(path: &str) -> String {
         .replace(r"\134", r"\")
 }
 
-/// Reads lossily, because the path of an unrelated mount need not be UTF-8.
+/// Returns a file's text, or an empty string on error. Decodes lossily, because mount paths need not be UTF-8.
 fn read(path: &Path) -> String {
     String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
 }

@@ -1,8 +1,8 @@
-//! Strongly connected components, without recursion.
+//! Computes strongly connected components with an iterative version of Tarjan's algorithm.
 
 use super::edges::{Edges, Row};
 
-/// The set number of a state that is in no set.
+/// The set number that marks a state as belonging to no set of the partition.
 pub(crate) const NONE: u32 = 0;
 
 /// A partition of states into sets, which is refined repeatedly into strongly connected components.
@@ -13,7 +13,7 @@ pub(crate) struct Partition {
     /// The set number of each state.
     set: Vec<u32>,
     unused: u32,
-    /// Tarjan's index and low link of each state; index 0 is not yet visited.
+    /// Tarjan's visit index of each state, or 0 if it is not visited yet. `low` holds the low links.
     index: Vec<u32>,
     low: Vec<u32>,
 }
@@ -39,7 +39,7 @@ impl Partition {
         self.set.get(state as usize) == Some(&number)
     }
 
-    /// Makes one set of `states` and returns its number.
+    /// Moves `states` into a new set, and returns the set's number.
     pub(crate) fn gather(&mut self, states: &[u32]) -> u32 {
         let number = self.unused;
         self.unused += 1;
@@ -73,7 +73,7 @@ impl Partition {
         // States on the current path, each with its steps that are not yet followed.
         let mut path: Vec<(u32, Row<'_>)> = Vec::new();
         for root in states {
-            // Not in the set any more once its component was split off.
+            // A state leaves the set when its component is split off.
             if !self.is_in(*root, whole) {
                 continue;
             }

@@ -6,11 +6,11 @@ use super::edges::{Edge, Edges};
 use super::fairness::Constraints;
 use super::limits::{Clock, Stop};
 
-/// Returns a fair cycle from `entry` back to it, through states that are `within` the component. Each step is its
-/// index among those of its state.
+/// Returns a fair cycle from `entry` back to it, through states that are `within` the component. Each step is the index
+/// of a transition among those of its source state.
 ///
-/// The walk goes to the nearest transition that satisfies a pending constraint until none is pending, then back to
-/// `entry`. The way back may enable further constraints, but a satisfied one stays satisfied.
+/// The walk goes to the nearest transition that satisfies a pending fairness constraint until none is pending, then
+/// back to `entry`. The way back may enable further constraints, but a satisfied one stays satisfied.
 pub(crate) fn fair_cycle(
     edges: &Edges,
     constraints: &Constraints,
@@ -46,9 +46,9 @@ pub(crate) fn fair_cycle(
 struct Walk<'a> {
     edges: &'a Edges,
     constraints: &'a Constraints,
-    /// Weak constraints that were enabled in every state so far, and not taken.
+    /// The weak fairness constraints that were enabled in every state of the walk so far, and not taken.
     weak: BTreeSet<u32>,
-    /// Strong constraints that were enabled in some state so far, and not taken.
+    /// The strong fairness constraints that were enabled in some state of the walk so far, and not taken.
     strong: BTreeSet<u32>,
     taken: Vec<bool>,
     visited: BTreeSet<u32>,
@@ -57,7 +57,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// Returns whether a transition takes a pending constraint, or disables a weak one.
+    /// Returns whether a transition satisfies a pending fairness constraint, or disables a pending weak one.
     fn is_advanced_by(&self, edge: Edge) -> bool {
         let is_pending = |it| self.weak.contains(&it) || self.strong.contains(&it);
         let may_disable = !self.weak.is_empty() && !self.visited.contains(&edge.target);

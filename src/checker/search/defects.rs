@@ -3,15 +3,15 @@
 /// An injected bug that would silently make a search unsound.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Defect {
-    /// A state loses one of its transitions.
+    /// The search drops one of a state's transitions.
     SkippedSuccessor,
-    /// A layer is never expanded.
+    /// The search skips one breadth-first layer.
     DroppedLayer,
     /// A memoized result is reused for a state that differs in a part that was read.
     StaleAnswer,
-    /// A read of a part is not recorded.
+    /// Memoization fails to record that a step read a part of the state.
     ForgottenRead,
-    /// Different states have the same fingerprint.
+    /// The search gives different states the same fingerprint.
     MergedStates,
     /// Liveness is checked without the fairness constraints.
     IgnoredFairness,

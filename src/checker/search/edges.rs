@@ -2,11 +2,11 @@
 
 use std::iter::FusedIterator;
 
-/// One step out of a state.
+/// A transition of the state graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub(crate) target: u32,
-    /// The label that identifies the step's fairness constraints; see [`Labels`](super::fairness::Labels).
+    /// The label that identifies the transition's fairness constraints; see [`Labels`](super::fairness::Labels).
     pub(crate) label: u32,
 }
 
@@ -15,7 +15,7 @@ pub(crate) struct Edge {
 /// Targets are delta-encoded as varints, because most targets have ids close to their source.
 pub(crate) struct Edges {
     bytes: Vec<u8>,
-    /// The offset of every [`SPAN`]th state's row. `starts` has each row's offset from there.
+    /// The byte offset of the transitions of every [`SPAN`]th state. `starts` has each state's offset from there.
     spans: Vec<u64>,
     starts: Vec<u32>,
 }
@@ -36,7 +36,7 @@ impl Edges {
         self.bytes.len() + size_of_val(&*self.starts)
     }
 
-    /// Adds the steps of the next state.
+    /// Appends the outgoing transitions of the next state, in id order.
     pub(crate) fn push_row(&mut self, targets: &[u32], labels: &[u32]) {
         let mut last = self.rows();
         for (target, label) in targets.iter().zip(labels) {
@@ -58,7 +58,7 @@ impl Edges {
         self.spans[state / SPAN] as usize + self.starts[state] as usize
     }
 
-    /// Returns the number of complete rows. They belong to the states with lower ids.
+    /// Returns the number of states whose transitions are stored. These are the states with the lowest ids.
     pub(crate) fn rows(&self) -> u32 {
         (self.starts.len() - 1) as u32
     }
@@ -87,7 +87,7 @@ pub(super) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     bytes.push(number as u8);
 }
 
-/// Removes a number in LEB128 from the front.
+/// Decodes a LEB128 number from the front of `bytes`, and advances past it.
 #[inline]
 pub(super) fn pop_varint(bytes: &mut &[u8]) -> Option<u64> {
     let (mut number, mut shift) = (0, 0);

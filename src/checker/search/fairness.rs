@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use super::defects::{Defect, has};
 use super::edges::Row;
 
-/// The label of a transition without a constraint.
+/// The label of a transition to which no fairness constraint applies.
 pub(crate) const PLAIN: u32 = 0;
 
-/// The kind of an instance whose fairness constraints all come from closures.
+/// The action kind of an [`Instance`] that has no declared kind, so its fairness constraints all come from closures.
 pub(crate) const UNDECLARED: u16 = u16::MAX;
 
-/// The facts about an action that determine its constraints under every property.
+/// An action instance: the data about an action that determines its fairness constraints under every property.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Instance {
     /// An index into the model's declared kinds, or [`UNDECLARED`].
     pub(crate) kind: u16,
-    /// The key that distinguishes the instances of a declared kind.
+    /// The key that distinguishes actions of one declared kind, each of which is treated fairly on its own.
     pub(crate) number: u64,
-    /// The constraints from closures, which apply to every property.
+    /// The fairness constraints that user closures put on the action. They apply to every property.
     pub(crate) selected: Vec<Constraint>,
 }
 
@@ -28,32 +28,32 @@ pub(crate) struct Instance {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Constraint {
     pub(crate) scope: Scope,
-    /// The key that distinguishes the sets of one scope.
+    /// The key that distinguishes the constrained action sets within one scope.
     pub(crate) number: u64,
     pub(crate) strength: Strength,
 }
 
-/// The origin of a set of actions.
+/// The declaration that defines the set of actions of a fairness constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Scope {
-    /// The declared kind with this index.
+    /// The actions belong to the declared action kind with this index.
     Kind(u16),
-    /// A single action that a closure selects.
+    /// The set is a single action that a user's fairness closure selects.
     Action,
-    /// The grouping closure with this index.
+    /// The actions are grouped by the user's fairness closure with this index.
     Group(u32),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Strength {
-    /// The set is taken if it stays enabled.
+    /// Weak fairness: an action of the set is eventually taken if the set stays enabled.
     Weak,
-    /// The set is taken if it is enabled infinitely often.
+    /// Strong fairness: an action of the set is eventually taken if the set is enabled infinitely often.
     Strong,
 }
 
 impl Instance {
-    /// Returns the constraints under a property that has this fairness for each declared kind.
+    /// Returns the action's fairness constraints under a property that assumes the fairness `by_kind` for each kind.
     pub(crate) fn constraints(
         &self,
         by_kind: &[Option<Strength>],
@@ -68,7 +68,7 @@ impl Instance {
     }
 }
 
-/// Numbers action instances in order of appearance, after [`PLAIN`].
+/// An interner that gives each action instance a fairness label, numbered in order of appearance after [`PLAIN`].
 #[derive(Default)]
 pub(crate) struct Labels(IndexSet<Instance, FixedState>);
 
@@ -81,13 +81,13 @@ impl Labels {
         self.0.get_index(label.checked_sub(1)? as usize)
     }
 
-    /// Returns the instance of each label.
+    /// Returns the action instance of each fairness label, indexed by label.
     pub(crate) fn instances(&self) -> Vec<Option<Instance>> {
         let labelled = self.0.iter().cloned().map(Some);
         [None].into_iter().chain(labelled).collect()
     }
 
-    /// Continues the numbering of a checkpoint.
+    /// Restores the fairness labels that a checkpoint assigned.
     pub(crate) fn recall(&mut self, instances: &[Option<Instance>]) {
         self.0.extend(instances.iter().flatten().cloned());
     }
@@ -102,7 +102,7 @@ impl Labels {
     }
 }
 
-/// The constraints of one property, numbered from zero.
+/// The fairness constraints of one liveness property, numbered from zero.
 pub(crate) struct Constraints {
     all: IndexSet<Constraint, FixedState>,
     by_label: Vec<Vec<u32>>,
@@ -128,12 +128,12 @@ impl Constraints {
         self.all[constraint as usize].strength == Strength::Strong
     }
 
-    /// Returns the constraints that a transition with this label satisfies.
+    /// Returns the fairness constraints that a transition with this label satisfies.
     pub(crate) fn of(&self, label: u32) -> impl Iterator<Item = u32> + use<'_> {
         self.by_label[label as usize].iter().copied()
     }
 
-    /// Returns the constraints that are enabled in a state, some of them repeatedly.
+    /// Returns the fairness constraints that are enabled in a state with these transitions, possibly with duplicates.
     pub(crate) fn enabled(&self, row: Row<'_>) -> impl Iterator<Item = u32> {
         row.flat_map(|edge| self.of(edge.label))
     }

@@ -70,8 +70,8 @@ pub(crate) fn hash<S: Hash + ?Sized>(value: &S) -> u64 {
     Hashing::default().fingerprint(value).low
 }
 
-/// Hashes one block at a time, each starting with the hash of the one before. XXH3's streaming hasher costs more to
-/// set up than a small state costs to compute.
+/// A hasher that applies one-shot XXH3 to fixed-size blocks, each prefixed with the previous block's hash. XXH3's
+/// streaming hasher costs more to set up than a small state costs to compute.
 struct BlockHasher {
     block: [u8; BLOCK],
     len: usize,
@@ -110,7 +110,7 @@ impl Hasher for BlockHasher {
         }
     }
 
-    /// Lengths and discriminants are small and frequent, so they get a short, prefix-free encoding.
+    /// Writes a `usize` in a short, prefix-free encoding, because lengths and discriminants are small and frequent.
     #[inline]
     fn write_usize(&mut self, number: usize) {
         self.write_u8(number.min(0xff) as u8);
@@ -137,7 +137,8 @@ mod tests {
         runs.map(|run| run * (run - 1) / 2).sum::<usize>() as f64
     }
 
-    /// Whole halves must not collide, and windows of 26 bits must collide as often as random numbers do.
+    /// Asserts that the 64-bit halves of the fingerprints never collide, and that 26-bit windows collide as often as
+    /// random numbers do.
     fn assert_birthday_bound<S: Hash>(state: impl Fn(usize) -> S) {
         let expected = (STATES * STATES / 2) as f64 / f64::from(1 << 26);
         for seed in [0, 1] {

@@ -1,4 +1,5 @@
-//! The interface between the search and a model: the fingerprints of a layer's successors, and predicate values.
+//! The interface between the breadth-first search and a model. A frontier stores the states; the search sees only
+//! fingerprints, action kinds and predicate values.
 
 use std::fmt::Debug;
 
@@ -7,24 +8,24 @@ use super::fingerprint::Fingerprint;
 use super::limits::{Clock, Stop};
 use super::visited::{UNKNOWN, Visited};
 
-/// The maximum number of states in a piece, the part of a layer that is expanded at once.
+/// The maximum number of states in a *piece*: a chunk of a breadth-first layer that one thread expands at once.
 pub(crate) const PIECE: usize = 256;
 
-/// An action with its position among those that its state lists. A stuttering step may be `None`.
+/// An action with its index in its state's action list. A stuttering step may be `None`.
 pub(crate) type Listed<'a, A> = Option<(&'a A, u32)>;
 
-/// The placeholder for an action's position that is unknown or does not fit into a byte.
+/// The placeholder for an action's index in its state's action list, if it is unknown or does not fit into a byte.
 pub(crate) const NO_POSITION: u8 = u8::MAX;
 
-/// A model whose states the search keeps as values.
+/// A model as the unmemoized search uses it: initial states, transitions, fingerprints and predicates on whole states.
 pub(crate) trait StateSpace: Copy + Send + Sync {
     type State: Clone + Debug + Send + Sync;
     type Action;
 
     fn initial(self) -> Vec<Self::State>;
 
-    /// Calls `each` with every enabled action and its successor, in order. Returns the number of transitions that the
-    /// boundary cut off.
+    /// Calls `each` with every enabled action and its successor, in order. Returns the number of transitions that left
+    /// the model's boundary and were dropped.
     fn steps(
         self,
         state: &Self::State,
@@ -32,7 +33,7 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
         each: impl FnMut(Listed<'_, Self::Action>, Self::State),
     ) -> u64;
 
-    /// Returns the successor for the action that is [listed](Listed) at a position.
+    /// Returns the successor by the action at index `position` of the state's [action list](Listed).
     fn successor(
         self,
         state: &Self::State,
@@ -50,39 +51,41 @@ pub(crate) trait StateSpace: Copy + Send + Sync {
     /// Returns the fingerprint of the state or, under symmetry, of its representative.
     fn fingerprint(self, state: &Self::State) -> Fingerprint;
 
-    /// Evaluates the predicates whose bits are set in `open`.
+    /// Evaluates the predicates whose bits are set in `open`, and returns their values as a bit mask.
     fn evaluate(self, state: &Self::State, open: u64) -> u64;
 
-    /// Computes the state's transitions `repeats` more times, and unwinds if they differ.
+    /// Checks determinism: computes the state's transitions `repeats` more times, and unwinds if they differ.
     fn audit(self, _state: &Self::State, _repeats: usize) {}
 }
 
 /// How much a frontier reports about each transition.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Detail {
-    /// The targets of transitions to unvisited states.
+    /// Report only the transitions whose targets may be unvisited. This suffices for safety properties.
     NewStates,
-    /// The target and the fairness label of every transition.
+    /// Report the target and the fairness label of every transition, as liveness checking requires.
     Graph,
 }
 
-/// The states of the current and the next layer, in a representation that suits the model.
+/// The breadth-first search's queue: the states of the current and the next layer, stored in a form that suits the
+/// model.
 pub(crate) trait Frontier {
-    /// Returns pseudo-steps to the initial states, as if from a common parent.
+    /// Returns the initial states as pseudo-transitions from a virtual common parent.
     fn begin(&mut self) -> Steps;
 
     /// Makes the next layer the current one.
     fn next_layer(&mut self);
 
-    /// Expands the next states of the current layer, one [`Steps`] for each piece.
+    /// Expands the next batch of states of the current layer. Returns their transitions, one [`Steps`] per chunk of
+    /// states.
     fn expand(&mut self, visited: &Visited, clock: &Clock<'_>) -> Vec<Steps>;
 
     /// Adds the new successors of the last [`Frontier::expand`] or [`Frontier::begin`] to the next layer, and returns
-    /// their predicate values. Only the bits in `open` matter. `fresh` marks which unknown successors are new; those
-    /// beyond its end are discarded.
+    /// their predicate values. Only the bits in `open` matter. `fresh` marks which possibly new successors are new;
+    /// those beyond its end are discarded.
     fn keep(&mut self, fresh: &[Vec<bool>], open: u64) -> Vec<Vec<u64>>;
 
-    /// Reports the predicates that are still open, before further states are expanded.
+    /// Restricts later predicate evaluation to the bits in `open`, whose properties are still undecided.
     fn narrow(&mut self, _open: u64) {}
 
     fn ahead(&self) -> LookaheadResults {
@@ -93,40 +96,42 @@ pub(crate) trait Frontier {
     fn instances(&mut self) -> Vec<Option<Instance>>;
 }
 
-/// The findings of a frontier that it has not reported as steps.
+/// The progress of the depth-first lookahead beyond the breadth-first search, such as the number of extra states found.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct LookaheadResults {
     pub(crate) states: usize,
-    /// If no steps will follow: the greatest depth, and the bits of the `sometimes` properties that were reached.
+    /// The maximum depth of the lookahead, set only if it records no graph. `reached` then has the bits of the
+    /// satisfied `sometimes` properties.
     pub(crate) depth: usize,
     pub(crate) reached: u64,
 }
 
-/// The steps out of some states, in the order of (state, action).
+/// The transitions out of a chunk of states, as parallel arrays ordered by source state and then by action.
 #[derive(Default)]
 pub(crate) struct Steps {
-    /// The number of steps of each state.
+    /// The number of transitions out of each source state.
     pub(crate) counts: Vec<u32>,
-    /// The kind of action of each step.
+    /// The action kind of each transition.
     pub(crate) kinds: Vec<u16>,
-    /// The number of steps per action kind; see [`Steps::tally`].
+    /// The number of transitions per action kind; see [`Steps::tally`].
     pub(crate) tally: Vec<u64>,
-    /// The fairness label of each step. Empty unless there is a liveness property.
+    /// The fairness label of each transition. Empty unless there is a liveness property.
     pub(crate) labels: Vec<u32>,
-    /// The target id of each step, or [`UNKNOWN`]. Empty unless targets were requested.
+    /// The target state id of each transition, or [`UNKNOWN`]. Empty unless targets were requested.
     pub(crate) targets: Vec<u32>,
-    /// Fingerprints of the targets that may be new.
+    /// The fingerprints of the successors that may be new.
     pub(crate) unknown: Vec<Fingerprint>,
-    /// The indices of the steps that lead to the `unknown` targets.
+    /// For each fingerprint in `unknown`, the index of the transition that leads to it.
     pub(crate) places: Vec<u32>,
-    /// The [position](Listed) of each step's action, or [`NO_POSITION`]. Empty unless the frontier replays by position.
+    /// For each transition, its action's index in the [action list](Listed), or [`NO_POSITION`]. Empty unless the
+    /// frontier recomputes states from these indices.
     pub(crate) positions: Vec<u8>,
-    /// Whether `places` are exactly the steps to new states. The frontier has its own visited set then, and `kinds` and
-    /// `unknown` are empty.
+    /// Whether the frontier has deduplicated the successors with its own visited set. If so, `places` lists exactly the
+    /// transitions to new states, and `kinds` and `unknown` are empty.
     pub(crate) are_new: bool,
-    /// Transitions that the boundary cut off.
+    /// The number of transitions that left the model's boundary and were dropped.
     pub(crate) cut: u64,
-    /// Whether these are the pseudo-steps to the initial states.
+    /// Whether these are the pseudo-transitions to the initial states.
     pub(crate) is_beginning: bool,
     /// The limit that ended the expansion, if one did.
     pub(crate) stop: Option<Stop>,
@@ -143,7 +148,7 @@ impl Steps {
         }
     }
 
-    /// Creates the pseudo-steps to the initial states with these fingerprints.
+    /// Creates the pseudo-transitions to the initial states, which have these fingerprints.
     pub(crate) fn beginning(unknown: Vec<Fingerprint>) -> Self {
         Steps {
             counts: vec![unknown.len() as u32],
@@ -156,7 +161,8 @@ impl Steps {
         }
     }
 
-    /// Counts the steps of each kind, on the thread that made them.
+    /// Fills `tally` with the number of transitions per action kind. Called on the expanding thread, to spare the
+    /// leader.
     pub(crate) fn tally(mut self) -> Self {
         let kinds = self.kinds.iter().max().map_or(0, |most| *most + 1);
         self.tally = vec![0; kinds.into()];

@@ -18,9 +18,10 @@ use super::defects::{Defect, has};
 use super::fingerprint::{Fingerprint, Hashing};
 use super::invalid::refuse;
 
-/// A space of up to this many states is checked completely, and a larger one by sample.
+/// The number of states up to which every fingerprint match is verified by `==`. Beyond it, only a sample is.
 pub(crate) const SMALL_SPACE: usize = 10_000;
-/// The sample starts at one fingerprint in `FIRST_INTERVAL`, and thins by half after every `SAMPLES` states.
+/// The initial sampling interval for `==` checks: one fingerprint in this many. It doubles every `SAMPLES` stored
+/// states.
 const FIRST_INTERVAL: u64 = 64;
 const SAMPLES: usize = 2048;
 
@@ -33,12 +34,13 @@ pub(crate) const SHARED: &str = "Checkpoints and distributed searches cannot res
 pub struct Identifier {
     hashing: Hashing,
     is_exact: bool,
-    /// Whether a collision is an error: its resolution depends on the order in which values arrive.
+    /// Whether a checkpoint or another process relies on the fingerprints. A collision is then an error, because its
+    /// resolution depends on the order in which values arrive.
     is_shared: bool,
     /// The sampling mask: a fingerprint is in the sample if it has none of these bits.
     mask: AtomicU64,
     kept: RwLock<HashMap<Fingerprint, Box<dyn StoredValue>>>,
-    /// The number of values that were ever kept.
+    /// The number of values stored so far, including those later dropped from the sample.
     count: AtomicUsize,
     collision: OnceLock<String>,
 }
@@ -47,7 +49,7 @@ trait StoredValue: Any + Debug + Send + Sync {}
 
 impl<T: Any + Debug + Send + Sync> StoredValue for T {}
 
-/// A borrowed value of any type.
+/// A type-erased reference to a value, which can be compared with a stored value or copied into the table.
 trait Probe: Debug {
     fn equals(&self, kept: &dyn Any) -> bool;
     fn keep(&self) -> Box<dyn StoredValue>;
@@ -85,7 +87,8 @@ impl Identifier {
         self.identify_hashed(self.hashing.fingerprint(state), state)
     }
 
-    /// As [`Identifier::identify`], given a hash that was computed with [`Identifier::hashing`].
+    /// Returns the state's collision-free fingerprint like [`Identifier::identify`], given its raw hash under
+    /// [`Identifier::hashing`].
     #[inline(always)]
     pub(super) fn identify_hashed<S>(&self, mut fingerprint: Fingerprint, state: &S) -> Fingerprint
     where
@@ -99,7 +102,7 @@ impl Identifier {
         fingerprint
     }
 
-    /// Returns a number that only equal keys of one type share. The table must be exact.
+    /// Returns a number that uniquely identifies a key and its type. The table must be in exact mode.
     pub(crate) fn number<K>(&self, key: &K) -> u64
     where
         K: Hash + PartialEq + Clone + Any + Debug + Send + Sync,
@@ -108,7 +111,7 @@ impl Identifier {
         self.resolve(fingerprint, &key).low
     }
 
-    /// Returns the first two unequal values that had one fingerprint, as text.
+    /// Returns the `Debug` text of the first two unequal values that had the same fingerprint, if any.
     pub(crate) fn collision(&self) -> Option<&str> {
         self.collision.get().map(String::as_str)
     }
@@ -126,7 +129,8 @@ impl Identifier {
         self.is_exact || self.collision().is_some()
     }
 
-    /// Probes linearly from `fingerprint` for one that is free or belongs to an equal value.
+    /// Returns the value's unique fingerprint, by probing linearly from `fingerprint` for one that is free or belongs
+    /// to an equal value.
     #[cold]
     fn resolve(&self, mut fingerprint: Fingerprint, value: &dyn Probe) -> Fingerprint {
         loop {
@@ -175,7 +179,8 @@ impl Identifier {
     }
 }
 
-/// Refuses a search whose fingerprints are shared, given the text of two values that collide.
+/// Aborts the search with an error about a fingerprint collision, which a checkpoint or a distributed search cannot
+/// resolve. `both` is the text of the two values.
 pub(super) fn refuse_collision(both: &str) -> ! {
     refuse(format_args!(
         "two unequal values have one fingerprint:\n{both}\n{SHARED}: make `Hash` cover all that `==` compares or, if \

@@ -11,7 +11,7 @@ use super::backend::SearchError;
 const INVALID: &str = "invalid model: ";
 const PANICKED: &str = "the model panicked in ";
 
-/// Unwinds with the reason why the model cannot be checked.
+/// Aborts the search by unwinding, with the reason why the model cannot be checked.
 pub(crate) fn refuse(why: impl Display) -> ! {
     resume_unwind(Box::new(format!("{INVALID}{why}")))
 }
@@ -22,17 +22,17 @@ pub fn abort_check(why: impl Display) -> ! {
     refuse(why)
 }
 
-/// Returns the reason that was passed to [`refuse`].
+/// Returns the reason in a panic message from [`refuse`], or `None` for any other message.
 pub(crate) fn refusal(message: &str) -> Option<&str> {
     message.strip_prefix(INVALID)
 }
 
-/// Calls the model's code, and attributes a panic to that part of it.
+/// Runs `call`, which executes the user's model. A panic in it is reported as a panic in the model's `part`.
 pub(crate) fn in_model<T>(part: &str, call: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(call)).unwrap_or_else(|panic| attribute(part, panic))
 }
 
-/// Returns the result of `call`, or the error behind a panic that the model caused. Other panics continue.
+/// Runs `call`, and converts a panic that the model caused into an error. Other panics keep unwinding.
 pub(crate) fn catch_mistake<T>(call: impl FnOnce() -> T) -> Result<T, SearchError> {
     let error = |panic: Box<dyn Any + Send>| {
         SearchError::of_panic(&*panic).unwrap_or_else(|| resume_unwind(panic))

@@ -12,7 +12,7 @@ use super::memory::Memory;
 use super::progress::Estimate;
 use super::visited::MAX_STATES;
 
-/// The resources of a run. Reaching a limit ends it before the state space is fully explored.
+/// The thread count and resource limits of a run. Reaching a limit ends it before the state space is fully explored.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// The number of threads that expand states; at least one.
@@ -62,9 +62,9 @@ pub enum Stop {
 /// The progress of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// Unique states so far.
+    /// The number of unique states found so far.
     pub states: usize,
-    /// Generated successors so far.
+    /// The number of transitions generated so far.
     pub transitions: u64,
     /// The depth of the layer that is being generated, in steps from an initial state.
     pub depth: usize,
@@ -74,7 +74,7 @@ pub struct Progress {
     pub elapsed: Duration,
 }
 
-/// An event or a remark that is not part of the report.
+/// A diagnostic event during a run, such as a resumed checkpoint or a hint. It is not part of the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
@@ -88,7 +88,7 @@ pub enum Notice {
     Collision(String),
     /// The model cannot be checked, for this reason.
     Invalid(String),
-    /// The reason for a verdict that no counterexample explains.
+    /// The explanation of a property's verdict that has no counterexample.
     Reason { property: String, why: String },
     /// Advice on how to make the check faster.
     Hint(String),
@@ -134,10 +134,11 @@ pub trait Observer {
     /// Reports an event as soon as it happens.
     fn notice(&self, _notice: &Notice) {}
 
-    /// Reports that these steps violate a safety property of a correct model. The search continues.
+    /// Reports the steps of a safety violation as soon as it is found in a model without seeded bugs. The search
+    /// continues.
     fn violated(&self, _property: &str, _steps: &[String]) {}
 
-    /// Reports the conditions of a search that has ended.
+    /// Reports the settings and caveats that qualify the verdicts of a finished search.
     fn finished(&self, _assurance: &Assurance) {}
 }
 
@@ -146,7 +147,7 @@ impl Observer for () {
     fn progress(&self, _progress: &Progress) {}
 }
 
-/// The limits of a run that has begun.
+/// Tracks a running search against its timeout, interrupt flag and memory limit.
 pub(crate) struct Clock<'a> {
     started: Instant,
     deadline: Option<Instant>,
@@ -181,18 +182,18 @@ impl<'a> Clock<'a> {
         }
     }
 
-    /// Returns whether half of the time or of the memory is used.
+    /// Returns whether half of the time limit or half of the memory limit is used.
     pub(crate) fn is_half_spent(&self) -> bool {
         let is_late = |deadline: Instant| self.elapsed() * 2 >= deadline - self.started;
         self.deadline.is_some_and(is_late) || self.memory().is_half_spent()
     }
 
-    /// Fails after the timeout or an interrupt.
+    /// Returns an error if the run has timed out or was interrupted.
     pub(crate) fn check(&self) -> Result<(), Stop> {
         self.stop().map_or(Ok(()), Err)
     }
 
-    /// As [`Clock::stop`], but also checks the memory limit, for a thread that allocates.
+    /// Returns the reason to stop like [`Clock::stop`], but also checks the memory limit. For threads that allocate.
     pub(crate) fn stop_growing(&self) -> Option<Stop> {
         // While one thread measures the memory, the others need not.
         let memory = || self.memory.try_lock().ok()?.stop();

@@ -17,21 +17,22 @@ use super::limits::{Clock, Stop};
 use super::pool::ThreadPool;
 use super::properties::Expectation;
 
-/// A liveness property with its fairness.
+/// A liveness property with its fairness assumptions.
 pub(crate) struct Liveness {
     pub(crate) compiled: Expectation,
     /// The fairness assumed for each declared action kind.
     pub(crate) by_kind: Vec<Option<Strength>>,
 }
 
-/// A violating path through the explored graph.
+/// A counterexample to a liveness property: a path (the stem) to a fair cycle or to a terminal state.
 pub(crate) struct Lasso {
     /// The path from an initial state to the cycle's entry or to a terminal state, in the format of
     /// [`Ancestry::path_to`].
     ///
     /// [`Ancestry::path_to`]: crate::search::ancestry::Ancestry::path_to
     pub(crate) stem: Vec<(u32, u32)>,
-    /// The steps of the cycle, each by its number among those of its state; empty at a terminal state.
+    /// The cycle, as the index of each transition among those of its source state. Empty if the stem ends in a terminal
+    /// state.
     pub(crate) cycle: Vec<u32>,
 }
 
@@ -113,15 +114,15 @@ fn violation(
 /// The maximum bytes per state for checking one property: a [`Region`], its [`Partition`], and Tarjan's stack.
 pub(crate) const BYTES: usize = 48;
 
-/// The predecessor of a state that the search of a region has not visited.
+/// The predecessor value of a state that the breadth-first search of a [`Region`] has not visited.
 const UNSEEN: u32 = u32::MAX;
-/// The predecessor of a state at which the search of a region started.
+/// The predecessor value of a state at which the breadth-first search of a [`Region`] started.
 const START: u32 = u32::MAX - 1;
 
-/// The states that a violating path can be in, ordered by distance from the initial states.
+/// The states in which a counterexample to a liveness property can stay, ordered by distance from the initial states.
 struct Region {
     order: Vec<u32>,
-    /// The state from which each was reached, or [`UNSEEN`], or [`START`].
+    /// The predecessor of each state in the region's breadth-first search, or [`UNSEEN`], or [`START`].
     from: Vec<u32>,
 }
 
@@ -193,7 +194,7 @@ impl Region {
     }
 }
 
-/// The maximal sets of states in a region in which a fair path can cycle forever.
+/// The fair strongly connected components of a region: the maximal state sets in which a fair path can cycle forever.
 struct FairComponents {
     partition: Partition,
     fair: Vec<bool>,
@@ -247,15 +248,15 @@ impl FairComponents {
 }
 
 enum ComponentVerdict {
-    /// A path can stay in the component and be fair by visiting all of it.
+    /// The component has a fair cycle, which visits all of its states.
     Fair,
     /// No path that stays in the component is fair.
     Unfair,
-    /// A fair path can stay only within this subset of the component.
+    /// Any fair cycle of the component lies within these states, which must be split into components again.
     Without(Vec<u32>),
 }
 
-/// Counts, per constraint, in how many states of a component it is enabled, and whether it is taken.
+/// Counts, per fairness constraint, in how many states of a component it is enabled, and whether it is taken.
 struct Tally<'a> {
     constraints: &'a Constraints,
     enabled: Vec<u32>,

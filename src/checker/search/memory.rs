@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::cgroup;
 use super::limits::{Limits, Stop};
 
-/// The minimum time between two measurements. One takes a few microseconds.
+/// The minimum time between two measurements of memory use. One takes a few microseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 impl Limits {
@@ -18,7 +18,8 @@ impl Limits {
     }
 }
 
-/// Caps a limit below the cgroup's, which is also charged for dirty file pages and for other processes.
+/// Caps a memory limit at three quarters of the cgroup's, which is also charged for dirty file pages and other
+/// processes.
 fn capped(preferred: usize, cgroup_limit: Option<u64>) -> usize {
     let usable = cgroup_limit.and_then(|limit| usize::try_from(limit / 4 * 3).ok());
     usable.map_or(preferred, |usable| usable.min(preferred))
@@ -32,7 +33,8 @@ pub(crate) struct Memory {
     bytes: usize,
     /// The largest recent increase between two measurements.
     growth: usize,
-    /// Whether part of the limit is held back for another search, and whether the rest was exceeded.
+    /// Whether part of the memory limit is reserved for a fallback search. `needs_reserve` is set once the rest is
+    /// exceeded.
     has_reserve: bool,
     needs_reserve: bool,
     /// The highest measured memory use, in bytes.
@@ -60,12 +62,12 @@ impl Memory {
         self.most.is_some_and(|most| self.bytes >= most / 2)
     }
 
-    /// Holds back an eighth of the limit until [`Memory::release_reserve`].
+    /// Reserves an eighth of the memory limit until [`Memory::release_reserve`].
     pub(crate) fn hold_reserve(&mut self) {
         self.has_reserve = true;
     }
 
-    /// Releases the reserve, and returns whether the search needed it.
+    /// Releases the reserved part of the memory limit, and returns whether the search had exceeded the rest.
     pub(crate) fn release_reserve(&mut self) -> bool {
         (self.has_reserve, self.growth) = (false, 0);
         std::mem::take(&mut self.needs_reserve)

@@ -1,14 +1,14 @@
-//! Facts about a model that turn up while its transitions are computed.
+//! The names of a model's action kinds, collected during a search.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-/// The kind of an action that has no consistent name.
+/// The name of an action kind whose actions have different names.
 pub(crate) const UNNAMED: &str = "action";
 
-/// Facts that checkpoints store and processes exchange.
+/// The model metadata that a search collects, which checkpoints store and processes exchange.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
     /// Names of the action kinds seen so far, for a model that declares none.
@@ -30,7 +30,7 @@ impl Notes {
     }
 }
 
-/// The notes of all threads of a search.
+/// The collected model metadata, shared by all threads of a search.
 #[derive(Default)]
 pub(crate) struct SharedNotes(Mutex<Notes>);
 

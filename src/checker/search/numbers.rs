@@ -1,10 +1,10 @@
 //! A hash table from 64-bit keys to numbers, in which most lookups read one cache line.
 
-/// The placeholder for a missing number.
+/// The lookup result for a key that is not in the table.
 pub(crate) const NONE: u32 = u32::MAX;
 
 const SLOTS: usize = 5;
-/// The number of buckets in a page.
+/// The number of hash table buckets per allocated page.
 const PAGE: usize = 64;
 
 /// A hash table from uniformly distributed keys to numbers. Buckets are probed linearly.
@@ -22,7 +22,7 @@ struct Bucket {
     keys: [u64; SLOTS],
     numbers: [u32; SLOTS],
     len: u16,
-    /// A Bloom filter of the keys that went on to the next bucket.
+    /// A Bloom filter of the keys that overflowed into the next bucket.
     overflow: u16,
 }
 
@@ -69,7 +69,7 @@ impl Numbers {
         self.pages.get(at / PAGE)?.get(at % PAGE)
     }
 
-    /// Loads the first two buckets of a key. See [`prefetch`].
+    /// Loads the first two buckets of a key's probe sequence into the CPU cache. See [`prefetch`].
     #[inline(always)]
     pub(crate) fn touch(&self, key: u64) -> u32 {
         let (home, len) = (self.home(key), |it: &Bucket| it.len.into());
@@ -90,7 +90,8 @@ impl Numbers {
         NONE
     }
 
-    /// Returns the number of a key, which is `number` if it had none. `full` is the maximum load in percent.
+    /// Returns the value of a key, after inserting `number` if the key is absent. `full` is the maximum load in
+    /// percent.
     #[inline]
     pub(crate) fn get_or_insert(&mut self, key: u64, number: u32, full: usize) -> u32 {
         if (self.len + 1) * 100 > self.buckets * SLOTS * full {
@@ -101,7 +102,8 @@ impl Numbers {
         if known == NONE { number } else { known }
     }
 
-    /// Inserts a key into the first bucket with room and returns [`NONE`], unless `find` returns its number on the way.
+    /// Probes for a key. Returns its value if `find` finds one; otherwise inserts it into the first bucket with room
+    /// and returns [`NONE`].
     #[inline(always)]
     fn place(&mut self, key: u64, number: u32, find: impl Fn(&Bucket) -> u32) -> u32 {
         let mut at = self.home(key);
@@ -135,13 +137,14 @@ impl Numbers {
     }
 }
 
-/// The number of tables of [`Shards`].
+/// The number of hash tables in a [`Shards`].
 pub(crate) const SHARDS: usize = 64;
 
 /// The number of keys that [`Shards::get_all`] looks up together.
 const AT_ONCE: usize = 128;
 
-/// [`Numbers`] divided by the low bits of the keys. Each shard grows by itself, so the whole never exists twice.
+/// A [`Numbers`] hash table sharded by the keys' low bits. Shards grow separately, so growth never copies the whole
+/// table.
 pub(crate) struct Shards(pub(crate) Box<[Numbers; SHARDS]>);
 
 impl Default for Shards {

@@ -11,7 +11,7 @@ use rayon_core::{ThreadPoolBuilder, Yield};
 use super::limits::{Notice, Observer, Progress};
 use super::progress::Estimate;
 
-/// The threads of a run.
+/// A handle to the threads of a search, which runs work on them in parallel.
 #[derive(Clone, Copy)]
 pub(crate) struct ThreadPool {
     threads: usize,
@@ -64,7 +64,7 @@ impl ThreadPool {
         self.hand_out(items, work, to_each_thread)
     }
 
-    /// Divides the items into consecutive runs, one for each worker, and calls `work` on that worker's thread.
+    /// Splits the items into one contiguous chunk per worker, and calls `work` with each chunk on that worker's thread.
     pub(crate) fn in_runs<W: Send, T: Send, R: Send>(
         self,
         workers: &mut [W],
@@ -79,8 +79,8 @@ impl ThreadPool {
         self.each(runs, |(worker, run)| work(worker, run))
     }
 
-    /// Has each worker take the next item whenever it is free, so it meets its items in ascending order. Returns the
-    /// results in the order of the items.
+    /// Runs `work` on every item, and returns the results in item order. Each worker takes the next item when it is
+    /// free, so it sees its items in ascending order.
     pub(crate) fn in_turn<W: Send, T, R: Send>(
         self,
         workers: &mut [W],
@@ -185,7 +185,7 @@ fn run(
 }
 
 /// The number of times that an idle thread polls before it starts sleeping between polls. This takes a few
-/// milliseconds, longer than the leader's serial part of a block.
+/// milliseconds, longer than the leading thread's serial work per batch.
 const LOOKS: usize = 10_000;
 const REST: Duration = Duration::from_micros(50);
 

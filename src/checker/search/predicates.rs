@@ -1,6 +1,6 @@
 //! Compact storage of predicate values for every state.
 
-/// A vector of words that stores only selected bits, in as few bytes as possible.
+/// A vector of `u64` predicate masks that stores only selected bits of each, in as few bytes as possible.
 pub(crate) struct PackedBits {
     /// The indices of the stored bits, ascending.
     kept: Vec<u32>,

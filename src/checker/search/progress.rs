@@ -12,7 +12,7 @@ const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// The number of layers over which growth is averaged, because many models alternate between two rates.
 const SPAN: usize = 2;
 
-/// The factors applied to the recent slowdown of growth, for the low and the high estimate.
+/// The factors by which the low and the high size estimate scale the recent slowdown of layer growth.
 const SLOWING: [f64; 2] = [3.0, 0.4];
 
 /// The maximum number of layers to extrapolate.
@@ -59,7 +59,7 @@ pub(crate) struct ProgressReporter {
     last: Duration,
     /// The number of states that were expanded before this process resumed the search.
     inherited: u32,
-    /// The properties that [`SearchContext::on_found`] was called with, one bit each.
+    /// The bit mask of the properties that were already passed to [`SearchContext::on_found`].
     announced: u64,
 }
 
@@ -119,7 +119,7 @@ mod tests {
         starts
     }
 
-    /// The subsets of 24 things, by size.
+    /// The layer sizes are binomial coefficients: the numbers of subsets of 24 elements, by size.
     #[test]
     fn a_bell_curve_is_within_the_estimate() {
         let subsets = |size| (0..size).fold(1, |subsets, at| subsets * (24 - at) / (at + 1));

@@ -5,10 +5,10 @@ pub(crate) struct CompiledProperties {
     pub(crate) claims: Vec<Expectation>,
     /// The number of action kinds.
     pub(crate) kinds: usize,
-    /// The bits of all `always` properties.
+    /// The bit mask of the predicates of all `always` properties.
     pub(crate) invariants: u64,
     reached: u64,
-    /// The bits of the left sides of `leads_to`.
+    /// The bit mask of the trigger predicates of all `leads_to` properties.
     triggers: u64,
 }
 
@@ -19,14 +19,14 @@ pub(crate) enum Expectation {
     Always(u32),
     /// A `sometimes`, decided by a state in which the predicate is true.
     Sometimes(u32),
-    /// A liveness property: its trigger (`None` for an `eventually`) and its goal.
+    /// A `leads_to` or `eventually` property: its trigger predicate (`None` for `eventually`) and its goal predicate.
     LeadsTo(Option<u32>, u32),
-    /// A liveness property whose goal must eventually hold forever.
+    /// An `eventually_always` property, whose predicate must eventually hold forever.
     Stays(u32),
 }
 
 impl Expectation {
-    /// Returns the bits of this property's predicates.
+    /// Returns the bit mask of this property's predicates.
     pub(crate) fn mask(self) -> u64 {
         match self {
             Self::Always(bit) | Self::Sometimes(bit) | Self::Stays(bit) => 1 << bit,
@@ -34,7 +34,7 @@ impl Expectation {
         }
     }
 
-    /// Returns whether a state with these values decides a safety property, or triggers a `leads_to`.
+    /// Returns whether a state with these predicate values decides a safety property, or triggers a `leads_to`.
     pub(crate) fn is_settled_by(self, bits: u64) -> bool {
         match self {
             Expectation::Always(bit) => bits >> bit & 1 == 0,
@@ -66,7 +66,7 @@ impl CompiledProperties {
         }
     }
 
-    /// Records a new state with these predicate values in `found`, for each `unsettled` property that it decides.
+    /// Records `state` in `found` for each still undecided property that its predicate values `bits` decide.
     #[inline]
     pub(crate) fn settle(&self, found: &mut [Option<u32>], state: u32, bits: u64, unsettled: u64) {
         if (self.invariants & !bits | (self.reached | self.triggers) & bits) & unsettled == 0 {
@@ -83,18 +83,19 @@ impl CompiledProperties {
         self.live() != 0
     }
 
-    /// Returns the bits of all liveness properties.
+    /// Returns the bit mask of the predicates of all liveness properties.
     pub(crate) fn live(&self) -> u64 {
         let all = self.claims.iter().fold(0, |all, claim| all | claim.mask());
         all & !(self.invariants | self.reached)
     }
 
-    /// Returns the bits that a search must still evaluate.
+    /// Returns the bit mask of the predicates that the search must still evaluate: those of undecided and liveness
+    /// properties.
     pub(crate) fn open(&self, found: &[Option<u32>]) -> u64 {
         self.unsettled(found) | self.live()
     }
 
-    /// Returns the bits of the properties that no state has settled yet.
+    /// Returns the bit mask of the predicates of the properties that no state has decided yet.
     pub(crate) fn unsettled(&self, found: &[Option<u32>]) -> u64 {
         let claims = self.claims.iter().zip(found);
         let open = claims.filter(|(_, found)| found.is_none());

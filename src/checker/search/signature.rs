@@ -1,7 +1,8 @@
-//! A digest of the model's behavior on a sample of the explored states.
+//! The model signature: a digest of the model's behavior on a sample of the explored states.
 //!
-//! One program can build different models at run time, so names do not show that a checkpoint or a peer belongs to this
-//! model. Computing the signature also compares states by `==` that an earlier run or another process found.
+//! One program can build different models at run time, so names do not prove that a checkpoint or a peer belongs to
+//! this model. Computing the signature also applies the `==` collision check to states that an earlier run or another
+//! process found.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,19 +20,20 @@ use super::limits::{Clock, Stop};
 use super::properties::CompiledProperties;
 use super::visited::Visited;
 
-/// The number of evenly spaced samples between an id and its double.
+/// The number of states that are sampled each time the state ids double, approximately.
 const SAMPLES: u32 = 128;
 /// The number of states between two checks of the limits.
 const CLOCK_INTERVAL: u32 = 128;
 
-/// Sums over the sampled states, so that a growing search can add to them.
+/// A digest of a model's behavior on sampled states. It consists of sums, so that it can be extended as the search
+/// grows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Signature {
-    /// The sample is drawn from the ids below this one.
+    /// The number of explored states from which the sample was drawn.
     covered: u32,
-    /// The sum of fingerprints.
+    /// The sum of the sampled states' fingerprints.
     pub(crate) states: u64,
-    /// The sum of hashes of predicates, successors and fairness constraints.
+    /// The sum of the hashes of the sampled states' predicate values, successors and fairness constraints.
     behavior: u64,
 }
 
@@ -46,22 +48,22 @@ impl fmt::Display for Signature {
     }
 }
 
-/// Computes the signature of one search.
+/// Computes a search's model signature, by which checkpoints and peer processes detect a different model.
 pub(crate) trait Signer {
-    /// Returns the signature of all explored states. Only those since the last call are computed.
+    /// Returns the model signature over the explored states. Only states added since the last call are processed.
     fn sign(&mut self, explored: &Explored, clock: Option<&Clock<'_>>) -> Result<Signature, Stop>;
 }
 
 /// The kind and the instance of an action, the fingerprint of its target, and the target.
 pub(crate) type Transition<S> = ((u16, Option<Instance>), Fingerprint, S);
 
-/// A model whose states can be computed one by one.
+/// A model whose states can be recomputed one at a time, to sample its behavior for a signature.
 pub(crate) trait Sampled {
     type State;
 
     fn initial_states(&mut self) -> Vec<Self::State>;
 
-    /// Also returns the number of transitions that the boundary cut off.
+    /// Returns a state's transitions, and the number of transitions that left the model's boundary.
     fn transitions(&mut self, state: &Self::State) -> (Vec<Transition<Self::State>>, u64);
 
     fn fingerprint_of(&mut self, state: &Self::State) -> Fingerprint;
@@ -93,19 +95,19 @@ impl<M: StateSpace> Sampled for M {
     }
 }
 
-/// Computes the sampled states again along the spanning tree.
+/// Computes a model signature by recomputing a sample of the explored states along the spanning tree.
 pub(crate) struct Sampler<'a, M: Sampled> {
     space: M,
     compiled: &'a CompiledProperties,
-    /// All ids below this one are in the sample.
+    /// The number of states at the start of the search that are all sampled.
     prefix: u32,
     signature: Signature,
     index: Vec<u32>,
-    /// The successors of the latest states. `None` is the parent of the initial states.
+    /// The successors of the recently recomputed states, by state id. The key `None` holds the initial states.
     successors: BTreeMap<Option<u32>, Successors<M>>,
 }
 
-/// The successors of a state, without those that were reached before and so are not its children.
+/// A state's successors by transition index. One that was reached earlier, and so is not its child, is `None`.
 type Successors<M> = Vec<Option<<M as Sampled>::State>>;
 
 impl<'a, M: Sampled> Sampler<'a, M> {
@@ -124,7 +126,8 @@ impl<'a, M: Sampled> Sampler<'a, M> {
         }
     }
 
-    /// Returns the new ids of the sample. It includes the first state of each layer, and each that settles a property.
+    /// Returns the ids to sample among the states added since the last call. They include the first state of each
+    /// layer, and each state that decides a property.
     fn sample(&self, explored: &Explored) -> BTreeSet<u32> {
         let new = self.signature.covered..explored.states() as u32;
         let next = |id: &u32| id.checked_add(id / SAMPLES);
@@ -139,7 +142,7 @@ impl<'a, M: Sampled> Sampler<'a, M> {
             .collect()
     }
 
-    /// Returns the successors of a state, and a hash of its behavior.
+    /// Returns the successors of a state, and a hash of its transitions and predicate values.
     fn expand(
         space: &mut M,
         state: &M::State,

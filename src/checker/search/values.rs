@@ -11,13 +11,12 @@ use super::limits::Clock;
 use super::pool::ThreadPool;
 use super::visited::{Recent, UNKNOWN, Visited};
 
-/// The number of small states that each thread expands before their successors are numbered. Large states own heap
-/// memory, which is cheapest for the thread that wrote it, so their longer turn keeps each thread on its own
-/// descendants.
+/// The number of small states that each thread expands per batch. Batches of large states are longer, so that each
+/// thread mostly expands states whose heap memory it allocated itself.
 const TURN: usize = 1024;
 const TURN_OF_LARGE: usize = 1 << 15;
-/// The maximum size in bytes of the states that are expanded together. Allocators handle this size well, and the
-/// successors' data is still cached when they are numbered.
+/// The maximum size in bytes of a chunk of states that are expanded together. Allocators handle this size well, and the
+/// successors are still in the CPU cache when they get their ids.
 const BLOCK: usize = 16 * 1024;
 /// The maximum number of states that are expanded together.
 const PIECE: usize = 64;
@@ -33,20 +32,20 @@ pub(crate) struct Values<M: StateSpace> {
     pool: ThreadPool,
     layer: vec::IntoIter<Vec<M::State>>,
     next: Vec<Vec<M::State>>,
-    /// Unknown successors of the last block, by thread and piece.
+    /// The possibly new successors of the last expanded batch, by thread and chunk.
     unknown: Vec<Vec<Unknown<M::State>>>,
-    /// Whether the search needs the target of every step, not only the new ones.
+    /// Whether the search needs the target of every transition, not only the new states.
     needs_targets: bool,
     workers: Vec<Worker>,
     pub(super) labels: Labels,
 }
 
-/// The state that one thread keeps between pieces.
+/// The cache and counters that one thread keeps between chunks of states.
 #[derive(Clone, Default)]
 struct Worker {
-    /// `None` for small states when every target is needed, since looking up the target costs no more.
+    /// The cache of recent successors. `None` for small states if every target is needed, when it would save nothing.
     recent: Option<Recent>,
-    /// Whether the next layer is computed again instead of being kept.
+    /// Whether the next layer will be recomputed along the spanning tree, so its states need not be stored.
     is_replayed: bool,
     expanded: usize,
     calls: usize,
@@ -72,7 +71,8 @@ impl<M: StateSpace> Values<M> {
         }
     }
 
-    /// Makes these states the current layer. From now on, successors are dropped and steps have [`Steps::positions`].
+    /// Makes `states` the current layer. From now on, successors are not stored, and [`Steps::positions`] is filled so
+    /// that they can be recomputed.
     pub(crate) fn replace(&mut self, states: Vec<M::State>) {
         (self.workers.iter_mut()).for_each(|worker| worker.is_replayed = true);
         self.next.clear();
@@ -156,7 +156,7 @@ impl<M: StateSpace> Frontier for Values<M> {
         let mut bits = Vec::with_capacity(fresh.len());
         for (next, of_share) in kept {
             bits.extend(of_share);
-            // Only the first piece may be as small as the share.
+            // Repack each thread's first chunk, so that small shares do not leave many small chunks.
             let mut next = next.into_iter();
             for state in next.next().into_iter().flatten() {
                 push(&mut self.next, state);
@@ -171,16 +171,16 @@ impl<M: StateSpace> Frontier for Values<M> {
     }
 }
 
-/// Unknown states, each with its index in [`Steps::unknown`]. A state that one thread reached twice may be listed once,
-/// since only its first occurrence can be new.
+/// Possibly new successors, each with its index in [`Steps::unknown`]. A state that one thread reached twice may be
+/// listed once, since only its first occurrence can be new.
 type Unknown<S> = Vec<(u32, S)>;
 
-/// Returns the number of states in a piece.
+/// Returns the number of states of type `S` in a chunk that is expanded together.
 fn piece_of<S>() -> usize {
     (BLOCK / size_of::<S>().max(1)).clamp(8, PIECE)
 }
 
-/// Expands some states, and returns their steps, their unknown successors, and their fairness labels.
+/// Expands a chunk of states, and returns their transitions, their possibly new successors, and their fairness labels.
 fn expand<M: StateSpace>(
     space: M,
     visited: &Visited,
@@ -263,7 +263,7 @@ fn keep<M: StateSpace>(
     new.collect()
 }
 
-/// Adds a state to the last piece, or to a new one if that is full.
+/// Appends a state to the last chunk of a layer, or to a new chunk if that one is full.
 fn push<S>(pieces: &mut Vec<Vec<S>>, state: S) {
     match pieces.last_mut() {
         Some(last) if last.len() < last.capacity() => last.push(state),
@@ -275,9 +275,9 @@ fn push<S>(pieces: &mut Vec<Vec<S>>, state: S) {
     }
 }
 
-/// Successors that are yet to be looked up.
+/// Successors that are buffered for a batched lookup in the visited set.
 struct Batch<S> {
-    /// The indices of the steps that lead to the successors.
+    /// For each successor, the index of the transition that leads to it.
     places: Vec<usize>,
     fingerprints: Vec<Fingerprint>,
     /// The successors, with `None` for a state that this thread has seen before.

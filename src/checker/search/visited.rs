@@ -18,7 +18,7 @@ pub(crate) const UNKNOWN: u32 = NONE;
 pub(crate) struct Visited {
     shards: Shards,
     len: usize,
-    /// For 128-bit fingerprints: the high half by id, and the ids of states whose low half was already taken.
+    /// The high half of each state's 128-bit fingerprint, by id. `overflow` has the states whose low half collides.
     high: Vec<u64>,
     overflow: HashMap<Fingerprint, u32>,
 }
@@ -31,13 +31,13 @@ impl Visited {
         self.len
     }
 
-    /// Writes the id of each state, or [`UNKNOWN`].
+    /// Appends to `ids` the state id of each fingerprint, or [`UNKNOWN`].
     pub(crate) fn find_all(&self, fingerprints: &[Fingerprint], ids: &mut Vec<u32>) {
         let found = |fingerprint: &_, id| ids.push(self.resolve(*fingerprint, id));
         self.shards.get_all(fingerprints, |it| it.low, found);
     }
 
-    /// Loads the buckets of these states into the cache.
+    /// Prefetches the hash buckets of these fingerprints into the CPU cache.
     pub(crate) fn fetch(&self, fingerprints: &[Fingerprint]) {
         prefetch(
             fingerprints
@@ -116,7 +116,7 @@ impl Visited {
         )
     }
 
-    /// Returns the id of a state, given the one for the low half of its fingerprint.
+    /// Returns the state id of a full fingerprint, given the `id` that was found for its low half.
     #[inline]
     fn resolve(&self, fingerprint: Fingerprint, id: u32) -> u32 {
         match fingerprint.high != 0 && self.differs(id, fingerprint) {
@@ -145,7 +145,7 @@ impl Default for Recent {
 impl Recent {
     const SLOTS: usize = 1 << 15;
 
-    /// Caches a fingerprint, and returns false only if it was inserted before.
+    /// Caches a fingerprint, and returns whether it may be new. `false` means that it was certainly inserted before.
     #[inline(always)]
     pub(crate) fn insert(&mut self, Fingerprint { low, high }: Fingerprint) -> bool {
         let last = std::mem::replace(&mut self.0[(low >> 32) as usize % Self::SLOTS], low);

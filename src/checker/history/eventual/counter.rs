@@ -1,4 +1,4 @@
-//! A read of a counter returns the sum of the updates that it sees.
+//! Checks eventual consistency of a counter: a read must return the sum of the updates that it sees.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ impl Seen {
 #[derive(Default)]
 struct Session {
     seen: Seen,
-    /// The steps that contribute to `seen`.
+    /// The indices of the session's operations that contribute to `seen`.
     steps: Vec<usize>,
 }
 
@@ -51,7 +51,7 @@ struct Session {
 pub(super) struct Counter {
     /// The possible sums of subsets of the updates so far.
     possible: Sums,
-    /// The sums of the updates with an unknown outcome.
+    /// The possible sums of subsets of the updates whose outcome is unknown.
     unknown: Sums,
     acknowledged: i128,
     /// The first final read since the last update, and its result.
@@ -159,7 +159,8 @@ impl Counter {
         Err(Anomaly::new(message, [first]))
     }
 
-    /// Returns the fewest updates among `visible` that put `value` out of bounds, if any do.
+    /// Returns a smallest set of the `visible` updates that a read of `value` cannot have seen, if the bounds of the
+    /// possible sums show one.
     fn fewest_updates(
         &self,
         steps: &[Step<'_>],

@@ -39,13 +39,13 @@ impl Eventual {
         Self::default()
     }
 
-    /// Requires that an operation sees the earlier successful updates of its process.
+    /// Sets whether an operation must see the earlier successful updates of its own process.
     pub fn read_your_writes(mut self, required: bool) -> Self {
         self.read_your_writes = required;
         self
     }
 
-    /// Requires that a read sees the updates that the earlier reads of its process saw.
+    /// Sets whether a read must see the updates that the earlier reads of its process saw.
     pub fn monotonic_reads(mut self, required: bool) -> Self {
         self.monotonic_reads = required;
         self
@@ -68,13 +68,13 @@ impl Eventual {
     }
 }
 
-/// The extent to which a history allows convergence to be checked.
+/// The coverage of a convergence check: the final reads that the history has, and the keys that lack one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Convergence {
     /// The number of final reads.
     pub final_reads: usize,
-    /// True if no read is marked, so that the last read of each process counts as final.
+    /// Whether the final reads were inferred: no read is marked, so the last read of each process counts as final.
     pub inferred: bool,
     /// The number of keys without a final read after their last update.
     pub unchecked_keys: usize,
@@ -115,10 +115,10 @@ struct Step<'a, A> {
     session: Option<usize>,
 }
 
-/// A violation, by the indices of steps.
+/// A violation of eventual consistency, which refers to operations by their index in one key's history.
 struct Anomaly {
     message: String,
-    /// The steps that contradict the read at which the anomaly is found.
+    /// The indices of the operations that contradict the offending read.
     causes: Vec<usize>,
     minimal: bool,
 }
@@ -133,21 +133,21 @@ impl Anomaly {
     }
 }
 
-/// A single-pass checker for the steps of one key.
+/// A single-pass eventual consistency checker for the operations on one key.
 trait Pass<'a>: Default {
     type Action;
 
-    /// Interprets an operation. The result of a read is interpreted only if it succeeded.
+    /// Converts an operation to this data type's action. The result of a read is parsed only if the read succeeded.
     fn parse(operation: &'a Operation) -> Result<Self::Action, String>;
 
     fn is_read(action: &Self::Action) -> bool;
 
-    /// Returns the element that a read is limited to.
+    /// Returns the single element that a read tests, or `None` if it reads the whole value.
     fn scope(_action: &Self::Action) -> Option<&'a Value> {
         None
     }
 
-    /// Processes the last of `steps`.
+    /// Checks the last operation in `steps` against the earlier ones, which were already processed.
     fn advance(
         &mut self,
         steps: &[Step<'a, Self::Action>],
@@ -161,7 +161,7 @@ impl History {
     /// Reads that are [marked](Operation::mark_final) are final, unless they overlap an update of their key. If none is
     /// marked, the last read of each process and key is final if it began after all updates had ended. Such reads may
     /// disagree about an update with an unknown outcome, which can take effect between them.
-    /// [`Report::convergence`] tells whether there were any.
+    /// [`Report::convergence`] tells whether there were any final reads.
     ///
     /// # Errors
     ///
@@ -242,7 +242,7 @@ fn end(operation: &Operation) -> u64 {
     last.position
 }
 
-/// Marks the reads that began after `updates_end`, and that no later read of their process repeats.
+/// Marks a read as final if it began after `updates_end` and no later read of its process covers the same data.
 fn infer_final_reads<'a, P: Pass<'a>>(steps: &mut [Step<'a, P::Action>], updates_end: Option<u64>) {
     let mut later = HashSet::new();
     for step in steps.iter_mut().rev().take_while(|step| step.is_read) {
@@ -253,7 +253,7 @@ fn infer_final_reads<'a, P: Pass<'a>>(steps: &mut [Step<'a, P::Action>], updates
     }
 }
 
-/// Drops the steps that constrain nothing, assigns sessions, and unmarks final reads that overlap an update.
+/// Drops the operations that constrain nothing, assigns sessions, and unmarks final reads that overlap an update.
 fn prepare<A>(steps: &mut Vec<Step<'_, A>>) {
     steps.retain(|step| match step.operation.outcome {
         Outcome::Ok => true,

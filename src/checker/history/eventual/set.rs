@@ -1,4 +1,4 @@
-//! The rules that every convergent set obeys, whether adds win, removes win or the last writer wins.
+//! Checks the rules that every convergent set obeys, whether adds win, removes win or the last writer wins.
 //!
 //! Only an add makes an element appear, and only a remove makes it disappear. A remove that has seen every add wins.
 
@@ -27,7 +27,7 @@ type Id = usize;
 
 #[derive(Default)]
 struct Element {
-    /// The steps that add the element.
+    /// The indices of the operations that add the element.
     adds: Vec<usize>,
     removes: usize,
     removal: Option<Removal>,
@@ -39,11 +39,11 @@ struct Element {
 struct Removal {
     step: usize,
     adds: usize,
-    /// The read that showed the only add, unless the process made all adds itself.
+    /// The index of the read in which the process saw the element's only add, or `None` if it made all adds itself.
     read: Option<usize>,
 }
 
-/// The result of a read.
+/// The result of a read of the whole set, or of a membership test.
 struct Observation {
     step: usize,
     /// The range of elements whose presence the read reports.
@@ -57,44 +57,45 @@ impl Observation {
         self.scope.contains(&id) && self.present.binary_search(&id).is_err()
     }
 
-    /// Returns the entries whose element the read found absent.
+    /// Returns the entries of `map` whose element this read found absent.
     fn missing(&self, map: &BTreeMap<Id, usize>) -> impl Iterator<Item = (Id, usize)> {
         let entries = map.range(self.scope.clone()).map(|(id, step)| (*id, *step));
         entries.filter(|(id, _)| self.lacks(*id))
     }
 }
 
-/// The history of one element in one session.
+/// One session's adds, removal and observations of one element.
 #[derive(Default)]
 struct Trail {
     own_adds: usize,
     removal: Option<Removal>,
-    /// The reads at which the element appeared and disappeared, alternately.
+    /// The indices of the session's reads at which the element appeared and disappeared, alternately.
     changes: Vec<usize>,
 }
 
 #[derive(Default)]
 struct Session {
     trails: BTreeMap<Id, Trail>,
-    /// The adds that the session made itself, except those that may have been removed.
+    /// The elements that the session added itself, with the index of the add. Those that may have been removed are
+    /// dropped.
     added: BTreeMap<Id, usize>,
-    /// The elements that were present when last read, with the read at which they appeared.
+    /// The elements that the session last read as present, each with the index of the read at which it appeared.
     present: BTreeMap<Id, usize>,
 }
 
-/// The final reads since the last update.
+/// The elements that the final reads since the last update found present or absent.
 #[derive(Default)]
 struct FinalReads {
     present: BTreeMap<Id, usize>,
     absent: BTreeMap<Id, usize>,
-    /// A read of the whole set.
+    /// The latest final read of the whole set, if any.
     whole: Option<Observation>,
 }
 
 #[derive(Default)]
 pub(super) struct Set<'a> {
     elements: IndexMap<&'a Value, Element, foldhash::fast::RandomState>,
-    /// The successful adds of elements that nothing has tried to remove.
+    /// The elements that a final read must contain, with the index of a successful add: no remove of them was invoked.
     required: BTreeMap<Id, usize>,
     final_reads: FinalReads,
     sessions: BTreeMap<usize, Session>,
@@ -228,7 +229,7 @@ impl<'a> Set<'a> {
         element.removal = trail.removal;
     }
 
-    /// Returns the steps that prove that a removal is final, or `None` if a later add has voided it.
+    /// Returns the indices of the operations that prove an element's removal final, or `None` if a later add voided it.
     fn proof(&self, id: Id, removal: Option<Removal>) -> Option<Vec<usize>> {
         let adds = &self.elements[id].adds;
         let removal = removal.filter(|removal| removal.adds == adds.len())?;

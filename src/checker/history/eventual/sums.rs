@@ -1,6 +1,6 @@
-//! The sums that subsets of a list of amounts can have.
+//! The subset sums of a counter's updates, which are the values that a read may return.
 
-/// The maximum number of separate ranges. Deciding subset sums is NP-hard, so beyond it the gaps are given up.
+/// The maximum number of separate ranges of sums. Subset sum is NP-hard, so more ranges are merged into one.
 const MAX_RANGES: usize = 64;
 
 /// A superset of the subset sums, as sorted, inclusive ranges with gaps between them. Its bounds are exact.

@@ -1,12 +1,13 @@
-//! The search nodes that are known to fail.
+//! The cache of search nodes from which no linearization exists, so that the search does not explore them twice.
 
 use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
 
-/// The condition under which a node fails: each of these pools has been used at least the given number of times.
+/// The condition under which a search node is a dead end: pairs of a pool and a minimum number of uses. A pool is a
+/// group of equal operations with unknown outcomes, each of which can be linearized at most once.
 ///
-/// Only pools that ran out below the node appear, so one failure covers all other ways of using unknown operations.
+/// Only pools that ran out below the node are listed, so one cached failure covers any usage of the other pools.
 #[derive(Default)]
 pub(super) struct Shortage(Vec<(u32, u32)>);
 
@@ -19,7 +20,8 @@ impl Shortage {
         }
     }
 
-    /// Merges in the failure condition of a child node, which was reached by one use of the pool `used`, if any.
+    /// Merges in the failure condition of a child node. `used` is the pool from which the move to that child took an
+    /// operation, if any.
     pub(super) fn inherit(&mut self, child: &Shortage, used: Option<u32>) {
         for &(pool, uses) in &child.0 {
             self.add(pool, uses - u32::from(used == Some(pool)));
@@ -27,7 +29,8 @@ impl Shortage {
     }
 }
 
-/// One failure of a node: a range of `Memo::conditions`.
+/// A cached dead end of the search. `start..end` locates its pool usage condition in `Memo::conditions`, and `earlier`
+/// links to the previous entry for the same search node.
 struct Failure {
     start: usize,
     end: usize,
@@ -36,7 +39,8 @@ struct Failure {
 
 #[derive(Default)]
 pub(super) struct Memo {
-    /// The latest failure by the node's 128-bit fingerprint; `UNCONDITIONAL` if no pool matters.
+    /// The index of each search node's latest failure, by 128-bit fingerprint; `UNCONDITIONAL` if the node always
+    /// fails.
     latest: HashMap<[u64; 2], usize, FixedState>,
     failures: Vec<Failure>,
     conditions: Vec<(u32, u32)>,
@@ -64,7 +68,7 @@ impl Memo {
         });
     }
 
-    /// Returns why the node fails when each pool has been used `uses(pool)` times, if that is known.
+    /// Returns a cached failure condition of the search node `key` that the current pool usage `uses` meets, if any.
     pub(super) fn get(&self, key: [u64; 2], uses: impl Fn(u32) -> u32) -> Option<Shortage> {
         let mut index = *self.latest.get(&key)?;
         while let Some(failure) = self.failures.get(index) {

@@ -1,4 +1,4 @@
-//! Finds a small part of a history that is not linearizable.
+//! Shrinks a non-linearizable history to a small counterexample.
 //!
 //! Every reduction weakens the history, so the remaining violation is one that the whole history has. In particular, an
 //! update is left out only if the violation remains whether or not, and whenever, that update takes effect.
@@ -9,15 +9,15 @@ use super::search::{Answer, Search};
 use super::view::{Entry, View, without_outcome};
 use crate::history::{Operation, Sequential, Violation};
 
-/// Checks weakened histories with bounded effort.
+/// Shrinks a non-linearizable history by checking weakened copies of it, within a budget.
 pub(super) struct Reducer<'a, 'b, S> {
     spec: &'a S,
     meter: &'a mut Meter<'b>,
-    /// The remaining effort, in moves and planned operations.
+    /// The remaining budget for shrinking, counted in search moves plus operations checked.
     budget: usize,
-    /// The maximum number of moves of one check.
+    /// The maximum number of search moves for checking one weakened history.
     max_moves: usize,
-    /// Whether every check so far was decided.
+    /// Whether every check of a weakened history so far reached a verdict within its budget.
     is_exact: bool,
 }
 
@@ -78,7 +78,8 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         None
     }
 
-    /// Reduces `refused`, a weakened form of `whole`, in which `suspect` was found to be impossible.
+    /// Shrinks the non-linearizable history `refused`, a weakened form of `whole`, to a violation. `suspect` is the
+    /// operation that the search could not linearize.
     pub(super) fn minimize(
         mut self,
         whole: &View<'_>,
@@ -111,7 +112,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         }
     }
 
-    /// Returns the operations that show why the last operation of a non-linearizable view is impossible.
+    /// Returns the operations that show why `culprit`, the last operation of a non-linearizable history, is impossible.
     fn causes(&mut self, whole: &View<'_>, mut view: View<'_>, culprit: &Entry) -> Vec<Entry> {
         let spec = self.spec;
         let goal = view.call(spec, culprit).ok().flatten();
@@ -136,7 +137,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         self.relax(&mut view, culprit, |entry| whole.is_read(spec, entry));
         self.relax(&mut view, culprit, |entry| !contributes(entry));
         let mut entries = self.relevant(&view, culprit);
-        // The base proves the violation alone, but readers look for the origin of a stale value.
+        // The last overwrite proves the violation alone, but readers look for the origin of a stale value.
         if let Some(base) = &view.base {
             let origin = whole.overwrites_before(spec, base).find(contributes);
             let period = origin.map_or(0, |origin| origin.start)..base.start;
@@ -149,7 +150,7 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         entries
     }
 
-    /// Returns how many of these increasingly deep cuts of the history still leave a violation.
+    /// Returns, by binary search, how many of these increasingly deep cuts leave the history non-linearizable.
     fn count_refused<'v>(&mut self, cuts: &[Entry], cut: impl Fn(&Entry) -> View<'v>) -> usize {
         let (mut low, mut high) = (0, cuts.len());
         // The view is usually tight already, so the shallowest cut is tried first.
@@ -164,7 +165,8 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         low
     }
 
-    /// Forgets the outcomes of as many selected operations as the violation allows, by bisection.
+    /// Treats the outcomes of as many selected operations as possible as unknown, while the history stays
+    /// non-linearizable. Uses bisection.
     fn relax(&mut self, view: &mut View<'_>, culprit: &Entry, select: impl Fn(&Entry) -> bool) {
         let is_candidate = |entry: &Entry| {
             let mut fixed = view.base.iter().chain([culprit]);
@@ -194,7 +196,8 @@ impl<'a, 'b, S: Sequential> Reducer<'a, 'b, S> {
         }
     }
 
-    /// Returns the successful operations, and the others that may contribute to them directly or indirectly.
+    /// Returns the operations to show: the successful ones, and those with unknown outcomes that may explain their
+    /// results, directly or indirectly.
     fn relevant(&mut self, view: &View<'_>, culprit: &Entry) -> Vec<Entry> {
         let (mut kept, mut others) = (Vec::new(), Vec::new());
         for entry in &view.entries {

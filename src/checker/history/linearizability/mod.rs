@@ -21,11 +21,12 @@ use self::view::{Entry, View};
 use super::{History, Limits, LogError, Outcome, Report, Sequential, Stop, Violation};
 use crate::search::limits::Clock;
 
-/// The number of moves between two checks of the clock.
+/// The number of search moves between two checks of the time and memory limits.
 const CHECK_INTERVAL: usize = 256;
-/// The moves of a partition's first turn: a base, and some for each operation. Each later turn is twice as long.
+/// The number of search moves in a key's first time slice: a constant, plus a number per operation. Each later slice is
+/// twice as long.
 const FIRST_TURN: (usize, usize) = (256, 2);
-/// The effort for minimizing a violation: a base, and some for each operation of its partition.
+/// The budget for shrinking a violation, in search moves: a constant, plus a number per operation on its key.
 const MINIMIZATION: (usize, usize) = (1 << 20, 64);
 
 impl History {
@@ -50,7 +51,7 @@ impl History {
         Ok(report)
     }
 
-    /// Returns the operations that may have taken effect, by key.
+    /// Splits the history by key, and drops the failed operations.
     fn partitions(&self) -> Vec<View<'_>> {
         let mut keys: IndexMap<_, Vec<Entry>, FixedState> = IndexMap::default();
         for (index, operation) in self.operations.iter().enumerate() {
@@ -74,7 +75,7 @@ impl History {
     }
 }
 
-/// Searches the partitions in turns, so that a hard one does not hide a violation in another.
+/// Searches the keys' histories round-robin, so that a hard one does not hide a violation in another.
 fn find_violation<S: Sequential>(
     plans: Vec<(&View<'_>, Plan<'_, S>)>,
     meter: &mut Meter<'_>,

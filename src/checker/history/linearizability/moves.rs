@@ -1,4 +1,4 @@
-//! The moves from a search node.
+//! Generates the moves of the linearizability search: the operations that can be linearized next.
 
 use super::plan::NONE;
 use super::search::{DONE, Node, Phase, SATISFIED, Search};
@@ -6,12 +6,12 @@ use crate::history::{Effect, Sequential};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Move {
-    /// Ends the current segment, if any, and advances past the current completion.
+    /// Moves past the current completion event, and ends any segment of operations being inserted before an overwrite.
     Advance,
     Apply {
-        /// The step to apply. A pool is represented by its first member.
+        /// The index of the operation to linearize. The first member of a pool stands for any of its members.
         step: u32,
-        /// The resulting state.
+        /// The id of the object's state after the operation.
         state: u32,
         in_segment: bool,
     },
@@ -31,7 +31,8 @@ impl Node {
         matches!(self.phase, Phase::Segment(_))
     }
 
-    /// Returns the exclusive upper bound of the steps that were invoked early enough to be applied next.
+    /// Returns the exclusive upper bound of the indices of the operations that were invoked early enough to be
+    /// linearized next.
     pub(super) fn limit(&self) -> u32 {
         if self.in_segment() {
             self.barrier
@@ -40,23 +41,24 @@ impl Node {
         }
     }
 
-    /// Returns whether the next move may be an overwrite, which would waste a preceding unproductive move.
+    /// Returns whether an overwrite may be linearized next. It is pruned if it would erase an update that nothing
+    /// observed.
     fn may_overwrite(&self) -> bool {
         self.phase == Phase::Start || self.phase == Phase::Updated && self.is_productive
     }
 }
 
-/// Which member of a pool a move takes.
+/// Which operation a move takes from a pool of equal operations with unknown outcomes.
 pub(super) enum Member {
-    /// A member that was invoked after the barrier.
+    /// An operation that was invoked after the latest overwrite was linearized.
     Recent,
     Any,
     Exhausted,
 }
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the move to try first: a pending swap that the current state enables, or else the step that completes
-    /// next or an overwrite that it needs.
+    /// Returns the move to try first: a pending compare-and-swap that the current state enables, or else the operation
+    /// that completes next or an overwrite that it needs.
     pub(super) fn direct_move(&mut self, node: &Node) -> Option<Move> {
         let due = self.due();
         if self.status(due) == DONE {
@@ -95,7 +97,7 @@ impl<S: Sequential> Search<'_, S> {
         })
     }
 
-    /// Pushes all of a node's moves except [`Self::direct_move`], the most promising last.
+    /// Pushes all moves from a search node except [`Self::direct_move`] onto the move stack, the most promising last.
     pub(super) fn expand(&mut self, node: Node) {
         let first = self.moves.len();
         let due = self.due();
@@ -161,7 +163,8 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Pushes the move that applies a step, or records that its pool has run out.
+    /// Pushes the move that linearizes an operation, or records in the node's failure condition that its pool is used
+    /// up.
     fn offer(&mut self, node: &Node, step: u32, in_segment: bool) {
         let Some(next) = self.applying(node, step, in_segment) else {
             return;
@@ -197,7 +200,7 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Returns a value that is equal for moves that differ only in the deadline of their step.
+    /// Returns a deduplication key that is equal for moves that differ only in their operation's completion time.
     fn class(&self, node: &Node, next: Move) -> impl Ord + use<S> {
         let Move::Apply {
             step, in_segment, ..

@@ -8,41 +8,44 @@ use indexmap::IndexSet;
 use super::view::View;
 use crate::history::{Effect, LogError, Sequential};
 
-/// The absence of a step, a slot or a cursor. It compares greater than all of them.
+/// The placeholder for a missing index of an operation, slot, pool or completion. It is greater than any valid index.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// One operation. Steps are numbered in the order of invocation.
+/// An operation as the linearizability search sees it. Steps are numbered in the order of invocation.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
     /// The operation's index in the history.
     pub(super) operation: usize,
     pub(super) call: u32,
     pub(super) effect: Effect<u32>,
-    /// The step's index in the order of completions, or `NONE` if the outcome is unknown.
+    /// The operation's index in the order of completions, or `NONE` if its outcome is unknown.
     pub(super) cursor: u32,
-    /// The step's status slot, which no concurrent successful step shares, or `NONE` if the outcome is unknown.
+    /// The operation's index in a search node's status array, or `NONE` if its outcome is unknown. Concurrent
+    /// operations have different slots.
     pub(super) slot: u32,
-    /// The step's pool, or `NONE` if the step succeeded or cannot matter.
+    /// The index of the operation's pool of equal unknown-outcome operations, or `NONE` if it succeeded or cannot
+    /// matter.
     pub(super) pool: u32,
 }
 
-/// The completion of a successful step. Its index in the order of completions is a *cursor*.
+/// The completion event of a successful operation. Its index in the order of completions is a *cursor*.
 #[derive(Clone, Copy)]
 pub(super) struct Completion {
     pub(super) step: u32,
-    /// The number of steps invoked before this completion.
+    /// The number of operations invoked before this completion.
     pub(super) invoked: u32,
 }
 
-/// Equal steps with unknown outcomes. Once invoked they are interchangeable, so the search only counts their uses.
+/// A group of equal operations with unknown outcomes. Once invoked they are interchangeable, so the search only counts
+/// how many it has linearized.
 pub(super) struct Pool {
     pub(super) steps: Vec<u32>,
-    /// The index of the last completion at which using the pool can matter.
+    /// The index of the last completion whose result may depend on an operation from this pool.
     pub(super) expiry: u32,
 }
 
 impl Pool {
-    /// Returns how many members are among the first `invoked` steps.
+    /// Returns how many of the pool's operations are among the first `invoked` invocations.
     pub(super) fn available(&self, invoked: u32) -> u32 {
         self.steps.partition_point(|&step| step < invoked) as u32
     }
@@ -51,15 +54,15 @@ impl Pool {
 pub(super) struct Plan<'a, S: Sequential> {
     pub(super) spec: &'a S,
     pub(super) calls: IndexSet<S::Call, FixedState>,
-    /// The interned states, the initial one first. The search adds the states that it reaches.
+    /// The interned states of the object, the initial one first. The search adds the states that it reaches.
     pub(super) states: IndexSet<S::State, FixedState>,
     pub(super) steps: Vec<Step>,
     pub(super) completions: Vec<Completion>,
     pub(super) pools: Vec<Pool>,
     pub(super) slots: usize,
-    /// Whether every effect names its states, as those of a register do.
+    /// Whether every operation is a read, overwrite or swap of specific states, as for a register.
     pub(super) is_explicit: bool,
-    /// For each state of an explicit plan, whether a swap starts from it.
+    /// For each object state, whether some compare-and-swap expects it. Used only if `is_explicit`.
     pub(super) is_swapped: Vec<bool>,
 }
 
@@ -170,8 +173,8 @@ impl<'a, S: Sequential> Plan<'a, S> {
         }
     }
 
-    /// Returns for each state the last completion whose step requires it, directly or through swaps with unknown
-    /// outcomes.
+    /// Returns, for each object state, the index of the last completion whose operation requires it, directly or
+    /// through compare-and-swaps with unknown outcomes.
     fn last_needs(&self) -> Vec<Option<u32>> {
         let mut needs = vec![None; self.states.len()];
         let mut swaps = Vec::new();
@@ -217,7 +220,7 @@ impl<'a, S: Sequential> Plan<'a, S> {
         &self.states[state as usize]
     }
 
-    /// Returns the state after a step, if the step is possible.
+    /// Returns the id of the object's state after an operation, or `None` if the operation is impossible in `state`.
     pub(super) fn apply(&mut self, state: u32, step: u32) -> Option<u32> {
         match self.step(step).effect {
             Effect::Read(required) => (state == required).then_some(state),
@@ -230,7 +233,7 @@ impl<'a, S: Sequential> Plan<'a, S> {
         }
     }
 
-    /// Returns whether a step is possible in a state and leaves it unchanged.
+    /// Returns whether an operation is possible in `state` and leaves it unchanged.
     pub(super) fn preserves(&self, state: u32, step: u32) -> bool {
         match self.step(step).effect {
             Effect::Read(only) | Effect::Overwrite(only) => state == only,

@@ -1,4 +1,4 @@
-//! The order in which moves are tried. It affects only the speed.
+//! The heuristic order in which the linearizability search tries its moves. It affects only the speed.
 
 use std::cmp::Reverse;
 
@@ -7,14 +7,14 @@ use super::plan::NONE;
 use super::search::Search;
 use crate::history::{Effect, Sequential};
 
-/// The cost of using an unknown-outcome step, measured in pending steps. It is high because a pool's shortage shows
-/// only much later.
+/// The heuristic cost of linearizing an operation with an unknown outcome; a successful one costs 1. It is high because
+/// running out of such operations shows only much later.
 const POOL_COST: u32 = 64;
-/// The maximum number of swaps in a route to the due step.
+/// The maximum length of a chain of compare-and-swaps that the heuristic follows to the state required next.
 const MAX_ROUTE: usize = 4;
 
 impl<S: Sequential> Search<'_, S> {
-    /// Sorts moves so that the most promising is last. `steps` are all available updates.
+    /// Sorts search moves so that the most promising is last. `steps` are all updates that can be linearized now.
     pub(super) fn sort(&self, moves: &mut [Move], steps: &[u32]) {
         if moves.len() < 2 {
             return;
@@ -37,15 +37,15 @@ impl<S: Sequential> Search<'_, S> {
                 None => self.cost(step),
             };
             let cost = distance.saturating_add(self.cost(step));
-            // A successful swap needs a place anyway, and its state may not come again.
+            // A successful swap must be linearized anyway, and the state that it expects may not recur.
             let step = plan.step(step);
             let is_owed = step.pool == NONE && matches!(step.effect, Effect::Swap(..));
             Reverse(Some((!is_owed, cost, in_segment, step.cursor)))
         });
     }
 
-    /// Returns the states from which swaps reach the state that the next completion requires, each with its least cost,
-    /// sorted.
+    /// Returns the object states from which compare-and-swaps reach the state that the next completion requires, each
+    /// with its least cost, sorted by state.
     fn distances(&self, steps: &[u32]) -> Option<Vec<(u32, u32)>> {
         let goal = self.plan.step(self.due()).effect.required();
         let mut distances = vec![(goal.filter(|_| self.plan.is_explicit)?, 0)];

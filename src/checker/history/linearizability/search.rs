@@ -1,14 +1,14 @@
 //! Depth-first search for a linearization of one object's operations.
 //!
-//! The search passes the completions in order and decides as late as it can. At each completion the *due* step must
-//! have a place in the linearization, and only moves that give it one are tried:
+//! The search visits the completion events in order, and linearizes each operation (*step*) as late as it can. At each
+//! completion, the completing (*due*) step must be linearized, and only moves toward that are tried:
 //!
-//! - A step that would not change the current state is *satisfied* without a move, and so is a total step when an
-//!   overwrite hides it. A satisfied update may still be applied later instead.
-//! - Steps that a later overwrite hides form a *segment* that starts with an overwrite of its own. Segments are not
-//!   guessed in advance. When the first step of one is due, it is inserted just before the latest overwrite, the
-//!   *barrier*. So the moves at one completion contain at most one overwrite.
-//! - Steps with unknown outcomes are never due. They are drawn from pools.
+//! - A step that would not change the current state is *satisfied* without a move. So is a step that is possible in
+//!   every state (*total*) when an overwrite hides its effect. A satisfied update may still be applied later instead.
+//! - Steps whose effects a later overwrite hides form a *segment* that starts with an overwrite of its own. Segments
+//!   are not guessed in advance. When the first step of one is due, the segment is inserted just before the latest
+//!   overwrite, the *barrier*. So the moves at one completion contain at most one overwrite.
+//! - Steps with unknown outcomes are never due. Equal ones form a *pool*, from which the search takes them as needed.
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -19,19 +19,20 @@ use super::plan::{NONE, Plan};
 use super::window::Window;
 use crate::history::{Sequential, Stop};
 
-/// The status of a pending step that is not linearized yet, and of a vacant slot.
+/// The status of an in-progress operation that is not linearized yet, and of an unused status slot.
 pub(super) const OPEN: u8 = 0;
-/// The status of a step that is linearized where it changes nothing, but may still be applied later instead.
+/// The status of an operation that is tentatively linearized where it has no effect. It may be applied later instead.
 pub(super) const SATISFIED: u8 = 1;
 pub(super) const DONE: u8 = 2;
 
-/// The kind of update that was applied at the current completion, if any.
+/// The kind of update that the search has linearized at the current completion event, if any.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Start,
     Updated,
     Overwritten,
-    /// The moves are building a segment before the barrier. The value is the state to return to.
+    /// The search is inserting operations before the latest overwrite. The value is the object state to restore
+    /// afterwards.
     Segment(u32),
 }
 
@@ -39,37 +40,40 @@ pub(super) enum Phase {
 pub(super) struct Node {
     pub(super) cursor: u32,
     pub(super) state: u32,
-    /// The number of steps that were invoked when the latest overwrite was applied.
+    /// The number of operations that had been invoked when the latest overwrite was linearized.
     pub(super) barrier: u32,
     pub(super) phase: Phase,
-    /// Whether the last move, or any move of the segment, linearized the step that completes next.
+    /// Whether the operation that completes next was linearized by the last move, or by any move of the current
+    /// segment.
     pub(super) is_placed: bool,
-    /// Whether the last move linearized a step that is not possible in every state.
+    /// Whether the last move linearized an operation that is possible only in some states, such as a read.
     pub(super) is_productive: bool,
-    /// A hash of the uses in [`Usage::recent`].
+    /// A hash of the [`Usage::recent`] counts of all pools, for the node's fingerprint.
     pub(super) recent: u128,
-    /// Nonzero after pool moves that changed only the state: a hash of those moves and of the visit that began them.
-    /// Such a chain is pruned where it repeats a state, so its failures hold only within that visit.
+    /// Identifies a run of unknown-outcome moves that changed only the object's state: a hash of those moves and of the
+    /// visit that began the run, or zero outside one. A run is pruned where it repeats a state, so its cached failures
+    /// hold only within that visit.
     pub(super) chain: u128,
 }
 
-/// How often a pool has been used on the current path.
+/// The number of operations that the current search path has taken from one pool of unknown-outcome operations.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Usage {
     pub(super) total: u32,
-    /// The number of used members that were invoked after `barrier`. Using them saves the older members for segments.
+    /// The number of taken operations that were invoked after the overwrite `barrier`. Preferring them saves the older
+    /// ones, which can also be inserted before that overwrite.
     pub(super) recent: u32,
     pub(super) barrier: u32,
 }
 
 pub(super) struct Frame {
     pub(super) node: Node,
-    /// A unique number for this visit of the node.
+    /// A unique id of this visit to the search node.
     pub(super) visit: usize,
     /// The index in `Search::moves` of the node's first untried move.
     first_move: usize,
     is_expanded: bool,
-    /// The pool that the move to this node used, and its usage before.
+    /// The pool from which the move to this node took an operation, with its previous usage for backtracking.
     used: Option<(u32, Usage)>,
     pub(super) shortage: Shortage,
 }
@@ -78,11 +82,11 @@ pub(super) struct Frame {
 pub(super) enum Answer {
     Linearizable,
     Refused,
-    /// The budget of moves is spent. The search can be resumed.
+    /// The search used up its budget of moves without a verdict, and can be resumed.
     Undecided,
 }
 
-/// The result of a move.
+/// The result of a search move: a new node, a dead end, or a complete linearization.
 pub(super) enum Successor {
     Node(Node),
     Failed(Shortage),
@@ -94,14 +98,15 @@ pub(super) struct Search<'a, S: Sequential> {
     pub(super) plan: Plan<'a, S>,
     pub(super) window: Window,
     pub(super) frames: Vec<Frame>,
-    /// The status of each slot: for each frame, and then for the node that is being built.
+    /// The statuses of the in-progress operations: one array of slots per stack frame, then one for the node being
+    /// built.
     pub(super) statuses: Vec<u8>,
     pub(super) moves: Vec<Move>,
     pub(super) usage: Vec<Usage>,
     /// The index of the latest completion whose operation was found to be impossible.
     pub(super) blamed: u32,
     memo: Memo,
-    /// For each completion, whether the memo has a failed node for it. A search that does not backtrack hashes nothing.
+    /// For each completion, whether a failed search node is cached for it. If not, nodes at it need not be hashed.
     has_failed: Vec<bool>,
     key: Vec<u8>,
     answer: Answer,
@@ -143,7 +148,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         self.window.cursor <= self.blamed
     }
 
-    /// Continues for at most `budget` moves.
+    /// Continues the search for at most `budget` moves, and returns its verdict so far.
     pub(super) fn run(&mut self, budget: usize, meter: &mut Meter<'_>) -> Result<Answer, Stop> {
         let end = meter.states.saturating_add(budget);
         while self.answer == Answer::Undecided && meter.states < end {
@@ -212,7 +217,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         self.discard(frame.used, &frame.shortage);
     }
 
-    /// Undoes the move to a node that failed.
+    /// Undoes the move to a failed search node, and passes the node's failure condition to its parent.
     fn discard(&mut self, used: Option<(u32, Usage)>, shortage: &Shortage) {
         self.statuses.truncate(self.frames.len() * self.plan.slots);
         if let Some((pool, usage)) = used {
@@ -257,12 +262,12 @@ impl<'a, S: Sequential> Search<'a, S> {
         [hash as u64, (hash >> 64) as u64]
     }
 
-    /// Returns the step that completes next, which must be linearized before the search advances.
+    /// Returns the operation that completes next, which must be linearized before the search advances.
     pub(super) fn due(&self) -> u32 {
         self.plan.completions[self.window.cursor as usize].step
     }
 
-    /// Returns the status of a pending step in the newest node.
+    /// Returns the linearization status of an in-progress operation in the newest search node.
     pub(super) fn status(&self, step: u32) -> u8 {
         self.statuses[self.status_index(step)]
     }
@@ -276,7 +281,7 @@ impl<'a, S: Sequential> Search<'a, S> {
         self.statuses.len() - self.plan.slots + self.plan.step(step).slot as usize
     }
 
-    /// Returns the pending steps of the newest node that are not done.
+    /// Returns the in-progress operations that the newest search node has not finally linearized.
     pub(super) fn unfinished(&self) -> impl Iterator<Item = u32> {
         let statuses = &self.statuses[self.statuses.len() - self.plan.slots..];
         let slots = self.window.pending.iter().zip(statuses);

@@ -1,15 +1,16 @@
-//! Detects steps that can no longer get the state they need, long before they are due.
+//! Prunes the linearizability search early, when an operation requires an object state that can no longer occur.
 
 use super::memo::Shortage;
 use super::plan::NONE;
 use super::search::{Node, OPEN, Phase, Search};
 use crate::history::{Effect, Sequential};
 
-/// The maximum number of future steps that are searched for an overwrite.
+/// The maximum number of future operations that are scanned for an overwrite that could make an operation possible.
 const MAX_LOOKAHEAD: u32 = 256;
 
 impl<S: Sequential> Search<'_, S> {
-    /// Returns the completion index of a step that became impossible when the newest node `left` these states.
+    /// Detects an operation that has become impossible because the object left the states `left`. Returns the index of
+    /// its completion, and the pool usage under which it is impossible.
     pub(super) fn starved(
         &self,
         node: &Node,
@@ -28,7 +29,8 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Returns the first completion that requires a state, if no step can produce the state in time.
+    /// Returns the first completion that requires `state` if no operation can produce that state in time, with the pool
+    /// usage under which that holds.
     fn starved_of(&self, state: u32) -> Option<(u32, Shortage)> {
         let (plan, future) = (&self.plan, self.window.futures[state as usize]);
         let mut need = future.need;
@@ -57,7 +59,8 @@ impl<S: Sequential> Search<'_, S> {
         Some((need, shortage))
     }
 
-    /// Returns whether a pending step is unreachable from this state and from every overwrite that may precede it.
+    /// Returns whether the in-progress operation `goal` can become possible neither from `state` nor after any
+    /// overwrite that may precede it.
     fn is_unreachable(&self, state: u32, goal: u32) -> bool {
         let (plan, window) = (&self.plan, &self.window);
         let reaches = |state| plan.spec.is_reachable(plan.state(state), plan.call(goal));

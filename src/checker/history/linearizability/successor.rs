@@ -28,7 +28,7 @@ impl<S: Sequential> Search<'_, S> {
         self.settle(node, states)
     }
 
-    /// Applies a move, and returns its successor. The parent's step statuses must already be copied for the successor.
+    /// Applies a search move, and returns the resulting node. The parent's operation statuses must already be copied.
     pub(super) fn take(&mut self, parent: Node, next: Move) -> Successor {
         let mut node = Node { chain: 0, ..parent };
         let due = self.due();
@@ -105,7 +105,8 @@ impl<S: Sequential> Search<'_, S> {
         }
     }
 
-    /// Extends the chain of pool moves by a use of `pool`, and returns its hash, or `None` if it repeats a state.
+    /// Extends the current run of unknown-outcome moves by one from `pool`. Returns the run's new hash, or `None` if
+    /// the run has already visited `state`.
     fn extend_chain(&self, state: u32, pool: u32) -> Option<u128> {
         for frame in self.frames.iter().rev() {
             if frame.node.state == state {
@@ -122,7 +123,8 @@ impl<S: Sequential> Search<'_, S> {
         Some(chain.wrapping_add(xxh3_128(&pool.to_le_bytes())))
     }
 
-    /// Linearizes a pending step in this state if it leaves the state unchanged, and returns whether it did.
+    /// Linearizes an in-progress operation now if it is possible in `state` and leaves it unchanged. Returns whether it
+    /// did.
     fn satisfy(&mut self, state: u32, step: u32) -> bool {
         let details = self.plan.step(step);
         let fits = details.slot != NONE && self.plan.preserves(state, step);
@@ -133,7 +135,8 @@ impl<S: Sequential> Search<'_, S> {
         fits
     }
 
-    /// Advances past the completions of linearized steps. Fails if a step needs a state in `left` that can never recur.
+    /// Advances past the completions of linearized operations. Fails if an operation requires one of the states in
+    /// `left`, which the object has just left, and that state cannot recur.
     fn settle(&mut self, mut node: Node, left: impl Iterator<Item = u32>) -> Successor {
         if self.status(self.due()) == DONE && !node.in_segment() {
             (node.phase, node.is_placed, node.is_productive) = (Phase::Start, false, false);

@@ -1,4 +1,5 @@
-//! Weakened forms of one object's history. If one is not linearizable, neither is the history.
+//! Weakened copies of one object's history, which omit operations or outcomes. If a copy is not linearizable, neither
+//! is the history.
 
 use serde_json::Value;
 
@@ -9,12 +10,12 @@ pub(super) struct Entry {
     /// The operation's index in the history.
     pub(super) operation: usize,
     pub(super) start: u64,
-    /// The position of the completion, or `None` if the outcome is unknown or is treated as unknown.
+    /// The real-time position of the operation's completion, or `None` if its outcome is unknown or treated as unknown.
     pub(super) deadline: Option<u64>,
 }
 
 impl Entry {
-    /// Returns the place of a successful operation in the order of completions.
+    /// Returns the key that sorts successful operations by completion, or `None` if the outcome is unknown.
     pub(super) fn completion(&self) -> Option<(u64, u64, usize)> {
         Some((self.deadline?, self.start, self.operation))
     }
@@ -32,8 +33,8 @@ pub(super) struct View<'a> {
     pub(super) operations: &'a [Operation],
     /// The operations, in the order of invocation.
     pub(super) entries: Vec<Entry>,
-    /// The overwrite that hides the operations removed from the start. Its deadline is the latest of all overwrites at
-    /// which the history was cut.
+    /// The overwrite at which the start of the history was cut off, if any. After several cuts, its `deadline` is the
+    /// latest of all their overwrites.
     pub(super) base: Option<Entry>,
 }
 
@@ -71,7 +72,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns whether an operation can be left out without affecting any other.
+    /// Returns whether an operation is read-only, so that it can be left out without affecting any other.
     pub(super) fn is_read<S: Sequential>(&self, spec: &S, entry: &Entry) -> bool {
         match self.effect(spec, entry) {
             Effect::Any => self.effect(spec, &entry.relaxed()).is_read_only(),
@@ -91,8 +92,8 @@ impl<'a> View<'a> {
         )
     }
 
-    /// Returns the suffix of the history from a successful overwrite on. The overwrite hides the operations that
-    /// completed before it, but a concurrent operation may have depended on them.
+    /// Returns the suffix of the history from a successful overwrite on. Operations that completed before it are
+    /// dropped. Concurrent ones may have depended on those, so their outcomes become unknown.
     pub(super) fn since<S: Sequential>(&self, spec: &S, overwrite: &Entry) -> View<'a> {
         let weaken = |entry: &Entry| match entry.deadline {
             Some(deadline) if deadline < overwrite.start => None,
@@ -111,7 +112,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns an entry with its recorded outcome, unless that may depend on operations that were cut off.
+    /// Returns `entry` with its recorded outcome restored, unless that outcome may depend on operations that were cut
+    /// off.
     pub(super) fn restored<S: Sequential>(&self, spec: &S, entry: &Entry, last: &Entry) -> Entry {
         let recorded = Entry {
             deadline: self.operations[entry.operation].deadline(),

@@ -1,33 +1,34 @@
-//! The steps that are in progress at one cursor. The window slides in both directions, so that a search node does not
-//! have to store it.
+//! The operations that are in progress at one completion event. The window slides in both directions, so that a search
+//! node does not have to store it.
 
 use std::collections::BTreeSet;
 
 use super::plan::{NONE, Plan};
 use crate::history::Sequential;
 
-/// The next producer and the next consumer of one state, among the steps that are not yet invoked.
+/// The next operations that produce and that require one object state, among those not yet invoked.
 #[derive(Clone, Copy)]
 pub(super) struct Future {
-    /// The first step that produces the state.
+    /// The index of the first future operation that produces the object state.
     pub(super) producer: u32,
-    /// The index of the first completion whose step requires the state.
+    /// The index of the first completion whose operation is not yet invoked and requires the object state.
     pub(super) need: u32,
 }
 
 pub(super) struct Window {
     pub(super) cursor: u32,
     pub(super) invoked: u32,
-    /// For each slot, the successful step that is in progress, or `NONE`.
+    /// For each status slot, the successful operation that is in progress, or `NONE`.
     pub(super) pending: Vec<u32>,
-    /// The pools of unknown-outcome steps that have an invoked member and have not expired.
+    /// The pools of unknown-outcome operations that have an invoked member and can still affect a result.
     pub(super) pools: BTreeSet<u32>,
-    /// The next producer and consumer of each state. Empty unless the plan is explicit.
+    /// For each object state, the next operations that produce and require it. Empty unless all effects name their
+    /// states.
     pub(super) futures: Vec<Future>,
-    /// For each step, the entries of `futures` on the other side of its invocation. Sliding past the invocation swaps
-    /// them.
+    /// For each operation, the entries of `futures` that hold on the other side of its invocation. Sliding the window
+    /// past the invocation, in either direction, swaps them in.
     crossings: Vec<Future>,
-    /// Pairs of a completion index and a pool that expires after it, in order.
+    /// Sorted pairs of a completion index and a pool that can affect no result after that completion.
     expiries: Vec<(u32, u32)>,
     expired: usize,
 }

@@ -1,4 +1,4 @@
-//! An integer counter. The results of updates are not checked.
+//! The sequential specification of an integer counter. The results of updates are not checked.
 
 use crate::history::values::{Function, delta, integer, result, unknown_function};
 use crate::history::{Effect, History, Model, Operation, Sequential};

@@ -1,4 +1,4 @@
-//! A value of a key-value store: a register whose text or list can also be appended to.
+//! The sequential specification of one key of a key-value store: a register that also supports `append`.
 //!
 //! Null, the empty string and the empty list all mean that the key has no value.
 
@@ -10,7 +10,8 @@ use super::register::Access;
 use crate::history::values::{Function, cas_arguments, is_mismatch, result};
 use crate::history::{Effect, History, Model, Operation, Sequential};
 
-/// Bytes that occur in no UTF-8 text. They delimit the JSON of list elements and of other values.
+/// Marker bytes that occur in no UTF-8 text. In an encoded value, they delimit the JSON of list elements and of other
+/// non-string values.
 const ELEMENT: u8 = 0xff;
 const OTHER: u8 = 0xfe;
 const END: u8 = 0xfd;
@@ -24,8 +25,9 @@ pub(super) struct Kv<'a> {
     has_mismatch: bool,
 }
 
-/// A value, as the range of `Kv::observed` that begins with it. All values that no operation can observe, whatever is
-/// appended, are the same empty range. That merges the orders of appends that no read tells apart.
+/// A key's value, represented by the range of the sorted `Kv::observed` values that it is a prefix of. All values that
+/// no operation can observe, even after further appends, share one empty range. That merges the orders of appends that
+/// no read distinguishes.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub(super) struct Prefix {
     start: usize,

@@ -1,4 +1,4 @@
-//! The built-in specifications. They use only the public [`Sequential`](super::Sequential) interface.
+//! The built-in sequential specifications. They use only the public [`Sequential`](super::Sequential) interface.
 
 mod counter;
 mod kv;

@@ -1,4 +1,4 @@
-//! A register with compare-and-set.
+//! The sequential specification of a register with compare-and-set.
 
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ pub(super) enum Access<T> {
 }
 
 impl<T: Clone + PartialEq> Access<T> {
-    /// Converts an operation. The error for any other function names the `expected` ones.
+    /// Converts an operation to a register call. For an unsupported function, the error lists the `expected` ones.
     pub(super) fn parse(
         operation: &Operation,
         expected: &str,

@@ -1,4 +1,4 @@
-//! A set that can be read as a whole or by element.
+//! The sequential specification of a set that can be read as a whole or by element.
 
 use std::cell::RefCell;
 
@@ -15,18 +15,18 @@ use crate::history::{
 /// The maximum number of elements that are tried as the single cause of a violation.
 const MAX_SUSPECTS: usize = 8;
 
-/// Sets of element numbers are hash-consed binary trees with 64 elements in a leaf. So a state is one number, and a
-/// history of large sets needs little memory.
+/// The specification of a set. Its states are hash-consed binary trees with 64 elements per leaf, so a state is one id,
+/// and a history of large sets needs little memory.
 struct Set<'a> {
     elements: IndexSet<&'a Value, FixedState>,
     height: u32,
-    /// The bits of a leaf, or the numbers of two children. Number 0 is the empty tree of any height.
+    /// The interned tree nodes: a leaf's bit set, or the ids of two children. Id 0 is the empty tree of any height.
     nodes: RefCell<IndexSet<u64, FixedState>>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
 enum Call {
-    /// Requires and then sets whether an element is present.
+    /// An operation on one element: it requires the membership `before`, if given, and leaves the membership `after`.
     Element {
         element: usize,
         before: Option<bool>,
@@ -74,7 +74,8 @@ impl<'a> Set<'a> {
         self.node(leaf) >> (element % 64) & 1 == 1
     }
 
-    /// Toggles the elements of a sorted list that lie in a tree of this height.
+    /// Returns the id of `tree` with the membership of `elements` flipped. They must be sorted and within the tree's
+    /// range.
     fn toggle(&self, tree: u32, height: u32, elements: &[usize]) -> u32 {
         if elements.is_empty() {
             return tree;
@@ -179,7 +180,8 @@ impl Sequential for Set<'_> {
         }
     }
 
-    /// Allows updates only in element order on the way to a read, because calls on different elements commute.
+    /// Returns whether `update` changes the first element that `goal` needs changed. Calls on different elements
+    /// commute, so one order suffices.
     fn leads_to(&self, &state: &u32, update: &Call, goal: &Call) -> bool {
         let next = match *goal {
             Call::Read(set) => self.first_difference(state, set),
@@ -243,7 +245,7 @@ fn narrow(violation: &Violation, limits: &Limits) -> Option<Violation> {
     })
 }
 
-/// Returns an operation as far as it concerns one element.
+/// Restricts an operation to one element of the set. Returns `None` if it does not concern that element.
 fn project(operation: &Operation, element: &Value) -> Option<Operation> {
     if Function::of(operation) != Some(Function::Read) {
         return (operation.argument == *element).then(|| operation.clone());

@@ -36,7 +36,7 @@ impl History {
         reader.finish()
     }
 
-    /// Reads one file's contents. `name` is for messages.
+    /// Parses a history from the contents of one file. `name` identifies the file in error messages.
     ///
     /// # Errors
     ///
@@ -46,7 +46,7 @@ impl History {
         Self::from_sources([(name.to_owned(), source)], &Limits::default())
     }
 
-    /// Reads the named files of one run within limits.
+    /// Reads a history from the named sources of one run, within the time and memory `limits`.
     ///
     /// # Errors
     ///

@@ -22,7 +22,7 @@ use crate::search::signature::Signature;
 const NAME: &str = "checkpoint.json";
 const SCHEMA: &str = "concord.checkpoint/1";
 
-/// The identity of a search, which a checkpoint or another process must match.
+/// The model and settings that identify a search. A checkpoint or a peer process must have equal ones.
 pub(crate) struct Identity {
     /// The model's registered name, including its variant.
     pub(crate) model: String,
@@ -37,7 +37,7 @@ pub(crate) struct Identity {
     pub(crate) process: Option<String>,
 }
 
-/// The progress of a search that its logs do not record.
+/// The counters and results that a checkpoint stores in its manifest, because its log files do not contain them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SavedProgress {
     pub(crate) actions: Vec<u64>,
@@ -51,7 +51,7 @@ pub(crate) struct SavedProgress {
     kinds: BTreeMap<u16, String>,
 }
 
-/// Sums of fingerprints, which show whether the states that are computed again are those that were found.
+/// Checksums over state fingerprints, which verify that recomputed states equal the ones originally found.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Sums {
     /// The sum of the fingerprints of the current layer's unexpanded states.
@@ -65,7 +65,7 @@ pub(super) struct Checkpoint {
     pub(super) known: Extent,
     pub(super) journal: Extent,
     pub(super) standing: SavedProgress,
-    /// The number of saves so far, including this one.
+    /// The sequence number of this checkpoint, from 1.
     pub(super) saves: u64,
     /// The previous checkpoint, kept because another process may be one save behind.
     pub(super) before: Option<Box<Checkpoint>>,
@@ -132,7 +132,8 @@ impl Identity {
     }
 }
 
-/// Returns the digest of the running executable. Only that proves that no transition or predicate has changed.
+/// Returns the digest of the running executable. Only an equal executable guarantees unchanged transitions and
+/// predicates.
 fn program() -> io::Result<&'static str> {
     static DIGEST: OnceLock<String> = OnceLock::new();
     if let Some(digest) = DIGEST.get() {

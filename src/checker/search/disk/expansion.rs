@@ -9,11 +9,11 @@ use crate::search::limits::{Clock, Limits};
 use crate::search::properties::CompiledProperties;
 use crate::search::visited::Visited;
 
-/// The recently seen states, and the results of this round's expansions.
+/// The successors generated in one round of delayed duplicate detection, with a table of recently seen states.
 pub(crate) struct Expansion {
-    /// The recently seen states, with their own numbering. The table lasts for as many rounds as memory allows.
+    /// The recently seen states, numbered by table index instead of state id. Kept across rounds while memory allows.
     pub(crate) table: Visited,
-    /// The states that this round added to the table, in table order.
+    /// The possibly new states that this round added to `table`, in table order.
     pub(crate) candidates: Vec<Candidate>,
     /// The [position](Steps::positions) of the action that led to each candidate.
     pub(crate) positions: Vec<u8>,
@@ -21,22 +21,23 @@ pub(crate) struct Expansion {
     pub(crate) families: u32,
     pub(crate) actions: Vec<u64>,
     pub(crate) cut: u64,
-    /// As [`Explored::found`], but states found in this round are identified by their table index.
+    /// For each property, the first state that decides it, as in [`Explored::found`]. A state of this round is given by
+    /// its table index.
     pub(crate) found: Vec<Option<u32>>,
-    /// For liveness: the predicate values of each candidate, and the transitions by table index.
+    /// The predicate values of each candidate, and the transitions by table index. `None` unless liveness is checked.
     pub(crate) graph: Option<(Vec<u64>, Edges)>,
 }
 
-/// A state that was not in the table, and so may be new.
+/// A successor that is not among the recently seen states, and so may be new.
 pub(crate) struct Candidate {
     pub(crate) fingerprint: Fingerprint,
-    /// The index of the candidate's parent family or, once it is known to be new, its id.
+    /// The state's parent, as an index of the spanning tree's child lists. Replaced by the state's id if it proves new.
     pub(crate) place: u32,
     pub(crate) step: u32,
 }
 
 impl Expansion {
-    /// Creates an expansion with an empty table.
+    /// Creates an expansion that continues from `explored`, with an empty table of recent states.
     pub(crate) fn after(explored: &Explored) -> Self {
         Expansion {
             table: Visited::default(),
@@ -55,13 +56,14 @@ impl Expansion {
         self.families - 1
     }
 
-    /// Makes the initial states candidates.
+    /// Adds the initial states as the first candidates for new states.
     pub(crate) fn begin(&mut self, frontier: &mut dyn Frontier, compiled: &CompiledProperties) {
         let initial = frontier.begin();
         self.take_block(frontier, vec![initial], compiled);
     }
 
-    /// Expands the next states, and returns the result of [`Reloading::load`].
+    /// Recomputes and expands the next `states` states. Returns the sum of their fingerprints, as [`Reloading::load`]
+    /// does.
     pub(crate) fn expand(
         &mut self,
         model: &mut dyn Reloading,
@@ -82,7 +84,7 @@ impl Expansion {
         Some(sum)
     }
 
-    /// Takes this round's graph, and leaves an empty one for the next round.
+    /// Removes and returns the predicate values and transitions that this round recorded for liveness checking.
     pub(crate) fn take_graph(&mut self) -> Option<(Vec<u64>, Edges)> {
         let graph = self.graph.as_mut()?;
         Some(std::mem::replace(graph, (Vec::new(), Edges::new())))
@@ -100,7 +102,7 @@ impl Expansion {
         frontier.narrow(compiled.open(&self.found));
     }
 
-    /// Records the steps of the next states, and returns whether each unknown successor is a candidate.
+    /// Records the transitions of some expanded states, and returns for each unknown successor whether it may be new.
     fn take(&mut self, mut steps: Steps) -> Vec<bool> {
         self.table.fetch(&steps.unknown);
         let mut fresh = Vec::with_capacity(steps.unknown.len());

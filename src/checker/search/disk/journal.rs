@@ -8,20 +8,20 @@ use crate::search::edges::push_varint;
 /// One addition to the spanning tree or the graph.
 #[derive(Clone, Copy)]
 pub(crate) enum Entry<'a> {
-    /// A new state, which this step of the current parent leads to.
+    /// A new state, reached by the current parent's transition with this index.
     Child(u32),
     /// The current parent has no more children.
     EndOfFamily,
-    /// For liveness: the values of the predicates in the next state.
+    /// The predicate values of the next state, for liveness checking.
     Bits(u64),
-    /// For liveness: the steps out of the next state.
+    /// The outgoing transitions of the next state, for liveness checking.
     Row {
         targets: &'a [u32],
         labels: &'a [u32],
     },
 }
 
-/// The tags that begin each kind of entry. A child adds its step's index to its tag.
+/// The tags that begin encoded journal entries. The tag of a new state is `CHILD` plus its transition index.
 const END_OF_FAMILY: u64 = 0;
 const BITS: u64 = 1;
 const ROW: u64 = 2;
@@ -65,7 +65,7 @@ impl Entry<'_> {
     }
 }
 
-/// Applies all entries of a journal.
+/// Rebuilds the spanning tree and the graph in `explored` from a journal.
 pub(super) fn replay(journal: impl BufRead, explored: &mut Explored) -> io::Result<()> {
     decode(journal, |entry| entry.apply(explored))
 }

@@ -1,4 +1,4 @@
-//! The file of known states: for each, the low half of its fingerprint, its id, and any high half, little-endian.
+//! The file of visited states. A record is the fingerprint's low half, the id and any high half, all little-endian.
 //!
 //! Each round appends a sorted run. Runs are never merged: they are sorted only so that a scan reads its Bloom filter
 //! sequentially, without cache misses.
@@ -17,7 +17,7 @@ pub(super) fn record_size(hashing: Hashing) -> usize {
     hashing.bits() as usize / 8 + 4
 }
 
-/// Returns a record of which the first [`record_size`] bytes count.
+/// Encodes a state's fingerprint and id as a file record. Only the first [`record_size`] bytes are significant.
 pub(super) fn record(fingerprint: Fingerprint, id: u32) -> [u8; 20] {
     let mut record = [0; 20];
     record[..8].copy_from_slice(&fingerprint.low.to_le_bytes());
@@ -42,8 +42,8 @@ fn parts(record: &[u8]) -> (Fingerprint, u32) {
     (Fingerprint { low, high }, id)
 }
 
-/// Scans the first `states` records, and calls `meet` with the fingerprints and ids of all `wanted` ones and of a few
-/// false positives.
+/// Scans the first `states` records of the file, and calls `meet` with the fingerprints and ids of those that are
+/// `wanted`, plus a few false positives.
 pub(super) fn pass(
     log: &mut Log,
     size: usize,
@@ -83,7 +83,8 @@ pub(super) fn pass(
     passed.into_iter().collect()
 }
 
-/// A Bloom filter of 16 bits for each fingerprint, whose high bits choose a word and whose low bits three bits in it.
+/// A Bloom filter with 16 bits per fingerprint. A fingerprint's high bits select a word, and its low bits select three
+/// bits in that word.
 struct Filter(Vec<u64>);
 
 impl Filter {

@@ -1,4 +1,4 @@
-//! An append-only file.
+//! An append-only, checksummed file, for the visited states and the journal of the search on disk.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Write as _};

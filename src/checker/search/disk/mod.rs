@@ -37,8 +37,8 @@ impl Disk {
     /// Default memory limit of a search on disk, in bytes. A cgroup memory limit can lower it.
     pub const DEFAULT_MEMORY: usize = 2 << 30;
 
-    /// Uses unnamed files in the system's temporary directory. They are removed when the search ends, even if it is
-    /// killed.
+    /// Keeps the search's data in unnamed files in the system's temporary directory. They are removed when the search
+    /// ends, even if it is killed.
     #[must_use]
     pub fn temporary() -> Self {
         Disk {
@@ -48,8 +48,8 @@ impl Disk {
         }
     }
 
-    /// Uses a checkpoint in `directory`, which is created if necessary. A search resumes if it finds its own checkpoint
-    /// there.
+    /// Keeps the files as a checkpoint in `directory`, which is created if necessary. A search resumes if it finds its
+    /// own checkpoint there.
     #[must_use]
     pub fn checkpoint(directory: impl Into<PathBuf>) -> Self {
         Disk {
@@ -76,7 +76,7 @@ impl Disk {
         self.directory.is_some()
     }
 
-    /// Returns whether this is a checkpoint in which a search has begun.
+    /// Returns whether the checkpoint directory already has files of the search with this identity.
     pub(crate) fn has_begun(&self, identity: &Identity) -> bool {
         let directory = self.directory.as_ref();
         directory.is_some_and(|it| it.join(identity.directory()).exists())

@@ -1,7 +1,7 @@
-//! A frontier that keeps no layer, but computes its states again along the spanning tree.
+//! A frontier that saves memory by recomputing each layer's states along the spanning tree instead of storing them.
 //!
-//! Neighbours in a layer share most of their path from an initial state. A thread therefore keeps the path to its last
-//! state, and expands each ancestor of its states once.
+//! Adjacent states of a layer share most of their path from an initial state. Each thread therefore caches the path to
+//! its last state, and expands each ancestor once.
 
 use std::ops::Range;
 
@@ -14,55 +14,56 @@ use crate::search::values::Values;
 /// A generous estimate of the heap bytes that a state owns for each byte of its `Debug` text.
 const HEAP_PER_TEXT: usize = 16;
 
-/// A frontier whose layers can be loaded by id, as the search on disk and across processes needs.
+/// A frontier that can recompute a layer's states from their ids. The disk and distributed searches need one.
 pub(crate) trait Reloading {
     fn frontier(&mut self) -> &mut dyn Frontier;
 
-    /// Returns whether a layer of this many states should be kept, given the memory limit.
+    /// Returns whether to cache a layer of `states` states in memory, to shorten later replays.
     fn is_worth_keeping(&self, states: usize, memory: usize) -> bool;
 
-    /// Begins a layer, or continues it after a checkpoint. If it `is_kept`, all of it will be loaded, and later replays
-    /// start there.
+    /// Begins the layer whose next state has the id `first`. If `is_kept`, the whole layer will be loaded and cached,
+    /// and later replays start from it.
     fn enter(&mut self, first: u32, is_kept: bool);
 
-    /// Makes the next states of the layer those that the frontier expands. Returns the sum of their fingerprints, or
-    /// `None` if a step no longer exists.
+    /// Recomputes the states with these ids, for the frontier to expand next. Returns the sum of their fingerprints, or
+    /// `None` if a recorded transition no longer exists.
     fn load(&mut self, ids: Range<u32>, tree: &Tree<'_>) -> Option<u64>;
 
-    /// Reports which of the candidates since the last call are new, and the id of the first new one. The frontier may
-    /// use `bytes` to retain states until they are loaded.
+    /// Tells the frontier which successors since the last call proved new, and the id of the first new one. It may keep
+    /// up to `bytes` bytes of them in memory instead of recomputing them.
     fn retain(&mut self, _first: u32, _are_new: &[bool], _bytes: usize) {}
 
-    /// Returns the size of the retained states and of any tables, as far as it is known.
+    /// Returns the known memory use of the frontier's retained states and memoization tables, in bytes.
     fn retained_bytes(&self) -> usize {
         0
     }
 
-    /// Reports that the visited table was spilled, so a successor that was seen before may be unknown again.
+    /// Tells the frontier that the visited set was spilled to disk, so it must clear its caches of seen successors.
     fn spilled(&mut self) {}
 
-    /// Continues with the labels of a checkpoint.
+    /// Restores the numbering of fairness labels from a checkpoint.
     fn recall(&mut self, instances: &[Option<Instance>]);
 }
 
-/// The spanning tree, with its [`Ancestry::index`].
+/// The search's spanning tree, with the [`Ancestry::index`] for parent lookups.
 pub(crate) struct Tree<'a> {
     pub(crate) ancestry: &'a Ancestry,
     pub(crate) index: &'a [u32],
-    /// By id, the position of the action that led to a state, as far as it is known. With it, a replay need not compute
-    /// the state's siblings.
+    /// For each state id, the index of the action that led to it in its parent's action list, if known. It saves a
+    /// replay from computing the state's siblings.
     pub(crate) positions: &'a [u8],
 }
 
 /// The cached states from which other states are recomputed.
 pub(crate) struct Replay<S> {
-    /// The last layer that was kept. Without it, a state of a narrow and deep space would cost its depth.
+    /// The last cached layer, from which replays start. Without it, recomputing a state would take time linear in its
+    /// depth.
     base: Option<Layer<S>>,
-    /// The loaded part of the current layer, if that layer is kept.
+    /// The states of the current layer that are loaded so far, if that layer is being cached.
     kept: Option<Layer<S>>,
     /// One cached ancestor path per thread.
     ways: Vec<AncestorPath<S>>,
-    /// The number of ancestors expanded since a layer was last kept.
+    /// The number of ancestors expanded since a layer was last cached.
     replayed: usize,
 }
 
@@ -71,20 +72,20 @@ pub(crate) struct Layer<S> {
     states: Vec<S>,
 }
 
-/// The ancestors of a state, the parent first.
+/// The cached ancestors of the last recomputed state, its parent first.
 pub(crate) struct AncestorPath<S> {
     ancestors: Vec<Ancestor<S>>,
     expansions: usize,
 }
 
 struct Ancestor<S> {
-    /// `None` for the parent of the initial states.
+    /// The ancestor's state id, or `None` for the virtual parent of the initial states.
     id: Option<u32>,
-    /// The ancestor's child on the path.
+    /// The id of the ancestor's child on the cached path.
     child: u32,
     /// The ancestor's state, or `None` for the parent of the initial states and for a state in [`Replay::base`].
     state: Option<S>,
-    /// The successors, computed when a child first needs them. Each is taken at most once, since ids ascend.
+    /// The ancestor's successors, computed on first use. Each is moved out at most once, since ids ascend.
     successors: Vec<Option<S>>,
 }
 
@@ -102,8 +103,8 @@ impl<S> Replay<S> {
         }
     }
 
-    /// Returns whether replays have lately cost more than loading a layer does, and the layer fits into a small part of
-    /// `memory`.
+    /// Returns whether to cache a layer: recent replays cost more than loading it would, and it fits into a small share
+    /// of `memory`.
     pub(crate) fn is_worth_keeping(
         &self,
         states: usize,
@@ -113,7 +114,7 @@ impl<S> Replay<S> {
         self.replayed >= 2 * states && states.saturating_mul(bytes_per_state()) <= memory / 32
     }
 
-    /// See [`Reloading::enter`].
+    /// Begins a layer, and starts caching it if `is_kept`; see [`Reloading::enter`].
     pub(crate) fn enter(&mut self, first: u32, is_kept: bool) {
         self.base = self.kept.take().or(self.base.take());
         self.kept = is_kept.then(|| Layer {
@@ -127,7 +128,7 @@ impl<S> Replay<S> {
         (&mut self.ways, self.base.as_ref())
     }
 
-    /// Records the next states of the layer.
+    /// Adds just-loaded states to the cached layer, if there is one, and updates the replay cost.
     pub(crate) fn loaded(&mut self, states: impl Iterator<Item = S>) {
         for way in &mut self.ways {
             self.replayed += std::mem::take(&mut way.expansions);
@@ -140,10 +141,10 @@ impl<S> Replay<S> {
 }
 
 impl<S> AncestorPath<S> {
-    /// Returns the state with this id, which comes after the last one in the same layer.
+    /// Recomputes the state with this id, which must come after the previously requested one in the same layer.
     ///
-    /// `expand` lists the successors of a state or, without one, the initial states. `successor` takes the action at a
-    /// position.
+    /// `expand` lists the successors of a state or, given `None`, the initial states. `successor` applies the action
+    /// with a given index in a state's action list.
     pub(crate) fn to(
         &mut self,
         id: u32,
@@ -200,13 +201,13 @@ impl<S> AncestorPath<S> {
     }
 }
 
-/// A frontier of values that are computed again.
+/// A frontier of whole states that recomputes each layer along the spanning tree instead of storing it.
 pub(crate) struct Replayed<M: StateSpace> {
     space: M,
     pool: ThreadPool,
     values: Values<M>,
     replay: Replay<M::State>,
-    /// The last state that was loaded, as a sample of their size.
+    /// The last loaded state, from which the memory use per state is estimated.
     last: Option<M::State>,
 }
 

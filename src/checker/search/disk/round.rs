@@ -11,15 +11,16 @@ use crate::search::bfs::Explored;
 use crate::search::pool::ThreadPool;
 use crate::search::visited::UNKNOWN;
 
-/// The bytes per state in the table: a slot, an id, a candidate, its filter bits, and allocator overhead.
+/// The estimated memory per in-memory state of a round, in bytes: its table slot, id, candidate record, Bloom filter
+/// bits and allocator overhead.
 const BYTES: usize = 72;
 
-/// The expansions since the last pass.
+/// The successors generated since the last scan of the file of visited states.
 pub(super) struct Round {
     pub(super) expansion: Expansion,
-    /// The state id for each table index, up to the first candidate.
+    /// The state id for each index of the in-memory table, except for this round's unchecked successors.
     ids: Vec<AtomicU32>,
-    /// States with lower ids may be missing from the table.
+    /// The number of states at the last spill. States with lower ids may be only on disk.
     spilled: usize,
 }
 
@@ -50,7 +51,7 @@ impl Round {
         self.expansion.table.len() * BYTES + graph
     }
 
-    /// Finds the candidates that are known, and returns for each whether it is new.
+    /// Checks this round's successors against the file of visited states, and returns for each whether it is new.
     pub(super) fn look_up(
         &mut self,
         store: &mut Store<'_>,
@@ -114,7 +115,7 @@ impl Round {
         })
     }
 
-    /// Assigns ids to the new candidates and adds them to the spanning tree. Drops the other candidates.
+    /// Assigns ids to the successors that proved new and adds them to the spanning tree. Drops the duplicates.
     fn number(&mut self, store: &mut Store<'_>, explored: &mut Explored) {
         let end_families = |store: &mut Store<'_>, explored: &mut Explored, families| {
             for _ in explored.ancestry.families()..families {

@@ -21,10 +21,10 @@ use crate::search::signature::Signer;
 const FOR_EXPANDED: usize = 1 << 19;
 const FOR_KEPT: usize = 1 << 17;
 
-/// Retained states use at most one over this number of the memory budget.
+/// The divisor of the memory budget that gives the share for new states that are kept instead of recomputed.
 const RETAINED: usize = 4;
 
-/// Action positions use at most one over this number of the memory budget.
+/// The divisor of the memory budget that gives the share for the action indices that speed up replays.
 const POSITIONS: usize = 8;
 
 /// The memory in bytes that a program is assumed to need before it searches.
@@ -85,7 +85,7 @@ pub(crate) fn room(memory: usize, clock: &Clock<'_>) -> usize {
     free - (free / 2).min(256 << 20).max(free / 8)
 }
 
-/// The reason why a search ends early.
+/// The reason why a search on disk ends early.
 enum EarlyExit {
     Limit(Stop),
     Disk(io::Error),
@@ -106,12 +106,12 @@ struct Search<'a> {
     round: Round,
     /// The results up to the last completed round.
     explored: Explored,
-    /// The index of the spanning tree.
+    /// The rank index for parent lookups in the spanning tree.
     index: Vec<u32>,
-    /// See [`Tree::positions`].
+    /// For each state id, the index of the action that led to it; see [`Tree::positions`].
     positions: Vec<u8>,
     sums: Sums,
-    /// The memory limit of the process in bytes. `room` is the share for the results and the round.
+    /// The memory limit of the process in bytes. `room` is the part of it for the results and the current round.
     memory: usize,
     room: usize,
     max_in_memory: usize,
@@ -194,7 +194,7 @@ impl Search<'_> {
         }
     }
 
-    /// Expands the next states.
+    /// Expands the next `states` states of the current layer, and updates the layer's checksum.
     fn expand(&mut self, states: u32) -> Result<(), EarlyExit> {
         let tree = Tree {
             ancestry: &self.explored.ancestry,
@@ -238,7 +238,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Appends the positions of the new candidates, while they take a small part of the room.
+    /// Records the index of the action that led to each new state, or drops all indices if they exceed their memory
+    /// share.
     fn record_positions(&mut self, are_new: &[bool]) {
         let (first, all) = (self.explored.states(), &mut self.round.expansion.positions);
         if first > self.room / POSITIONS {
@@ -251,7 +252,7 @@ impl Search<'_> {
         all.clear();
     }
 
-    /// Frees memory between two rounds.
+    /// Frees memory between two rounds: spills a full table, and abandons liveness checking if the graph is too large.
     fn make_room(&mut self, was_full: bool) {
         if self.explored.edges.is_some() && self.room_for_round() < self.room / 8 {
             self.explored.edges = None;
@@ -262,7 +263,7 @@ impl Search<'_> {
         }
     }
 
-    /// Empties the table, between two rounds.
+    /// Empties the in-memory table of visited states between two rounds. Its fingerprints are already on disk.
     fn spill(&mut self) {
         self.model.spilled();
         // Free the old table first, so that the new one reuses its memory.

@@ -1,4 +1,4 @@
-//! The files of one search.
+//! The files of a search on disk: the visited states and, for a checkpoint, the journal and the manifest.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -27,12 +27,12 @@ pub(crate) struct Store<'a> {
     known: Log,
     record_size: usize,
     resumable: Option<Resumable<'a>>,
-    /// Bytes that may still be written.
+    /// The number of bytes that may still be written under the disk limit.
     room: u64,
     failure: Option<io::Error>,
 }
 
-/// The additional state of a store that is a checkpoint.
+/// The directory, journal and last manifest of a store that is a resumable checkpoint.
 struct Resumable<'a> {
     directory: PathBuf,
     identity: &'a Identity,
@@ -42,8 +42,8 @@ struct Resumable<'a> {
 }
 
 impl<'a> Store<'a> {
-    /// Opens or creates the files. If they hold a checkpoint, loads its tree and graph into `explored`. `agree`
-    /// receives the number of saves, and may revert the last one.
+    /// Opens or creates a search's files. If they hold a checkpoint, loads its spanning tree and graph into `explored`.
+    /// `agree` receives the checkpoint's sequence number, and may return the previous one to roll back.
     pub(crate) fn open(
         disk: &Disk,
         identity: &'a Identity,
@@ -118,13 +118,13 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Returns how many fingerprints were added.
+    /// Returns the number of fingerprints in the file of visited states.
     pub(crate) fn known_states(&self) -> usize {
         (self.known.len() / self.record_size as u64) as usize
     }
 
-    /// Scans the first `states` fingerprints on disk. Calls `found` with the `table` index and the id of each whose low
-    /// half is `wanted`, and possibly of a few others in the table.
+    /// Scans the first `states` fingerprints on disk. Calls `found` with the `table` index and the state id of each one
+    /// whose low half is `wanted`, and possibly of a few others that are in `table`.
     pub(crate) fn find_known(
         &mut self,
         states: usize,
@@ -150,7 +150,7 @@ impl<'a> Store<'a> {
         self.resumable.is_some()
     }
 
-    /// Fails unless the checkpoint has the signature that this model computes for it.
+    /// Checks that the model signature saved in the checkpoint equals the one that the running model computes.
     pub(crate) fn verify(&self, saved: Signature, own: Signature) -> Result<(), SearchError> {
         match saved == own {
             true => Ok(()),
@@ -164,7 +164,7 @@ impl<'a> Store<'a> {
         }
     }
 
-    /// Returns the directory of the files.
+    /// Returns the directory that holds the search's files.
     fn directory(&self) -> PathBuf {
         self.resumable
             .as_ref()
@@ -173,7 +173,7 @@ impl<'a> Store<'a> {
             })
     }
 
-    /// Applies an entry, and appends it to the checkpoint's journal, if there is one.
+    /// Applies a journal entry to `explored`, and appends it to the checkpoint's journal if there is one.
     #[inline]
     pub(crate) fn add(&mut self, entry: Entry<'_>, explored: &mut Explored) {
         entry.apply(explored);

@@ -1,4 +1,4 @@
-//! Divides the memory of a process that has a disk: half for its tables, half for a round.
+//! The memory budget of a process that spills to disk: half for its hash tables, half for the current round.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,16 +7,16 @@ use crate::search::bfs::{Explored, SearchContext};
 use crate::search::disk::{self, Disk};
 use crate::search::limits::Limits;
 
-/// The number of states that a process expands per round, unless it has spilled many or is short of memory.
+/// The default number of states that a process expands per round. It rises with spills, and falls if memory is short.
 const SHARE: usize = 1 << 15;
 
 /// The minimum number of states per round. Shorter rounds would spend most of their time scanning the file.
 const MIN_SHARE: usize = 1 << 10;
 
-/// A pass over this many records takes a small part of the time in which one state is expanded.
+/// The number of spilled fingerprints per state expanded in a round, at which scanning the file is still cheap.
 const RECORDS_PER_STATE: usize = 64;
 
-/// Bytes for an entry of a table, for a successor on its way to its owner, and for a new state that is sent to all.
+/// The estimated bytes per hash table entry, per successor sent to its owner, and per new state that is broadcast.
 const ENTRY: usize = 32;
 const SUCCESSOR: usize = 128;
 const CHILD: usize = 64;
@@ -47,7 +47,7 @@ impl Default for Share {
 }
 
 impl Share {
-    /// Returns the length of a round: the longest that any process wants and all have room for.
+    /// Returns the total number of states in the next round. Each process gets the largest proposal that all can fit.
     pub(super) fn round_length(all: impl Iterator<Item = Share>) -> u32 {
         let (mut wanted, mut max, mut processes) = (0, usize::MAX, 0);
         for share in all {
@@ -58,14 +58,14 @@ impl Share {
     }
 }
 
-/// Returns the bytes that a process plans with.
+/// Returns the process's memory limit in bytes, or the default for a search on disk.
 pub(super) fn memory(limits: &Limits) -> usize {
     let default = || Limits::default_memory(Disk::DEFAULT_MEMORY);
     limits.memory.unwrap_or_else(default)
 }
 
 impl Budget {
-    /// Returns `None` if the process has no disk.
+    /// Returns the memory budget of a process, or `None` if it does not spill to disk.
     pub(super) fn of(process: &Process, setting: &SearchContext<'_>) -> Option<Self> {
         let disk = process.disk.as_ref()?;
         Some(Budget {
@@ -76,12 +76,13 @@ impl Budget {
         })
     }
 
-    /// Returns whether tables with this many entries must be emptied.
+    /// Returns whether hash tables with `entries` entries exceed their memory share and must be spilled.
     pub(super) fn is_full(&self, entries: usize, explored: &Explored) -> bool {
         entries >= self.max_in_memory.min(self.half(explored) / ENTRY)
     }
 
-    /// Returns this process's proposal. Each round scans all spilled fingerprints, so rounds grow with their number.
+    /// Returns this process's proposal for the next round's size. Each round scans all spilled fingerprints, so rounds
+    /// grow with their number.
     pub(super) fn share(&self, spilled: usize, explored: &Explored) -> Share {
         let expanded = u64::from(explored.ancestry.families()).max(1);
         let successors = (explored.transitions / expanded) as usize + 1;

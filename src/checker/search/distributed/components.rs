@@ -13,13 +13,13 @@ use super::EarlyExit;
 use super::graph::Graph;
 use crate::search::fairness::Constraints;
 
-/// The colour of a trimmed state, and the component of a state that is in no fair component.
+/// The marker for a state that has no colour because it was trimmed, or that is in no fair component.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// The width of the id range whose components are checked together.
+/// The number of consecutive root ids whose components are checked for fairness in one message exchange.
 const BATCH: u32 = 1 << 18;
 
-/// Returns, for each local state, the root of the region's fair component that contains it.
+/// Returns, for each local state, the root id of the fair component of `region` that contains it, or `NONE`.
 pub(super) fn fair_components(
     graph: &Graph<'_>,
     region: &[bool],
@@ -63,7 +63,7 @@ struct Trimming<'a> {
     fair: Vec<u32>,
 }
 
-/// A transition within a colour, stored at the home of its target.
+/// An incoming transition between two states of one colour, stored by the process that holds its target.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Arrival {
     place: u32,
@@ -71,7 +71,7 @@ struct Arrival {
     label: u32,
 }
 
-/// Returns the transitions into one local state, from a sorted list.
+/// Returns the transitions into the state with the local index `place`, from a sorted list.
 fn at(arrivals: &[Arrival], place: usize) -> impl Iterator<Item = &Arrival> {
     let first = arrivals.partition_point(|arrival| arrival.place < place as u32);
     arrivals[first..]
@@ -194,7 +194,8 @@ impl Trimming<'_> {
         Ok(members)
     }
 
-    /// Checks each component for fairness at its root's home, and trims the states that this decides.
+    /// Checks each strongly connected component for fairness, in the process that holds its root. Trims the states that
+    /// are then known to be on a fair cycle or on none.
     fn judge(&mut self, members: &[usize], arrivals: &[Arrival]) -> Result<(), EarlyExit> {
         let process = self.graph.process;
         let (mut parts, mut tallies) = (process.lists(), process.lists());
@@ -255,13 +256,13 @@ impl Trimming<'_> {
     }
 }
 
-/// The fairness counts of a component, or of one process's part of it.
+/// The fairness constraints that are enabled and taken in a component, or in one process's part of it.
 #[derive(Default, Serialize, Deserialize)]
 struct Tally {
     states: usize,
-    /// For each constraint, the number of states in which it is enabled.
+    /// For each fairness constraint, the number of the component's states in which it is enabled.
     enabled: BTreeMap<u32, usize>,
-    /// The constraints that transitions within the component satisfy.
+    /// The fairness constraints that transitions within the component satisfy.
     taken: BTreeSet<u32>,
     is_cyclic: bool,
 }
@@ -270,7 +271,7 @@ struct Tally {
 enum ComponentVerdict {
     Fair,
     Unfair,
-    /// A fair path can stay only in states where none of these constraints is enabled.
+    /// A fair cycle must avoid the states in which any of these strong fairness constraints is enabled.
     Without(BTreeSet<u32>),
 }
 

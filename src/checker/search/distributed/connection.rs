@@ -1,4 +1,5 @@
-//! A connection that records its failure and shows timely a graceful shutdown, because timely would abort the process.
+//! A TCP connection for timely dataflow that records an I/O error and presents it as a graceful shutdown, because
+//! timely would abort the process.
 
 use std::io::{self, BufReader, Cursor, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -20,7 +21,7 @@ pub(super) struct Connection {
     process: usize,
     host: String,
     loss: Loss,
-    /// The current message. Only complete messages are passed on, so that a shutdown can follow any of them.
+    /// The message being read. Only complete messages are passed to timely, so that a shutdown can follow any of them.
     message: Cursor<Vec<u8>>,
 }
 
@@ -49,7 +50,7 @@ impl Connection {
     }
 }
 
-/// Replaces `message` by the next one, with its header.
+/// Reads the next timely message, including its header, into `message`.
 fn receive(from: &mut impl Read, message: &mut Vec<u8>) -> io::Result<()> {
     message.resize(HEADER, 0);
     from.read_exact(message)?;

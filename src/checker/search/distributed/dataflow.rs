@@ -24,7 +24,8 @@ use crate::search::backend::SearchError;
 /// The maximum time that a worker sleeps before it checks for a lost process.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// The time for which connections stay open after a loss, so that other processes report the lost one and not this one.
+/// The time for which connections stay open after a peer is lost, so that the other processes blame that peer and not
+/// this process.
 const GRACE: Duration = Duration::from_millis(200);
 
 /// One message from each process, or the error of the exchange.
@@ -33,7 +34,7 @@ type Received = Result<Vec<Bytes>, SearchError>;
 /// A handle to a timely worker, which has its own thread because it cannot move between threads.
 pub(super) struct Dataflow {
     index: usize,
-    /// The channel to the worker, or `None` once this process has left.
+    /// The channel to the timely worker, or `None` once this process has left the search.
     outgoing: Option<Sender<Vec<Bytes>>>,
     incoming: Receiver<Received>,
     /// The worker's thread, if it has sockets to flush and must be joined.

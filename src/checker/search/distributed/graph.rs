@@ -9,17 +9,18 @@ use super::{EarlyExit, Process};
 use crate::search::edges::{Edges, Row};
 use crate::search::limits::Clock;
 
-/// The number of states that send between two exchanges, which bounds the messages in flight.
+/// The maximum number of states that send messages per exchange, which bounds the messages in flight.
 const WAVE: usize = 1 << 15;
 
-/// The states whose home is this process. A state has a global id, and a local index (its *place*) at its home.
+/// This process's partition of the state graph. A state has a global id, and a local index (its *place*) in the process
+/// that stores it (its *home*).
 pub(super) struct Graph<'a> {
     pub(super) process: &'a Process,
     pub(super) edges: &'a Edges,
     pub(super) clock: &'a Clock<'a>,
 }
 
-/// Outgoing messages to states, grouped by home process.
+/// Outgoing messages to states, grouped by the process that stores each state.
 pub(super) struct Outbox<'a, M> {
     process: &'a Process,
     lists: Vec<Vec<(u32, M)>>,
@@ -40,7 +41,7 @@ impl Graph<'_> {
         (place * self.process.count + self.process.index) as u32
     }
 
-    /// Returns a state's local index, or `None` if its home is another process.
+    /// Returns a state's index in this partition, or `None` if another process stores the state.
     pub(super) fn place(&self, state: u32) -> Option<usize> {
         (self.process.home(state) == self.process.index)
             .then(|| state as usize / self.process.count)

@@ -53,11 +53,11 @@ struct Question<'a> {
     constraints: Constraints,
 }
 
-/// The way in which the search of a region reaches a state. The least value is the one that a single process would
-/// take.
+/// How the search for a counterexample's stem reached a state. The least value is the one that a single-process search
+/// would choose.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Predecessor {
-    /// By a step of the state `from`, which has this rank in the previous layer.
+    /// Reached by transition `step` of the state `from`, whose position in the previous layer is `rank`.
     Step {
         rank: u32,
         step: u32,
@@ -112,7 +112,8 @@ impl Question<'_> {
             }
     }
 
-    /// Searches the region breadth-first up to the first entry state, which must exist.
+    /// Searches breadth first for the nearest state that satisfies `is_entry`, which must exist. Returns its id, and
+    /// the predecessor of each local state.
     fn nearest(
         &self,
         is_entry: impl Fn(usize) -> bool,
@@ -183,7 +184,7 @@ impl Question<'_> {
         Ok(stem)
     }
 
-    /// Sends the component of `entry` to all processes, each of which finds the same cycle in it.
+    /// Returns a fair cycle through `entry`. Its component is sent to all processes, and each finds the same cycle.
     fn cycle(
         &self,
         entry: u32,
@@ -227,7 +228,7 @@ impl Question<'_> {
         stop.map_or(cycle, Err).map_err(EarlyExit::Limit)
     }
 
-    /// Evaluates `of` at a state's home, and returns the result in every process.
+    /// Evaluates `of` in the process that stores `state`, and returns the result in every process.
     fn ask<T: Serialize + for<'de> Deserialize<'de>>(
         &self,
         state: u32,

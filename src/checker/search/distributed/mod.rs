@@ -40,7 +40,7 @@ pub struct Process {
     index: usize,
     count: usize,
     dataflow: Arc<Mutex<Dataflow>>,
-    /// How many workers share the memory of this operating system process.
+    /// The number of in-process workers that share this operating system process's memory.
     local_workers: usize,
     disk: Option<Disk>,
 }
@@ -49,8 +49,8 @@ impl Process {
     /// The maximum number of processes in one search.
     pub const MOST: usize = 256;
 
-    /// Listens at `hosts[index]`, a `HOST:PORT`, and waits for the other processes for up to a minute, or until
-    /// `interrupt` is set. Connections are neither authenticated nor encrypted.
+    /// Joins a distributed search: listens at `hosts[index]`, a `HOST:PORT`, and waits for the other processes for up
+    /// to a minute, or until `interrupt` is set. Connections are neither authenticated nor encrypted.
     ///
     /// # Errors
     ///
@@ -115,7 +115,8 @@ impl Process {
         }
     }
 
-    /// Runs work that the other processes wait for. If it fails or panics, notifies them that this process has left.
+    /// Runs `work`. If it fails or panics, notifies the other processes that this one has left, so that they do not
+    /// wait.
     fn attend<R>(&self, work: impl FnOnce() -> Result<R, SearchError>) -> Result<R, SearchError> {
         let done = catch_unwind(AssertUnwindSafe(work));
         let is_in_step = match &done {
@@ -170,12 +171,13 @@ impl Process {
         decoded.collect()
     }
 
-    /// Returns an empty list for each process.
+    /// Returns one empty message list per process.
     fn lists<T>(&self) -> Vec<Vec<T>> {
         (0..self.count).map(|_| Vec::new()).collect()
     }
 
-    /// Returns the process whose visited set holds a fingerprint. Hash tables index it by different bits.
+    /// Returns the index of the process whose visited set holds a fingerprint. It uses other bits than the hash tables
+    /// do.
     fn owner(&self, fingerprint: Fingerprint) -> usize {
         (usize::from((fingerprint.low >> 8) as u16) * self.count) >> u16::BITS
     }
@@ -202,7 +204,7 @@ pub(crate) fn has_begun(
     })
 }
 
-/// Explores the state space, and checks the liveness properties.
+/// Runs this process's part of a distributed search, and then of the liveness checks.
 pub(crate) fn search(
     model: &mut dyn Reloading,
     signer: &mut dyn Signer,
@@ -229,7 +231,7 @@ fn encode(message: &impl Serialize) -> bytes::Bytes {
 /// The panic payload of all processes when the model has panicked in one of them.
 struct ModelPanicked(String);
 
-/// The reason why all processes end early.
+/// The reason why a distributed search ends early in all processes.
 enum EarlyExit {
     Limit(Stop),
     Failed(SearchError),

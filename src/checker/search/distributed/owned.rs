@@ -1,4 +1,4 @@
-//! The fingerprints that a process owns: the latest in a table and, if it has a disk, all in the file of known states.
+//! One process's partition of the visited set: recent fingerprints in a hash table and, with a disk, all in a file.
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,19 +13,19 @@ const AT_ONCE: usize = 2048;
 
 pub(super) struct OwnedFingerprints {
     table: Visited,
-    /// The state id for each number of the table. Only liveness keeps those of earlier rounds.
+    /// The state id for each table index. Ids from earlier rounds are kept only for liveness checking.
     ids: Vec<AtomicU32>,
     keeps_ids: bool,
-    /// How many records at the start of the file may be missing from the table.
+    /// The number of records at the start of the file that may be missing from the in-memory table.
     spilled: usize,
-    /// The fingerprints that the table gained in this round, in its order.
+    /// The fingerprints that this round added to the table, in insertion order. They are new unless they are on disk.
     candidates: Vec<Fingerprint>,
-    /// The table numbers that each process asked for in this round.
+    /// For each process, the table indices of the fingerprints that it queried in this round.
     asked: Vec<Vec<u32>>,
 }
 
 impl OwnedFingerprints {
-    /// Starts with an empty table. All fingerprints so far are in `store`.
+    /// Creates a partition with an empty in-memory table. All earlier fingerprints are in `store`.
     pub(super) fn after(store: Option<&Store<'_>>, keeps_ids: bool) -> Self {
         OwnedFingerprints {
             table: Visited::default(),
@@ -68,7 +68,8 @@ impl OwnedFingerprints {
         self.ids.extend(unknown);
     }
 
-    /// Finds the ids of the candidates that were spilled. Fails if the file is incomplete or unreadable.
+    /// Looks up this round's fingerprints in the file, and records the ids of those found. Fails if the file is
+    /// incomplete or unreadable.
     pub(super) fn look_up(&self, store: &mut Store<'_>, pool: ThreadPool) -> io::Result<()> {
         store.written()?;
         let wanted = self.candidates.iter().map(|candidate| candidate.low);
@@ -109,7 +110,8 @@ impl OwnedFingerprints {
         }
     }
 
-    /// Returns the state id of each queried fingerprint. For liveness, after [`OwnedFingerprints::commit`].
+    /// Returns the state id of each queried fingerprint, for liveness checking. Call [`OwnedFingerprints::commit`]
+    /// first.
     pub(super) fn ids(&self) -> Vec<Vec<u32>> {
         self.answers(|number| self.known_id(number))
     }

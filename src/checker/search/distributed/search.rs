@@ -31,7 +31,7 @@ use crate::search::signature::{Signature, Signer};
 /// The number of states that a process expands at once.
 const TURN: usize = 2048;
 
-/// The number of successors that a process caches, to avoid asking their owners again.
+/// The number of successors that a process caches, to avoid querying their fingerprints' owners again.
 const REMEMBERED: usize = 1 << 20;
 
 /// Explores the state space, as [`explore`](crate::search::bfs::explore) does in one process. Transitions and predicate
@@ -124,8 +124,8 @@ pub(super) fn agree_on_search(
     Ok(())
 }
 
-/// Returns the latest checkpoint that every process has. All save in the same rounds, so none is ahead by more than
-/// one.
+/// Returns the sequence number of the latest checkpoint that every process has. All save in the same rounds, so none is
+/// ahead by more than one.
 fn agree_on_save(process: &Process, saves: u64) -> Result<u64, SearchError> {
     let all = process.gather(&saves)?;
     let latest = all.iter().fold(saves, |latest, saves| latest.max(*saves));
@@ -142,14 +142,15 @@ fn agree_on_save(process: &Process, saves: u64) -> Result<u64, SearchError> {
 #[derive(Default, Serialize, Deserialize)]
 struct Findings {
     children: Vec<Child>,
-    /// For liveness: the predicate values of each child. `instances` has the action instances without a label yet.
+    /// The predicate values of each new state, for liveness checking. `instances` has the action instances that have no
+    /// shared fairness label yet.
     bits: Vec<u64>,
     instances: Vec<Option<Instance>>,
-    /// For each property, the child that decides it.
+    /// For each property, the index in `children` of the new state that decides it.
     found: Vec<Option<usize>>,
     actions: Vec<u64>,
     cut: u64,
-    /// The sums of the fingerprints of the expanded states and of the children.
+    /// The sums of the fingerprints of the expanded states and of the new states.
     sums: Sums,
     notes: Notes,
     stop: Option<Stop>,
@@ -159,7 +160,7 @@ struct Findings {
     disk_failure: Option<String>,
 }
 
-/// A new state.
+/// A newly found state: its parent, the transition that reached it, and the process that owns its fingerprint.
 #[derive(Serialize, Deserialize)]
 struct Child {
     family: u32,
@@ -167,7 +168,7 @@ struct Child {
     owner: u8,
 }
 
-/// The reason why a process could not expand its share.
+/// The reason why a process could not expand its share of a round's states.
 #[derive(Serialize, Deserialize)]
 enum ExpandError {
     Unstable,
@@ -204,12 +205,12 @@ struct Search<'a> {
     round_length: u32,
     explored: Explored,
     expansion: Expansion,
-    /// For liveness: the state id for each index of the expansion's table.
+    /// The state id for each index of the table of recent successors. Used only for liveness checking.
     ids: Vec<u32>,
     owned: OwnedFingerprints,
     /// The action instances, indexed by the labels that all processes share.
     instances: IndexSet<Option<Instance>>,
-    /// The index of the spanning tree.
+    /// The rank index for parent lookups in the spanning tree.
     index: Vec<u32>,
     sums: Sums,
     saved: Instant,
@@ -261,7 +262,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Returns the signature of the explored states, unless another process has a model that behaves differently.
+    /// Returns the model's signature over the explored states. Fails if another process computes a different one.
     fn agree_on_signature(&mut self, clock: Option<&Clock<'_>>) -> Result<Signature, EarlyExit> {
         let own = attempt(|| Some(self.signer.sign(&self.explored, clock)));
         let all: Result<Vec<_>, _> = gather_all(self.process, &own)?.into_iter().collect();
@@ -330,7 +331,7 @@ impl Search<'_> {
         Some(sum)
     }
 
-    /// Empties the tables that are full, between two rounds.
+    /// Empties the in-memory fingerprint tables that are full, between two rounds.
     fn make_room(&mut self) {
         let entries = self.owned.in_memory() + self.expansion.table.len();
         let is_full = |budget: &Budget| budget.is_full(entries, &self.explored);
@@ -351,7 +352,7 @@ impl Search<'_> {
         self.budget.as_ref().map(share).unwrap_or_default()
     }
 
-    /// Returns the limit that this process has reached.
+    /// Returns the time, memory or interrupt limit that this process has reached, if any.
     fn stop(&self) -> Option<Stop> {
         let clock = self.setting.clock;
         clock.stop().or_else(|| match self.budget {
@@ -360,7 +361,7 @@ impl Search<'_> {
         })
     }
 
-    /// Ends the search if the files of any process have failed. As in a single process, that is a limit.
+    /// Ends the search if any process reports a disk failure. As in a single process, that counts as reaching a limit.
     fn check_disks<'f>(
         &mut self,
         failures: impl Iterator<Item = &'f Option<String>>,
@@ -376,7 +377,8 @@ impl Search<'_> {
         Err(EarlyExit::Limit(Stop::Memory))
     }
 
-    /// Completes a round, after which `families` parents have all their children.
+    /// Runs one round: expands states, deduplicates their successors across processes, and merges the results.
+    /// Afterwards, `families` parents have all their children.
     fn round(
         &mut self,
         families: u32,
@@ -421,7 +423,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Returns whether each candidate is new, and whether this process could use its file to answer the others.
+    /// Asks each successor's owner process whether it is new, and answers the other processes' queries. Returns the
+    /// answers, and the result of reading this process's file.
     fn ask_owners(&mut self) -> Result<(Vec<bool>, io::Result<()>), SearchError> {
         let mut questions = self.process.lists();
         for candidate in &self.expansion.candidates {
@@ -434,7 +437,7 @@ impl Search<'_> {
         Ok((self.by_candidate(answers), looked_up))
     }
 
-    /// Reorders the owners' answers into the order of the candidates.
+    /// Merges the per-process answers to fingerprint queries into one list, in the order of the queried successors.
     fn by_candidate<T>(&self, answers: Vec<Vec<T>>) -> Vec<T> {
         let mut answers: Vec<_> = answers.into_iter().map(Vec::into_iter).collect();
         let owners = self
@@ -491,7 +494,8 @@ impl Search<'_> {
         findings
     }
 
-    /// Merges the findings of the next process. Appends to `owned` the ids of the children that this process owns.
+    /// Merges one process's results of a round. Appends to `owned` the ids of the new states whose fingerprints this
+    /// process owns.
     fn take(&mut self, findings: &Findings, owned: &mut Vec<u32>) {
         let first = self.explored.states();
         for (at, child) in findings.children.iter().enumerate() {
@@ -519,7 +523,8 @@ impl Search<'_> {
         self.sums.next = self.sums.next.wrapping_add(findings.sums.next);
     }
 
-    /// Learns the ids of the candidates from their owners, and sends the steps out of each state to its home.
+    /// Fetches the successors' state ids from their owners, and sends each expanded state's transitions to the process
+    /// that stores them for liveness checking.
     fn send_home(&mut self, rows: &Edges) -> Result<(), SearchError> {
         let ids = self.by_candidate(self.process.exchange(&self.owned.ids())?);
         self.ids.extend(ids);

@@ -1,27 +1,27 @@
-//! The recorded steps and predicates, on which the breadth-first search runs.
+//! The state graph that the depth-first lookahead records, and that the breadth-first search then traverses.
 
 use super::recorder::Recorder;
 use crate::search::edges::{pop_varint, unzigzag};
 use crate::search::frontier::Steps;
 use crate::search::numbers::prefetch;
 
-/// Entries are allocated in pages, because a vector that grows exists twice for a moment.
+/// The number of node entries per allocated page. Pages avoid the temporary copy that growing one vector needs.
 const PAGE: usize = 1 << 14;
 
 #[derive(Default)]
 pub(super) struct Graph {
     entries: Vec<Box<[Entry]>>,
-    /// The [`Recorder::bytes`] of each turn.
+    /// The encoded adjacency lists: one chunk of [`Recorder::bytes`] per thread and lookahead round.
     chunks: Vec<Box<[u8]>>,
-    /// For each node, whether the breadth-first search has reached it.
+    /// A bit set of the nodes that the breadth-first search has reached.
     reached: Vec<u64>,
-    /// The properties that any node settles.
+    /// The bit mask of the properties that at least one recorded state decides.
     settled: u64,
     len: usize,
     ahead: usize,
 }
 
-/// The location of a node's row.
+/// The location of a node's encoded adjacency list in the graph's chunks.
 #[derive(Clone, Copy)]
 struct Entry {
     chunk: u32,
@@ -35,17 +35,17 @@ impl Graph {
         self.len
     }
 
-    /// Returns the number of nodes that the breadth-first search has not reached.
+    /// Returns the number of states that the lookahead has found and the breadth-first search has not reached yet.
     pub(super) fn ahead(&self) -> usize {
         self.ahead
     }
 
-    /// Returns the bits of the properties that any node settles.
+    /// Returns the bit mask of the properties that at least one recorded state decides.
     pub(super) fn settled(&self) -> u64 {
         self.settled
     }
 
-    /// Returns the row of a node, if it is expanded.
+    /// Returns the bytes that start with a node's encoded adjacency list, or `None` if the node is not expanded.
     fn row<'a>(&self, chunks: &'a [Box<[u8]>], node: u32) -> Option<&'a [u8]> {
         let entry = self.entries.get(node as usize / PAGE)?[node as usize % PAGE];
         Some(&chunks.get(entry.chunk as usize)?[entry.position as usize..])
@@ -66,13 +66,14 @@ impl Graph {
         self.row(&self.chunks, node).is_some()
     }
 
-    /// Returns the properties that each node settles, or `None` if it is not expanded.
+    /// Returns for each node the bit mask of the properties that its state decides, or `None` if it is not expanded.
     pub(super) fn settles(&self, nodes: &[u32]) -> Vec<Option<u64>> {
         let rows = Vec::from_iter(nodes.iter().map(|node| self.row(&self.chunks, *node)));
         rows.into_iter().map(|row| pop_varint(&mut row?)).collect()
     }
 
-    /// Adds the results of all threads, whose nodes are below `nodes`. Returns their counts, without any steps.
+    /// Moves the threads' recorded adjacency lists into the graph. All node ids are below `nodes`. Returns a [`Steps`]
+    /// that holds only transition counts.
     pub(super) fn adopt(&mut self, recorders: &mut [Recorder], nodes: usize) -> Steps {
         self.reached.resize(nodes.div_ceil(64), 0);
         let mut steps = Steps {
@@ -102,7 +103,8 @@ impl Graph {
         steps
     }
 
-    /// Appends the steps out of expanded nodes, and the nodes that they reach first.
+    /// Follows the recorded transitions of `nodes` for the breadth-first search. Appends them to `steps`, and the newly
+    /// reached nodes to `new`.
     pub(super) fn expand(&mut self, nodes: &[u32], steps: &mut Steps, new: &mut Vec<u32>) {
         let chunks = std::mem::take(&mut self.chunks);
         let rows = Vec::from_iter(nodes.iter().filter_map(|node| self.row(&chunks, *node)));
@@ -119,7 +121,7 @@ impl Graph {
         self.chunks = chunks;
     }
 
-    /// Appends the steps out of one state, of which the first has this place.
+    /// Appends one state's transitions to `steps`, starting at index `first`, and its newly reached targets to `new`.
     #[inline]
     pub(super) fn follow(
         &mut self,

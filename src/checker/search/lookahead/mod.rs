@@ -1,10 +1,12 @@
-//! A frontier that explores depth first, and lets the breadth-first search follow on the recorded graph.
+//! Depth-first lookahead: a frontier that expands states depth first and records the graph, which the breadth-first
+//! search then traverses without calling the model.
 //!
-//! Depth first, a state is expanded while it is still in the cache, and few states exist at a time. The breadth-first
-//! search still numbers the states, so depths and counterexamples are the same as with any other frontier. Where it
-//! reaches a state that is not expanded yet, that state is expanded on demand, which earns a budget for going deeper.
+//! Depth first, a state is expanded while it is still in the CPU cache, and few states are in memory at a time. The
+//! breadth-first search still numbers the states, so depths and counterexamples are the same as with any other
+//! frontier. When it reaches an unexpanded state, that state is expanded on demand, followed by a bounded number of
+//! depth-first expansions. One such round of expansions is a *turn*.
 //!
-//! On request no graph is recorded. The breadth-first search then sees only the initial states.
+//! In pure depth-first mode no graph is recorded, and the breadth-first search sees only the initial states.
 
 mod graph;
 mod nodes;
@@ -28,12 +30,12 @@ use recorder::Recorder;
 pub(crate) use speculation::Speculation;
 use turn::{Leaf, Leaves, Stack, Turn};
 
-/// The number of depth-first expansions allowed per on-demand expansion. It bounds the factor by which a shallow state
-/// is delayed.
+/// The number of speculative depth-first expansions allowed for each state that the breadth-first search needs. It
+/// bounds the factor by which the lookahead delays a shallow state.
 const BUDGET: usize = if cfg!(test) { 8 } else { 256 };
-/// A space of up to this many states is searched breadth first.
+/// The number of states that are explored purely breadth first, before the lookahead starts.
 const MIN_STATES: usize = if cfg!(test) { 16 } else { 1024 };
-/// The expansions that each thread makes between two turns of the breadth-first search.
+/// The number of states that each thread expands depth first before the breadth-first search continues.
 const TURN: usize = 4096;
 
 pub(crate) struct Lookahead<'a, M: StateSpace> {
@@ -47,7 +49,7 @@ pub(crate) struct Lookahead<'a, M: StateSpace> {
     recorders: Vec<Recorder>,
     layer: VecDeque<u32>,
     next: VecDeque<u32>,
-    /// The nodes that the last expansion reached for the first time.
+    /// The nodes that the breadth-first search reached for the first time in its last batch.
     new: Vec<u32>,
     /// The bits of the predicates that the breadth-first search still needs.
     open: u64,
@@ -77,8 +79,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Returns the number of depth-first expansions allowed per on-demand expansion. It is zero after a violation, and
-    /// once half of a limit is spent.
+    /// Returns the number of speculative expansions allowed for each state that the breadth-first search needs. It is
+    /// zero for a small graph, after a violation, and once half of the time or memory limit is used.
     fn budget(&self, clock: &Clock<'_>) -> usize {
         match self.graph.len() <= MIN_STATES || self.is_violated() || clock.is_half_spent() {
             true => 0,
@@ -86,7 +88,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         }
     }
 
-    /// Expands `roots`, and up to `budget` further states per root. Returns the counts and any limit, but no steps.
+    /// Expands `roots`, and depth first up to `budget` further states per root. Returns a [`Steps`] that holds only
+    /// transition counts and any limit that was reached.
     fn explore(&mut self, roots: Stack<M::State>, budget: usize, clock: &Clock<'_>) -> Steps {
         if budget > 0 {
             self.speculation.begin();
@@ -101,7 +104,7 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
             invariants: self.compiled.invariants,
             open: self.open,
         };
-        // A few expansions are not worth sharing.
+        // A few expansions are not worth distributing among threads.
         let is_few = roots.len() * (budget + 1) < 8 * self.pool.threads();
         let pool = if is_few { ThreadPool::ALONE } else { self.pool };
         let recorders = &mut self.recorders[..pool.threads()];
@@ -117,8 +120,8 @@ impl<'a, M: StateSpace> Lookahead<'a, M> {
         steps
     }
 
-    /// Runs one turn of the depth-first search that records no graph. The initial states count as expanded only at the
-    /// end.
+    /// Runs one round of the pure depth-first search, which records no graph. The initial states are reported as
+    /// expanded only after the last round.
     fn descend(&mut self, clock: &Clock<'_>) -> Steps {
         let roots = (0..self.pool.threads())
             .filter_map(|_| self.leaves.pop())

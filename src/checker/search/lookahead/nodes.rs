@@ -1,4 +1,4 @@
-//! The visited set of a depth-first exploration by several threads.
+//! The concurrent visited set of the depth-first lookahead.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -10,19 +10,19 @@ use crate::search::numbers::{SHARDS, Shards, prefetch};
 use crate::search::pool::ThreadPool;
 use crate::search::visited::FULL;
 
-/// The number of node ids that a thread reserves at once.
+/// The number of graph node ids that a thread reserves at once.
 const RESERVED: u32 = 1024;
 
-/// A map from fingerprints to graph nodes.
+/// A concurrent map from state fingerprints to node ids of the lookahead's graph.
 ///
-/// The large tables change only between turns, so threads read them without a lock, and their cache misses overlap.
+/// The large tables change only between rounds of expansions, so threads read them without a lock and can prefetch.
 pub(super) struct Nodes {
     settled: Shards,
     added: Box<[Added; SHARDS]>,
     unreserved: AtomicU32,
 }
 
-/// The nodes of the current turn. Each lock has its own cache line.
+/// One locked shard of the fingerprints that were added in the current round. Each shard has its own cache line.
 #[derive(Default)]
 #[repr(align(64))]
 struct Added(Mutex<HashMap<u64, u32>>);
@@ -36,13 +36,13 @@ impl Nodes {
         }
     }
 
-    /// Returns the nodes that were added in earlier turns.
+    /// Returns the lock-free table of the fingerprints that were added in earlier rounds.
     pub(super) fn settled(&self) -> &Shards {
         &self.settled
     }
 
-    /// Returns the node of a fingerprint that no earlier turn added, and whether it is new. New ids come from
-    /// `reserved`.
+    /// Returns the node id of a fingerprint that no earlier round added, and whether it is new. New ids come from the
+    /// thread's `reserved` range.
     #[inline]
     pub(super) fn insert(&self, fingerprint: u64, reserved: &mut Range<u32>) -> (u32, bool) {
         if reserved.start == reserved.end {
@@ -65,7 +65,7 @@ impl Nodes {
         self.unreserved.load(Ordering::Relaxed) as usize
     }
 
-    /// Ends a turn by moving its nodes into the lock-free tables.
+    /// Ends a round by moving its new fingerprints from the locked shards into the lock-free table.
     pub(super) fn settle(&mut self, pool: ThreadPool) {
         let share = SHARDS.div_ceil(pool.threads());
         let shares = self

@@ -1,4 +1,4 @@
-//! One thread's record of the states that it expands.
+//! Per-thread recording of the states and transitions that the depth-first lookahead explores.
 
 use std::ops::Range;
 
@@ -6,34 +6,35 @@ use super::nodes::Nodes;
 use crate::search::edges::{push_varint, zigzag};
 use crate::search::numbers::NONE;
 
-/// The size of a thread's cache of recent successors. Most steps lead to a recently reached state.
+/// The number of slots in a thread's cache of recent successors. Most transitions lead to a recently reached state.
 const RECENT: usize = 1 << 13;
 
-/// One thread's results since they were last added to the graph.
+/// One thread's buffer of expanded states and their transitions, not yet merged into the lookahead's graph.
 #[derive(Default)]
 #[repr(align(128))]
 pub(super) struct Recorder {
     keeps_rows: bool,
-    /// The expanded nodes, each with the position of its row in `bytes`.
+    /// The expanded nodes, each with the offset of its adjacency list in `bytes`.
     pub(super) rows: Vec<(u32, usize)>,
-    /// The encoded rows. Each has the properties that its node decides, the number of steps, and each target relative
-    /// to the node.
+    /// The varint-encoded adjacency lists. Each has the mask of the properties that its state decides, the number of
+    /// transitions, and each target id relative to the source.
     pub(super) bytes: Vec<u8>,
-    /// The number of new nodes, and the properties that any of them settles.
+    /// The number of newly found states. `settled` is the mask of the properties that any of them decides.
     pub(super) found: usize,
     pub(super) settled: u64,
     pub(super) tally: Vec<u64>,
     pub(super) cut: u64,
     /// The greatest depth of an expanded state.
     pub(super) depth: u32,
-    /// The total number of expansions. With `calls`, it determines the audit's samples.
+    /// The number of states that this thread has expanded. With `calls`, it selects the states to check for
+    /// determinism.
     pub(super) expanded: usize,
     pub(super) calls: usize,
-    /// The expanded states of the current batch: each node, the properties that it settles, and the end of its targets.
+    /// The expanded states of the current batch: node id, mask of decided properties, and end index in `targets`.
     states: Vec<(u32, u64, usize)>,
     pub(super) fingerprints: Vec<u64>,
     pub(super) targets: Vec<u32>,
-    /// The indices of the targets that are not in the cache of recent successors.
+    /// The indices of the batch's successors that missed the cache of recent successors.
     unknown: Vec<usize>,
     reserved: Range<u32>,
     recent: Vec<(u64, u32)>,
@@ -53,7 +54,7 @@ impl Recorder {
         }
     }
 
-    /// Records that the fingerprints since the last call are those of the successors of `node`.
+    /// Ends the expansion of `node`: the fingerprints pushed since the last call become its successors.
     #[inline]
     pub(super) fn end_state(&mut self, node: u32, settles: u64, depth: u32) {
         self.depth = self.depth.max(depth);
@@ -63,7 +64,8 @@ impl Recorder {
         self.calls += 1 + self.fingerprints.len() - start;
     }
 
-    /// Looks up the targets of a batch. Writes the node of each to `new`, or [`NONE`] if it was known.
+    /// Looks up or inserts the batch's successors in the visited set. Writes to `new` the node id of each new one, and
+    /// [`NONE`] for each known one.
     pub(super) fn look_up(&mut self, nodes: &Nodes, new: &mut Vec<u32>) {
         let mut count = 0;
         self.unknown.resize(self.fingerprints.len(), 0);
@@ -91,7 +93,7 @@ impl Recorder {
         self.fingerprints.clear();
     }
 
-    /// Encodes the rows of a batch that was looked up.
+    /// Encodes the adjacency lists of the batch's states, after their successors were looked up, and clears the batch.
     pub(super) fn end_batch(&mut self) {
         let mut start = 0;
         for (node, settles, end) in self.states.drain(..).filter(|_| self.keeps_rows) {

@@ -9,7 +9,8 @@ use crate::search::identifier::Restart;
 
 #[derive(Default)]
 pub(crate) struct Speculation {
-    /// Whether to search without recording the graph, until a violation needs a path.
+    /// Whether to search purely depth first, without recording the graph. Cleared when a violation needs a
+    /// counterexample.
     is_depth_first: AtomicBool,
     has_begun: AtomicBool,
     is_withdrawn: AtomicBool,
@@ -23,7 +24,8 @@ impl Speculation {
         }
     }
 
-    /// Returns whether looking ahead is allowed, and wastes nothing: the search is for safety, and covers the space.
+    /// Returns whether the depth-first lookahead may be used and wastes no work: the search checks only safety, and
+    /// will explore the whole state space.
     pub(crate) fn suits(&self, setting: &SearchContext<'_>) -> bool {
         let is_limited = setting.max_depth.or(setting.limits.max_states).is_some();
         let is_whole = setting.enough.is_empty() && !is_limited;
@@ -34,7 +36,7 @@ impl Speculation {
         self.is_depth_first.load(Ordering::Relaxed)
     }
 
-    /// Restarts the search, so that it records the graph.
+    /// Restarts the search with graph recording on, so that it can construct a counterexample.
     pub(super) fn need_graph(&self) -> ! {
         self.is_depth_first.store(false, Ordering::Relaxed);
         resume_unwind(Box::new(Restart))
@@ -48,13 +50,14 @@ impl Speculation {
         self.has_begun.load(Ordering::Relaxed)
     }
 
-    /// Forbids looking ahead, after a failure that may be due to the order of expansions. Returns whether the search
-    /// did look ahead, and should be repeated.
+    /// Disables the depth-first lookahead, after a failure that may be due to the order of expansions. Returns whether
+    /// the lookahead had run, in which case the search should be repeated.
     pub(crate) fn withdraw(&self) -> bool {
         !self.is_withdrawn.swap(true, Ordering::Relaxed) && self.has_begun()
     }
 
-    /// Restarts the search in breadth-first order if it has looked ahead, and otherwise resumes the panic.
+    /// Handles a predicate's panic: restarts the search breadth first if the lookahead has run, or else resumes the
+    /// panic.
     pub(super) fn fail(&self, panic: Box<dyn Any + Send>) -> ! {
         self.withdraw();
         resume_unwind(if self.has_begun() {

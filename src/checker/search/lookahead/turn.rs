@@ -1,4 +1,4 @@
-//! The depth-first expansions between two blocks of the breadth-first search.
+//! One round (*turn*) of parallel depth-first expansions, between two batches of the breadth-first search.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicIsize, Ordering};
@@ -18,10 +18,10 @@ use crate::search::numbers::NONE;
 
 /// The number of successors that are looked up together, so that their cache misses overlap.
 const BATCH: usize = 24;
-/// The number of expansions between two checks of the limits and of the budget.
+/// The number of state expansions between two checks of the run's limits and of the shared expansion budget.
 const STRIDE: usize = 32;
 
-/// A state that is not expanded yet.
+/// A state that the lookahead has found but not expanded yet.
 pub(super) struct Leaf<S> {
     pub(super) state: S,
     /// The bit mask of the properties that the state decides.
@@ -30,25 +30,26 @@ pub(super) struct Leaf<S> {
     pub(super) depth: u32,
 }
 
-/// Leaves by node, the most recent last.
+/// The unexpanded states by node id, the most recently found last.
 pub(super) type Leaves<S> = IndexMap<u32, Leaf<S>, FixedState>;
 pub(super) type Stack<S> = Vec<(u32, Leaf<S>)>;
 
-/// The data that the threads share during a turn.
+/// The data that the threads share during one round of depth-first expansions.
 pub(super) struct Turn<'a, M: StateSpace> {
     pub(super) space: M,
     pub(super) speculation: &'a Speculation,
     pub(super) clock: &'a Clock<'a>,
     pub(super) nodes: &'a Nodes,
     pub(super) leaves: Mutex<&'a mut Leaves<M::State>>,
-    /// The number of remaining expansions, not counting those of the roots.
+    /// The number of speculative expansions left in this round. Expanding the roots does not count against it.
     pub(super) budget: AtomicIsize,
     pub(super) invariants: u64,
     pub(super) open: u64,
 }
 
 impl<M: StateSpace> Turn<'_, M> {
-    /// Makes one thread's expansions. Returns the states that are left on its stack, and any limit that was reached.
+    /// Expands `roots` on this thread, then continues depth first while the budget lasts. Returns the unexpanded states
+    /// on its stack, and any limit that was reached.
     pub(super) fn run(
         &self,
         mut roots: Stack<M::State>,
@@ -103,7 +104,7 @@ impl<M: StateSpace> Turn<'_, M> {
         }
     }
 
-    /// Appends the successors of a leaf, each with its depth.
+    /// Computes a state's successors, appends them with their depth to `successors`, and records their fingerprints.
     #[inline]
     fn expand(
         &self,
@@ -128,10 +129,10 @@ impl<M: StateSpace> Turn<'_, M> {
         });
     }
 
-    /// Returns the bits of the open properties that a state settles.
+    /// Returns the bit mask of the undecided properties that this state decides.
     fn evaluate(&self, state: &M::State) -> u64 {
         let bits = catch_unwind(AssertUnwindSafe(|| self.space.evaluate(state, self.open)));
-        // The breadth-first search may settle the property before it reaches this state.
+        // A breadth-first search may decide the property earlier, and never evaluate it in this state.
         let bits = bits.unwrap_or_else(|panic| self.speculation.fail(panic));
         (bits ^ self.invariants) & self.open
     }

@@ -1,7 +1,7 @@
-//! Hashes of the contents of parts.
+//! Content hashes of the interned components (*parts*) of states.
 //!
-//! The numbers in a row depend on the order of discovery. Fingerprints that a checkpoint or another process relies on
-//! are therefore computed from these hashes.
+//! The ids of interned values depend on the order of discovery. Fingerprints that a checkpoint or another process
+//! relies on are therefore computed from these hashes instead.
 
 use foldhash::HashMap;
 
@@ -26,7 +26,7 @@ impl Digests {
         Digests { hashing, parts }
     }
 
-    /// Hashes the values that were interned since the last call. Refuses the model if two of them collide.
+    /// Hashes the values that were interned since the last call. Aborts the search if two of them collide.
     pub(super) fn update(&mut self, decoder: &dyn Decoder) {
         for (index, part) in self.parts.iter_mut().enumerate() {
             for value in part.digests.len() as u32.. {
@@ -47,7 +47,7 @@ impl Digests {
         }
     }
 
-    /// Appends the hashes of the parts of some rows.
+    /// Encodes states for fingerprinting: appends to `bytes` the content hash of each interned value in `rows`.
     pub(super) fn encode(&self, rows: &[u32], bytes: &mut Vec<u8>) {
         bytes.reserve(rows.len() * self.hashing.bits() as usize / 8);
         for row in rows.chunks_exact(self.parts.len()) {

@@ -1,6 +1,7 @@
-//! The steps out of a piece of a layer.
+//! Computes the successors of a chunk of states from the memoization tables.
 //!
-//! Any thread can look them up. Lookups that miss are put aside, and the leading thread completes them.
+//! Any thread can do the lookups. Those that miss are deferred, and the leading thread completes them by running the
+//! model.
 
 use std::ops::Range;
 
@@ -10,37 +11,37 @@ use super::{Machine, Missing, NewValue, Question, RowLookup, Sample};
 use crate::search::defects::{Defect, has};
 use crate::search::fairness::PLAIN;
 
-/// Consecutive states of a layer, with the values of their predicates.
+/// A chunk of consecutive states of a breadth-first layer, as rows of interned ids, with their predicate values.
 #[derive(Default)]
 pub(super) struct Piece {
     pub(super) rows: Vec<u32>,
     pub(super) bits: Vec<u64>,
 }
 
-/// The transitions out of a piece of a layer, before the boundary is applied.
+/// The transitions out of a chunk of states, before successors outside the model's boundary are dropped.
 #[derive(Default)]
 pub(super) struct Expanded {
     pub(super) from: Piece,
-    /// The range of steps of each state. States whose moves missed in the tables have their steps last.
+    /// The index range of each source state's transitions. Those of states whose action lookup missed come last.
     pub(super) spans: Vec<Range<usize>>,
     pub(super) kinds: Vec<u16>,
     pub(super) labels: Vec<u32>,
     pub(super) targets: Vec<u32>,
-    /// The steps that may lead to new states, each with its source. An initial state has none.
+    /// The transitions that may lead to new states, as (transition index, source index). Initial states have no source.
     pub(super) unknown: Vec<(u32, u32)>,
-    /// The values of the opaque predicates in the targets of some steps, if they are known already.
+    /// The already computed values of unmemoized predicates in successors, as (transition index, predicate bits).
     pub(super) evaluated: Vec<(u32, u64)>,
-    /// The states whose moves missed in the tables. `listing` is the progress of the last one.
+    /// The source states whose enabled actions were not in the tables. `listing` is the progress on the last one.
     unlisted: Vec<usize>,
     listing: Listing,
     moves: Vec<u32>,
-    /// The part changes that are still to be looked up. These can complete in any order, unlike those in `ordered`.
+    /// The deferred lookups of successors' components that can complete in any order, unlike those in `ordered`.
     answers: Vec<Pending>,
     ordered: Vec<(Pending, NewValue)>,
     done: usize,
 }
 
-/// A pending lookup for one part of a successor's row.
+/// A deferred table lookup for the value of one component of a successor state.
 #[derive(Clone, Copy)]
 struct Pending {
     question: Question,
@@ -50,7 +51,7 @@ struct Pending {
 }
 
 impl Expanded {
-    /// Looks up the transitions out of a piece, and sets the misses aside.
+    /// Looks up the transitions out of the states in `from`, and defers the lookups that miss.
     pub(super) fn expand(
         &mut self,
         from: Piece,
@@ -95,7 +96,8 @@ impl Expanded {
         self.ordered = ordered;
     }
 
-    /// Repeats the lookups that missed, up to the next miss.
+    /// Retries the deferred lookups. Returns the next miss as an error, for the caller to compute before it calls
+    /// again.
     pub(super) fn complete(&mut self, machine: &Machine, width: usize) -> Result<(), Box<Missing>> {
         while let Some(state) = self.unlisted.last() {
             self.push(*state, |_| OPEN, machine, width)?;
@@ -114,7 +116,7 @@ impl Expanded {
         Ok(())
     }
 
-    /// Appends the steps out of one state, with their changes still pending.
+    /// Appends one state's transitions. Each successor starts as a copy of the state, with its table lookups deferred.
     #[inline]
     fn push(
         &mut self,
@@ -192,7 +194,8 @@ impl Expanded {
         &self.targets[step * width..][..width]
     }
 
-    /// Returns the memoized results for one state, without its stuttering step, for an audit.
+    /// Returns one state's memoized transitions, except stuttering, and its predicate values, to compare with the
+    /// model.
     pub(super) fn sample(&self, state: usize, machine: &Machine, width: usize) -> Sample<'_> {
         let Range { start, end } = self.spans[state];
         let end = end - usize::from(machine.stutter.is_some());

@@ -1,4 +1,4 @@
-//! A frontier that stores each state as a row of interned parts.
+//! The frontier of the memoized search, which stores each state as a row of ids of its interned components.
 
 use std::collections::VecDeque;
 
@@ -15,7 +15,7 @@ use crate::search::limits::Clock;
 use crate::search::pool::ThreadPool;
 use crate::search::visited::Visited;
 
-/// The number of pieces that each of several threads expands before their successors are numbered.
+/// The number of chunks of states that each thread expands per batch of a multithreaded search.
 const PIECES: usize = 8;
 
 /// A frontier whose transitions come from memoization tables.
@@ -26,30 +26,31 @@ pub(crate) struct Memoized<'a> {
     pub(super) workers: Vec<Worker>,
     pub(super) layer: VecDeque<Piece>,
     pub(super) next: VecDeque<Piece>,
-    /// The number of states that `next` may still take, if it is limited. Later ones are dropped.
+    /// The number of states that may still be added to the next layer, if limited. Further states are dropped.
     pub(super) room: Option<usize>,
-    /// The pieces of the last expansion, followed by spare buffers.
+    /// The transitions of the last expanded batch, one entry per chunk of states, followed by spare buffers.
     block: Vec<Expanded>,
-    /// The bits of the predicates that are memoized.
+    /// The bit mask of the memoized predicates that the search still needs.
     open: u64,
-    /// The calls into the model that an unmemoized search would have made; `None` unless the search is audited.
+    /// The number of model calls that an unmemoized search would have made, which paces the determinism checks. `None`
+    /// if the additional checks at the start of a search are off.
     calls: Option<usize>,
 }
 
-/// The memoization tables, with the learner that fills them.
+/// A model's memoization tables, with the adapter that runs the model to fill them on a miss.
 pub(super) struct MemoizedModel<'a> {
     pub(super) machine: Machine,
     learner: Box<dyn Learner + 'a>,
     inspector: Box<dyn Inspector + 'a>,
     identifier: &'a Identifier,
     digests: Option<Digests>,
-    /// The bits of the open predicates that are not memoized.
+    /// The bit mask of the unmemoized predicates that the search still needs.
     opaque: u64,
     pub(super) width: usize,
 }
 
 impl MemoizedModel<'_> {
-    /// Repeats a lookup, computing each missing result, until it succeeds.
+    /// Retries a table lookup until it succeeds, running the model to compute each missing result.
     pub(super) fn learn<R>(
         &mut self,
         mut look_up: impl FnMut(&Machine) -> Result<R, Box<Missing>>,
@@ -62,7 +63,7 @@ impl MemoizedModel<'_> {
         }
     }
 
-    /// Computes the results that were missing during the expansion of a piece.
+    /// Completes the lookups that missed while a chunk of states was expanded, by running the model.
     fn complete(&mut self, expanded: &mut Expanded) {
         let width = self.width;
         self.learn(|machine| expanded.complete(machine, width));
@@ -122,7 +123,7 @@ impl<'a> Memoized<'a> {
         }
     }
 
-    /// Returns the steps out of a state or, without a state, only the initial states as targets.
+    /// Returns the transitions out of one state. Given `None`, returns the initial states as the targets.
     pub(super) fn expand_one(&mut self, row: Option<&[u32]>) -> Expanded {
         let (model, mut expanded) = (&mut self.model, Expanded::default());
         if let Some(row) = row {
@@ -136,7 +137,7 @@ impl<'a> Memoized<'a> {
         expanded
     }
 
-    /// Returns the targets of [`Memoized::expand_one`] that are within the boundary.
+    /// Returns the concatenated rows of the targets of [`Memoized::expand_one`] that are within the model's boundary.
     pub(super) fn successors(&mut self, row: Option<&[u32]>) -> Vec<u32> {
         let (expanded, model) = (self.expand_one(row), &self.model);
         if !model.machine.is_bounded {
@@ -148,7 +149,7 @@ impl<'a> Memoized<'a> {
         within.flat_map(|(row, _)| row).copied().collect()
     }
 
-    /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
+    /// Returns the fingerprint of each state in `rows`, or `None` for a state outside the model's boundary.
     pub(super) fn fingerprints(&mut self, rows: &[u32]) -> &[Option<Fingerprint>] {
         self.workers[0].identify(rows, None, self.model.context())
     }
@@ -167,7 +168,7 @@ impl<'a> Memoized<'a> {
     }
 
     /// Compares memoized transitions with the model's own, and panics if they differ. Checks at least one state of the
-    /// piece, and more at the start of an audited search.
+    /// chunk with index `piece`, and more at the start of an audited search.
     fn audit(&mut self, piece: usize) {
         let (expanded, model) = (&self.block[piece], &mut self.model);
         let mut verify = |state| {
@@ -176,7 +177,7 @@ impl<'a> Memoized<'a> {
                 panic!("the model is nondeterministic, or a memoized result is stale: {why}");
             }
         };
-        // The choice varies from piece to piece.
+        // The sampled state varies from chunk to chunk.
         verify(expanded.kinds.len() % expanded.spans.len());
         for (state, steps) in expanded.spans.iter().enumerate() {
             let repeats @ 1.. = self.calls.map_or(0, audit::initial_repeats) else {
@@ -188,7 +189,7 @@ impl<'a> Memoized<'a> {
     }
 }
 
-/// Appends states to a queue whose pieces are full, except for the last.
+/// Appends states and their predicate values to a queue of fixed-size chunks, filling the last chunk first.
 pub(super) fn push(pieces: &mut VecDeque<Piece>, mut rows: &[u32], mut bits: &[u64], width: usize) {
     while !bits.is_empty() {
         let last = pieces.pop_back_if(|last| last.bits.len() < PIECE);

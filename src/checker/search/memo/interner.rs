@@ -1,4 +1,4 @@
-//! Numbers values by `==`.
+//! Interns values: equal values get the same dense id.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -7,10 +7,11 @@ use std::ops::Index;
 use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 
-/// Distinct values, numbered from zero in order of appearance.
+/// A set of distinct values, each with an id, assigned from zero in order of insertion.
 pub(crate) struct Interner<T>(IndexSet<Key<T>, FixedState>);
 
-/// Stateright asks only for `PartialEq`, and treats it as an equivalence.
+/// A wrapper that implements `Eq` for a `PartialEq` value. Stateright requires only `PartialEq`, and treats it as an
+/// equivalence.
 #[derive(PartialEq, Hash)]
 struct Key<T>(T);
 
@@ -29,13 +30,13 @@ impl<T> Default for Interner<T> {
 }
 
 impl<T: PartialEq + Hash> Interner<T> {
-    /// Returns the number of a value, and whether the value is new.
+    /// Interns a value, and returns its id and whether it is new.
     pub(crate) fn insert(&mut self, value: T) -> (u32, bool) {
         let (number, is_new) = self.0.insert_full(Key(value));
         (number as u32, is_new)
     }
 
-    /// Returns the number of a value that is interned.
+    /// Returns the id of a value, or `None` if it is not interned.
     pub(crate) fn number(&self, value: &T) -> Option<u32>
     where
         T: Eq,

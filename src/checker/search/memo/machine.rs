@@ -1,45 +1,46 @@
-//! The memoized steps and predicates of a model.
+//! The storage of a model's memoized actions (*moves*) and predicate values.
 
 use super::tables::{Missing, OPEN, Question, RowLookup, Tables};
 use crate::search::fairness::Labels;
 use crate::search::numbers::{NONE, prefetch};
 
-/// The maximum number of parts of a state.
+/// The maximum number of separately interned components (*parts*) of a state.
 pub(crate) const MAX_PARTS: usize = u64::BITS as usize;
 
-/// A memoized action: its effect on a row, valid in every state that lists it.
+/// A memoized action: the changes that it makes to a state's components, valid in every state in which it is listed.
 pub(crate) struct Move<'a> {
     pub(crate) kind: u16,
     /// The action's fairness label, from [`Machine::labels`].
     pub(crate) label: u32,
-    /// The sort key of the move within its state. Moves of equal rank keep the order of their lists.
+    /// The action's sort key among the actions of a state. Actions of equal rank keep the order of their lists.
     pub(crate) rank: u16,
-    /// The new value of each part that changes.
+    /// The index and the new value of each state component that the action changes.
     pub(crate) changes: &'a [(u8, NewValue)],
-    /// The lookup for further moves, which follow all those of [`Machine::first`].
+    /// The table lookup for follow-up actions, which are listed after all those from [`Machine::first`].
     pub(crate) later: Option<Question>,
 }
 
-/// The new value of a part.
+/// The value that a memoized action assigns to a state component: a constant id, or the result of a table lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum NewValue {
     Value(u32),
-    /// The value is looked up in the tables, keyed by the source state.
+    /// The result of this memoized function on the source state.
     Answer(Question),
-    /// The value is looked up after all earlier changes are applied. Slower than [`NewValue::Answer`].
+    /// The result of this memoized function on the successor, after the action's earlier changes. Slower than
+    /// [`NewValue::Answer`].
     Then(Question),
 }
 
-/// An element of a list of moves.
+/// An element of a memoized list of enabled actions: one action, or a nested list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Entry {
-    /// The move with this number.
+    /// The memoized action with this id.
     Move(u32),
-    /// All moves of the list that this lookup returns.
+    /// All actions in the list that this memoized function returns for the state.
     List(Question),
 }
 
-/// A view of a [`Move`] that is encoded in the arena [`Machine::code`].
+/// A borrowed view of a memoized action ([`Move`]) that is encoded in the arena [`Machine::code`].
 pub(super) struct StoredMove<'a> {
     pub(super) kind: u16,
     pub(super) label: u32,
@@ -60,27 +61,27 @@ impl StoredMove<'_> {
     }
 }
 
-/// The bit that marks an encoded entry as an [`Entry::List`].
+/// The tag bit that marks an encoded element of an action list as an [`Entry::List`].
 const LIST: u32 = 1 << 31;
 
-/// The progress of listing a state's moves, so that a miss does not restart the listing.
+/// The progress of collecting a state's enabled actions, so that it can resume after a table miss.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// The number of completed lists of [`Machine::first`].
+    /// The number of action lists of [`Machine::first`] that are already collected.
     lists: usize,
-    /// The number of moves from these lists. `moves` counts those from all completed lists.
+    /// The number of actions collected from [`Machine::first`]. `moves` also counts the completed follow-up lists.
     first: usize,
     moves: usize,
-    /// The number of first moves whose later moves are listed.
+    /// The number of collected actions whose follow-up actions are already collected too.
     later: usize,
 }
 
-/// A group of predicates that read the same parts, and so are memoized together.
+/// A group of predicates that read the same state components, and so are memoized together.
 pub(super) struct Group {
     pub(super) bits: u64,
-    /// The bit mask of the parts that the group's predicates read.
+    /// The bit mask of the state components that the group's predicates read.
     pub(super) parts: u64,
-    /// The question whose answer is an index into [`Machine::values`].
+    /// The memoized function that evaluates the group. Its result is an index into [`Machine::values`].
     pub(super) question: Question,
 }
 
@@ -89,9 +90,9 @@ pub(super) struct Group {
 pub(crate) struct Machine {
     pub(crate) tables: Tables,
     pub(crate) labels: Labels,
-    /// The lookups whose lists, concatenated, are the moves of a state.
+    /// The memoized functions whose results, concatenated, list a state's enabled actions.
     pub(crate) first: Vec<Question>,
-    /// The lookup that returns whether any [`Move::later`] applies to a state.
+    /// The memoized function that tells whether a state has any follow-up actions ([`Move::later`]).
     pub(crate) has_later: Option<Question>,
     /// The kind of the stuttering step that every state has, if stuttering is allowed.
     pub(crate) stutter: Option<u16>,
@@ -99,20 +100,20 @@ pub(crate) struct Machine {
     pub(crate) opaque: u64,
     /// Whether a state can be outside the model's boundary.
     pub(crate) is_bounded: bool,
-    /// Whether states are identified by their representatives.
+    /// Whether symmetry reduction is on, so that a state has the fingerprint of its representative.
     pub(crate) is_symmetric: bool,
     is_ranked: bool,
-    /// The encoded moves and lists, in one arena so that a list is near its moves. A list is its length and its
-    /// entries. A move is its rank and kind, label, later list, number of changes, and two words per change.
+    /// The encoded actions and action lists, in one arena for locality. A list is its length and its entries. An action
+    /// is its rank and kind, label, follow-up list, number of changes, and two words per change.
     code: Vec<u32>,
-    /// The offset in `code` of the empty list of moves. All questions share it, so it stays in the CPU cache.
+    /// The offset in `code` of the empty action list. All lookups share it, so it stays in the CPU cache.
     empty_list: Option<u32>,
     groups: Vec<Group>,
     values: Vec<u64>,
 }
 
 impl Machine {
-    /// Stores a move, and returns its number.
+    /// Stores a memoized action, and returns its id.
     pub(crate) fn add_move(&mut self, step: &Move<'_>) -> u32 {
         self.is_ranked |= step.rank != 0;
         let head = u32::from(step.rank) << 16 | u32::from(step.kind);
@@ -128,7 +129,7 @@ impl Machine {
         self.append([head, step.label, later, count].into_iter().chain(changes))
     }
 
-    /// Stores a list of moves, and returns the table value that refers to it.
+    /// Stores a list of enabled actions, and returns its id for use as a memoized result.
     pub(crate) fn add_list(&mut self, list: &[Entry]) -> u32 {
         if let ([], Some(empty)) = (list, self.empty_list) {
             return empty;
@@ -149,14 +150,15 @@ impl Machine {
             "the memoized steps take less than 8 GiB"
         );
         if self.code.capacity() - start < 1024 {
-            // Untouched memory costs nothing, while a vector that moves exists twice. Failing, it grows as usual.
+            // Untouched capacity is free, whereas reallocating briefly doubles the vector. On failure it grows as
+            // usual.
             let _ = self.code.try_reserve_exact(15 * start + 1024);
         }
         self.code.extend(words);
         start as u32
     }
 
-    /// Interns a bit mask of predicate values, and returns the table value that refers to it.
+    /// Interns a bit mask of predicate values, and returns its id for use as a memoized result.
     pub(crate) fn add_values(&mut self, values: u64) -> u32 {
         let known = self.values.iter().position(|known| *known == values);
         known.unwrap_or_else(|| {
@@ -165,8 +167,8 @@ impl Machine {
         }) as u32
     }
 
-    /// Groups the `open` predicates by the parts that they read, and returns each group's bits and lookup. A group
-    /// whose members are unchanged keeps its memoized results.
+    /// Groups the predicates in the mask `open` by the state components that they read. Returns each group's predicate
+    /// bits and memoized function. A group whose members are unchanged keeps its memoized results.
     pub(crate) fn group(&mut self, parts: &[u64], open: u64) -> Vec<(u64, Question)> {
         let mut groups: Vec<(u64, u64)> = Vec::new();
         for (bit, parts) in parts
@@ -193,14 +195,14 @@ impl Machine {
         groups.map(|group| (group.bits, group.question)).collect()
     }
 
-    /// Prefetches lists of moves and their first moves. Entries that are [`OPEN`] are harmless.
+    /// Prefetches these action lists and their first actions into the CPU cache. An [`OPEN`] entry is harmless.
     pub(super) fn fetch(&self, lists: &[u32]) {
         let word = |at: u32| self.code.get(at as usize).copied().unwrap_or(NONE);
         prefetch(lists.iter().map(|list| word(word(list.wrapping_add(1)))));
     }
 
-    /// Lists the moves of a state in `moves`. `known` returns the result of each lookup in [`Machine::first`], or
-    /// [`OPEN`]. After a miss, a call with the same `listing` resumes.
+    /// Collects the ids of a state's enabled actions in `moves`. `known` returns the result of each lookup in
+    /// [`Machine::first`], or [`OPEN`]. After a miss, a call with the same `listing` resumes.
     #[inline]
     pub(super) fn moves(
         &self,
@@ -238,7 +240,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Sorts moves by rank. A few are placed by counting, which has no unpredictable branch.
+    /// Sorts action ids stably by rank. Short lists are sorted by counting smaller keys, which avoids branch
+    /// mispredictions.
     #[inline]
     fn sort(&self, moves: &mut [u32]) {
         const FEW: usize = 16;
@@ -301,12 +304,12 @@ impl Machine {
         &self.groups
     }
 
-    /// Returns the predicate values that a table value refers to.
+    /// Returns the bit mask of predicate values that has the id `answer`.
     pub(super) fn values(&self, answer: u32) -> u64 {
         self.values[answer as usize]
     }
 
-    /// Returns the values of all grouped predicates.
+    /// Returns the bit mask of the memoized predicates that hold in a state, or the first table miss.
     pub(super) fn evaluate(&self, row: &[u32]) -> Result<u64, Box<Missing>> {
         let asked = &mut RowLookup::about(row);
         let values = |group: &Group| Ok(self.values(self.tables.answer(group.question, asked)?));

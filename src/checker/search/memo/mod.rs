@@ -1,7 +1,7 @@
-//! Memoized search: each step is computed once for all states that agree in the parts that it reads.
+//! Memoized search: each transition is computed once for all states that agree in the components that it reads.
 //!
-//! A state is a row of numbers, one for each interned part, as in Spin's collapse compression. The search handles rows
-//! only, and calls the model when a lookup misses.
+//! A state is split into components (*parts*), each of which is interned, as in Spin's collapse compression. The search
+//! handles only *rows*, the arrays of these ids, and calls the model when a table lookup misses.
 
 mod digests;
 mod expanded;
@@ -25,22 +25,23 @@ pub(crate) use tables::{Missing, Question, RowLookup, View};
 
 use super::fingerprint::{Fingerprint, Hashing};
 
-/// Fills the tables of a [`Machine`] by executing a model. Only the leading thread calls it.
+/// A model adapter that fills the memoization tables ([`Machine`]) by running the model. Only the leading thread calls
+/// it.
 pub(crate) trait Learner {
-    /// Returns the number of parts of a state, at most [`MAX_PARTS`].
+    /// Returns the number of interned components per state, at most [`MAX_PARTS`].
     fn width(&self) -> usize;
 
-    /// Returns the rows of the initial states, concatenated.
+    /// Interns the initial states, and returns their component ids, concatenated.
     fn initial(&mut self, machine: &mut Machine) -> Vec<u32>;
 
-    /// Computes a missing result, and stores it in the tables.
+    /// Runs the model to compute the result that a lookup missed, and stores it in the tables.
     fn learn(&mut self, missing: &Missing, machine: &mut Machine);
 
-    /// Restricts the memoized predicates to those with these bits.
+    /// Restricts predicate evaluation to the predicates whose bits are set in `open`.
     fn narrow(&mut self, open: u64, machine: &mut Machine);
 
-    /// Executes every step out of a state, ignoring the boundary, and describes the first difference from the lookup.
-    /// Only the predicates that are `open` are compared.
+    /// Runs the model on the sample's state, ignoring the boundary, and describes the first difference from the
+    /// memoized results. Only the predicates in the mask `open` are compared.
     fn difference(
         &mut self,
         sample: &Sample<'_>,
@@ -51,24 +52,27 @@ pub(crate) trait Learner {
     fn decoder(&self) -> &dyn Decoder;
 }
 
-/// Read access to the interned parts, for all threads.
+/// Converts rows of interned component ids back into model states. Shared by all threads.
 pub(crate) trait Decoder: Sync {
     /// Returns a buffer in which one thread decodes states.
     fn scratch(&self) -> Box<dyn Any + Send>;
 
-    /// Returns the model's state for a row. Only the parts that differ from the last row need to be replaced.
+    /// Returns the model state for a row of component ids. It is built in `scratch`, where only the components that
+    /// differ from the previous row need to be replaced.
     fn decode<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any;
 
-    /// Like [`Decoder::decode`], but parts that the boundary cannot read may be those of another row.
+    /// Decodes a state like [`Decoder::decode`], but may leave stale the components that the boundary check cannot
+    /// read.
     fn decode_for_boundary<'s>(&self, row: &[u32], scratch: &'s mut dyn Any) -> &'s dyn Any {
         self.decode(row, scratch)
     }
 
-    /// Calls `visit` with the contents of a part's value, if it exists. Each part numbers its values from zero.
+    /// Calls `visit` with the value that has the id `value` in the component `part`, if any. Ids count from zero per
+    /// component.
     fn visit(&self, part: usize, value: u32, visit: &mut dyn FnMut(&dyn Contents));
 }
 
-/// The value of a part, free of numbers that depend on the order of discovery.
+/// The value of a state component in a hashable form, without ids that depend on the order of discovery.
 pub(crate) trait Contents: Debug {
     fn digest(&self, hashing: Hashing) -> Fingerprint;
 }
@@ -79,30 +83,30 @@ impl<T: Debug + Hash> Contents for T {
     }
 }
 
-/// The functions of a model that need a whole state, as a [`Decoder`] returns it.
+/// The model's unmemoized functions, which need a whole decoded state: the boundary, some predicates, and symmetry.
 pub(crate) trait Inspector: Sync {
     fn is_within_boundary(&self, state: &dyn Any) -> bool;
 
-    /// Evaluates the predicates whose bits are set in `open`.
+    /// Evaluates the predicates whose bits are set in `open`, and returns their values as a bit mask.
     fn predicates(&self, state: &dyn Any, open: u64) -> u64;
 
-    /// Returns the fingerprint of the state's representative.
+    /// Returns the fingerprint of the state's representative under symmetry reduction.
     fn representative_fingerprint(&self, state: &dyn Any) -> Fingerprint;
 }
 
-/// The memoized results for one state, which an audit compares with the model.
+/// One state's memoized transitions and predicate values, to be compared with the model's own.
 pub(crate) struct Sample<'a> {
     pub(crate) row: &'a [u32],
-    /// The values of the state's predicates.
+    /// The memoized values of the state's predicates, one bit each.
     bits: u64,
-    /// The rows of the state's successors, concatenated.
+    /// The component ids of the state's successors, concatenated.
     targets: &'a [u32],
     kinds: &'a [u16],
     labels: &'a [u32],
 }
 
 impl Sample<'_> {
-    /// Describes the first `open` predicate that `holds` evaluates differently.
+    /// Describes the first predicate in the mask `open` whose memoized value differs from the result of `holds`.
     pub(crate) fn predicate_difference<P>(
         &self,
         predicates: &[P],
@@ -114,8 +118,8 @@ impl Sample<'_> {
         Some(format!("predicate {bit} has another value"))
     }
 
-    /// Describes the first difference from the model's enabled steps. `compare` returns a step's kind and label, if its
-    /// target is that of a row.
+    /// Describes the first difference between the memoized transitions and the model's `steps`. `compare` returns a
+    /// step's kind and fairness label if its successor equals the given row, and `None` otherwise.
     pub(crate) fn step_difference<A: Debug, S>(
         &self,
         steps: impl IntoIterator<Item = (A, S)>,

@@ -1,6 +1,6 @@
-//! A memoized frontier for the search on disk and across processes.
+//! The memoized frontier of the disk and distributed searches.
 //!
-//! Rows are small, so new ones are retained while there is room. Only the others are computed again.
+//! Interned states are small, so new ones stay in memory while there is room. Only the others are recomputed.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -14,7 +14,7 @@ use crate::search::frontier::{Frontier, PIECE};
 pub(crate) struct ReloadedRows<'a> {
     frontier: Memoized<'a>,
     replay: Replay<Box<[u32]>>,
-    /// The retained rows, which belong to the states in `ids`.
+    /// The new states that are kept in memory instead of being recomputed. `ids` is their id range.
     retained: VecDeque<Piece>,
     ids: Range<u32>,
 }
@@ -33,7 +33,7 @@ impl<'a> ReloadedRows<'a> {
         self.frontier.model.width * size_of::<u32>() + size_of::<u64>()
     }
 
-    /// Moves the first retained states, up to the id `end`, to the current layer.
+    /// Moves the states that were kept in memory and have ids below `end` to the current layer.
     fn take_retained(&mut self, end: u32) {
         let width = self.frontier.model.width;
         while self.ids.start < end

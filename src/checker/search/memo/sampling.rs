@@ -1,4 +1,4 @@
-//! Samples a memoized model for the signature of a search.
+//! Lets a search's signature, a digest of sampled model behavior, be computed from the memoization tables.
 
 use super::expanded::Expanded;
 use super::frontier::Memoized;

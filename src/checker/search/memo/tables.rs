@@ -1,8 +1,8 @@
-//! Memoized results, keyed by the parts that were read to compute them.
+//! Memoization tables: decision trees keyed by the state components that a computation read.
 //!
-//! A *question* about a state has an answer that depends on a few parts, and which parts these are may depend on the
-//! values of others. The answers therefore form a decision tree. Each branch tests the part that was read next when the
-//! answer was computed.
+//! A memoized function of a state (a *question*) has a result (its *answer*) that depends on a few components. Which
+//! ones it reads may depend on the values of others, so the results form a decision tree. Each branch tests the
+//! component that the computation read next.
 
 use std::cell::Cell;
 
@@ -12,33 +12,33 @@ use crate::search::numbers::{NONE, Shards};
 /// A memoized function of a state, identified by the index of its decision tree.
 pub(crate) type Question = u32;
 
-/// A readable aspect of a state: a part, or a function of parts that has fewer values.
+/// A value of a state that a decision tree can branch on: a component, or a coarser function of components.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum View {
-    /// The part with this index.
+    /// The state component with this index.
     Part(u8),
-    /// A function of one part: the part's index, and the index of the function's table in [`Tables::classes`].
+    /// A function of one state component: the component's index, and the function's index in [`Tables::classes`].
     Class(u8, u8),
     /// The result of another memoized function. Only the first 64 views can be of this kind.
     Answer(Question),
-    /// A constant.
+    /// A constant, so reading it adds no branch to a decision tree.
     Nothing,
 }
 
-/// The decision trees of all questions.
+/// The decision trees of all memoized functions.
 ///
-/// A node is one word: an answer, [`OPEN`], or [`BRANCH`] with the number of a branch.
+/// A tree node is one word: a result, [`OPEN`], or [`BRANCH`] with the index of a branch.
 #[derive(Default)]
 pub(crate) struct Tables {
-    /// The views that branches can test, indexed by the numbers passed to [`Tables::learn`].
+    /// The state values that branches can test, indexed by the numbers passed to [`Tables::learn`].
     pub(crate) views: Vec<View>,
     pub(crate) classes: Vec<Vec<u32>>,
     roots: Vec<u32>,
-    /// The number of the view that each branch tests.
+    /// For each decision tree branch, the index in `views` of the value that it tests.
     tests: Vec<u8>,
     /// The children of the first [`ARRAYS`] branches, indexed by the tested value.
     arrays: Vec<Vec<u32>>,
-    /// The children of all other branches, keyed by branch and tested value.
+    /// The hash table of the children of branches that have no array, keyed by branch and tested value.
     children: Shards,
 }
 
@@ -46,13 +46,13 @@ const BRANCH: u32 = 1 << 31;
 /// The tree node for a result that has not been computed yet.
 pub(super) const OPEN: u32 = NONE;
 
-/// The number of branches whose children are stored in arrays. The first branches are the roots that every state
-/// visits.
+/// The number of decision tree branches whose children are stored in arrays instead of the hash table. The first
+/// branches are the roots, which every state visits.
 const ARRAYS: usize = 64;
-/// The maximum value that can index a branch's array.
+/// The exclusive upper bound of the values that index a branch's child array. Larger ones use the hash table.
 const MAX_INDEX: u32 = 1 << 24;
 
-/// A state's row, with a cache of the answers that were looked up for it.
+/// A state to look up, as a row of component ids, with a cache of its nested lookups.
 pub(crate) struct RowLookup<'a> {
     pub(crate) row: &'a [u32],
     /// The values of [`View::Answer`] views, each looked up at most once.
@@ -66,13 +66,13 @@ pub(crate) struct Missing {
     pub(crate) row: Vec<u32>,
 }
 
-/// Many lookups, which are made together so that their cache misses overlap.
+/// The buffers for a batch of table lookups, which advance together so that their CPU cache misses overlap.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// The result of each lookup, or [`OPEN`] after a miss.
+    /// The result of each lookup, or [`OPEN`] if it is not memoized yet.
     pub(super) answers: Vec<u32>,
     active: Vec<Active>,
-    /// For each row, the last [`View::Answer`] that was tested, and its value.
+    /// A one-entry cache per state: the index of the last [`View::Answer`] that was tested, and its value.
     derived: Vec<Option<(u8, u32)>>,
 }
 
@@ -81,14 +81,15 @@ pub(super) struct Batch {
 struct Active {
     lookup: u32,
     row: u32,
-    /// The key of the next child.
+    /// The hash table key of the tree node to visit next.
     key: u64,
 }
 
 /// The maximum load of [`Tables::children`], in percent.
 const FULL: usize = 75;
 
-/// Returns the key of a child. The function is injective: the factor is odd, and both shifts can be undone.
+/// Returns the hash table key of a branch's child for `value`. The function is injective: the factor is odd, and both
+/// shifts can be undone.
 #[inline]
 fn key(branch: u32, value: u32) -> u64 {
     let key = u64::from(branch) << 32 | u64::from(value);
@@ -137,7 +138,7 @@ impl Tables {
         Ok(node)
     }
 
-    /// Performs a batch of lookups, each a memoized function with the index of a row.
+    /// Looks up a batch of (memoized function, index of a state in `rows`) pairs, and writes the results to `batch`.
     pub(super) fn answer_all(
         &self,
         lookups: impl Iterator<Item = (Question, u32)>,
@@ -158,7 +159,7 @@ impl Tables {
         self.finish(batch, rows, width);
     }
 
-    /// Follows the active lookups to their leaves, one level of their trees at a time.
+    /// Advances the batch's unfinished lookups to the leaves of their decision trees, one level at a time.
     fn finish(&self, batch: &mut Batch, rows: &[u32], width: usize) {
         let (answers, mut active) = (&mut *batch.answers, &mut *batch.active);
         batch.derived.clear();
@@ -188,7 +189,8 @@ impl Tables {
         }
     }
 
-    /// Descends a decision tree through the branches that have arrays. Returns the hash key of the next child, if any.
+    /// Descends a decision tree through the branches that have child arrays. Returns the hash table key of the next
+    /// node, or `None` at a leaf or a miss.
     #[inline(always)]
     fn descend(&self, node: &mut u32, row: &[u32], last: &mut Option<(u8, u32)>) -> Option<u64> {
         while (BRANCH..OPEN).contains(node) {
@@ -209,7 +211,8 @@ impl Tables {
         None
     }
 
-    /// Returns the value that a branch tests, or [`OPEN`] after a miss.
+    /// Returns the computed value that a branch tests, such as a nested lookup, or [`OPEN`] after a miss. `last` caches
+    /// it.
     #[inline(never)]
     fn derived(&self, branch: u32, row: &[u32], last: &mut Option<(u8, u32)>) -> u32 {
         let view = self.tests[branch as usize];
@@ -218,7 +221,7 @@ impl Tables {
         last.get_or_insert_with(|| (view, look_up())).1
     }
 
-    /// Looks up each memoized function for every row. The results of one function are adjacent.
+    /// Looks up each memoized function for every state in `rows`. The results in `batch` are grouped by function.
     pub(super) fn answer_each(
         &self,
         questions: &[Question],
@@ -247,7 +250,7 @@ impl Tables {
         self.finish(batch, rows, width);
     }
 
-    /// Returns the part that a decision tree's root tests and the root's children, if these are in an array.
+    /// Returns the state component that a decision tree's root tests, and the root's child array, if it has one.
     fn array(&self, question: Question) -> Option<(usize, &[u32])> {
         let branch = self.roots[question as usize].checked_sub(BRANCH)? as usize;
         let array = self.arrays.get(branch)?;
@@ -301,7 +304,7 @@ impl Tables {
         Ok(answer)
     }
 
-    /// Memoizes a result, keyed by the views that its computation read, in order.
+    /// Memoizes a result for the state `row`, keyed by the values that its computation read, in the order of `reads`.
     ///
     /// Panics if a state that agreed on all earlier reads led to a different read or result, since the computation then
     /// depends on something that is not recorded.

@@ -1,4 +1,4 @@
-//! One thread's work on the targets of memoized steps: fingerprints, the boundary and predicates.
+//! The per-thread work on the successors in a memoized search: fingerprints, boundary checks and predicates.
 
 use std::any::Any;
 
@@ -12,10 +12,10 @@ use crate::search::identifier::Identifier;
 use crate::search::numbers::prefetch;
 use crate::search::visited::{Recent, UNKNOWN, Visited};
 
-/// The number of slots in a thread's cache of rows.
+/// The number of slots in a thread's cache of boundary checks and fingerprints.
 const REMEMBERED: usize = 1 << 15;
 
-/// The read-only data that the threads share.
+/// The read-only tables and model functions that the threads of a memoized search share.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) machine: &'a Machine,
@@ -24,24 +24,24 @@ pub(super) struct Context<'a> {
     pub(super) identifier: &'a Identifier,
     pub(super) digests: Option<&'a Digests>,
     pub(super) checks_boundary: bool,
-    /// The bits of the open predicates that are not memoized.
+    /// The bit mask of the unmemoized predicates that the search still needs.
     pub(super) opaque: u64,
     pub(super) width: usize,
 }
 
-/// The buffers and caches of one thread.
+/// The buffers and caches of one thread of a memoized search.
 #[derive(Default)]
 pub(super) struct Worker {
     pub(super) batch: Batch,
     scratch: Option<Box<dyn Any + Send>>,
-    /// A direct-mapped cache of rows that were decoded, with the results of [`Worker::identify`].
+    /// A direct-mapped cache of recently decoded states. `cached` has their results from [`Worker::identify`].
     cached_rows: Vec<u32>,
     cached: Vec<Option<Fingerprint>>,
     pub(super) recent: Recent,
     bytes: Vec<u8>,
     hashes: Vec<Fingerprint>,
     fingerprints: Vec<Option<Fingerprint>>,
-    /// The values of opaque predicates that [`Worker::identify`] evaluated, each with the index of its row.
+    /// The values of unmemoized predicates that [`Worker::identify`] computed, each with the index of its state.
     evaluated: Vec<(u32, u64)>,
 }
 
@@ -62,10 +62,10 @@ impl Context<'_> {
 }
 
 impl Worker {
-    /// Returns the fingerprint of each row, or `None` for a state outside the boundary.
+    /// Returns the fingerprint of each state in `rows`, or `None` for a state outside the model's boundary.
     ///
-    /// A state that `visited` has is within the boundary. Any other is assembled for the boundary, and has its opaque
-    /// predicates evaluated at once.
+    /// A state in `visited` is known to be within the boundary. Any other is decoded for the boundary check, and its
+    /// unmemoized predicates are evaluated at the same time.
     pub(super) fn identify(
         &mut self,
         rows: &[u32],
@@ -132,7 +132,8 @@ impl Worker {
         &self.fingerprints
     }
 
-    /// Applies the boundary to the steps of a piece, and identifies their targets.
+    /// Fingerprints a chunk's successors, drops those outside the model's boundary, and returns the remaining
+    /// transitions.
     pub(super) fn steps(
         &mut self,
         expanded: &mut Expanded,
@@ -165,7 +166,7 @@ impl Worker {
             visited.find_all(&steps.unknown, &mut steps.targets);
             may_be_new.extend(steps.targets.iter().map(|id| *id == UNKNOWN));
         } else {
-            // Inserting the others looks them up as well.
+            // Filter only by the cache: the search looks up the remaining successors when it inserts them.
             may_be_new.extend(steps.unknown.iter().map(|it| self.recent.insert(*it)));
         }
         retain(&mut steps.unknown, &may_be_new);
@@ -174,7 +175,7 @@ impl Worker {
         steps.tally()
     }
 
-    /// Evaluates the open predicates that need the whole state.
+    /// Evaluates the still needed predicates that are not memoized, on the decoded state.
     #[inline]
     pub(super) fn evaluate_opaque(&mut self, row: &[u32], context: Context<'_>) -> u64 {
         match context.opaque {
@@ -183,7 +184,7 @@ impl Worker {
         }
     }
 
-    /// Returns the new successors of a piece, and the predicate lookups that missed for them.
+    /// Returns a chunk's new successors with their predicate values, and the predicate lookups that missed.
     pub(super) fn keep(
         &mut self,
         expanded: &Expanded,
