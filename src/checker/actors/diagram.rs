@@ -13,7 +13,7 @@ fn lane(id: Id) -> String {
     usize::from(id).to_string()
 }
 
-/// Returns the diagram of a path, which has one more state than actions.
+/// Returns the sequence diagram of an actor system's path, which has one more state than actions.
 pub(super) fn diagram<A: SearchableActor, C, H: SearchableHistory>(
     model: &ActorModel<A, C, H>,
     states: &[ActorModelState<A, H>],

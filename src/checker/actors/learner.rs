@@ -15,23 +15,24 @@ use crate::search::memo::{
     Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
 
-/// The bits of a [rank](Move::rank) that order senders. The kind of action is above them.
+/// The number of low bits of an action's [sort key](Move::rank) that hold its sender. The action's kind is above them.
 const SENDER_BITS: u32 = 13;
 
-/// The computation that a memoized lookup stands for.
+/// The computation whose result a memoization table caches.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Query {
-    /// The moves of this inbox and of its actor.
+    /// The enabled deliveries and drops from the inbox with this index, and its actor's local actions.
     Moves(usize),
-    /// The crash move of this actor, if it is running and the crash limit is not reached.
+    /// The crash action of this actor, if it is running and the crash limit is not reached.
     Crash(usize),
-    /// The number of crashed actors after this change.
+    /// The number of crashed actors after adding this delta.
     Crashed(i32),
-    /// This inbox after removing an envelope and adding the sent ones.
+    /// The contents of the inbox with this index after removing a delivered or dropped envelope and adding the sent
+    /// ones.
     Post(usize, Option<u32>, Rc<[u32]>),
     /// The history after recording a received envelope and the sent ones.
     Record(Option<u32>, Rc<[u32]>),
-    /// The values of these predicates, which read the same components.
+    /// The values of the predicates in this bit mask, which all read the same components of the state.
     Predicates(u64),
 }
 
@@ -44,11 +45,11 @@ struct ActorLearner<'a, A: SearchableActor, C, H: SearchableHistory> {
     senders: Vec<Id>,
     queries: Vec<Query>,
     questions: HashMap<Query, Question>,
-    /// The memoized deliveries, by the recipient's node and the envelope.
+    /// The memoized message deliveries, by the ids of the recipient's local state and of the envelope.
     deliveries: HashMap<(u32, u32), Option<Entry>>,
     /// The memoized message drops, by envelope.
     drops: HashMap<u32, Entry>,
-    /// The timeouts, random choices and recovery of each actor and node.
+    /// The memoized timeouts, random choices and recovery, by actor index and id of its local state.
     local: HashMap<(usize, u32), Rc<[Entry]>>,
 }
 
@@ -116,7 +117,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         })
     }
 
-    /// Returns a rank by which the actions of all actors merge into the order of `ActorModel::actions`.
+    /// Returns the sort key that puts the actions of all actors into the order of `ActorModel::actions`.
     fn rank(&self, action: &Action<A>) -> u16 {
         let (kind, sender) = match action {
             ActorModelAction::Drop(Envelope { src, .. }) => (0, Some(src)),
@@ -130,7 +131,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         kind << SENDER_BITS | sender as u16
     }
 
-    /// Executes an action of an actor, and adds its move. Returns `None` if it is disabled.
+    /// Runs an actor's handler for an action, and memoizes the action's effects. Returns `None` if it is disabled.
     fn execute(
         &mut self,
         actor: usize,
@@ -258,7 +259,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         *self.drops.entry(envelope).or_insert(entry)
     }
 
-    /// Lists an actor's timeouts and random choices, or its recovery.
+    /// Returns an actor's memoized timeouts and random choices, or its recovery if it has crashed.
     fn local_moves(&mut self, actor: usize, number: u32, machine: &mut Machine) -> Rc<[Entry]> {
         if let Some(known) = self.local.get(&(actor, number)) {
             return Rc::clone(known);
@@ -274,7 +275,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         Rc::clone(self.local.entry((actor, number)).or_insert(moves))
     }
 
-    /// Lists the crash of an actor.
+    /// Returns an actor's memoized crash action, or `None` if it has already crashed.
     fn crash(&mut self, actor: usize, number: u32, machine: &mut Machine) -> Option<Entry> {
         let node = self.parts.nodes[actor][number];
         let runs = !self.parts.runtimes[actor][node.runtime].is_crashed;
@@ -282,7 +283,8 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         self.execute(actor, node, &action, None, machine)
     }
 
-    /// Lists the moves of an inbox and of its actor, if it has one.
+    /// Returns the memoized deliveries and drops from one inbox, followed by the local actions of its actor, if it has
+    /// one.
     fn moves(&mut self, owner: usize, row: &[u32], machine: &mut Machine) -> Vec<Entry> {
         let (number, mut moves) = (row[self.parts.actors() + owner], Vec::new());
         let (is_actor, mut last) = (owner < self.parts.actors(), None);
@@ -319,7 +321,8 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
         next.map_or(history, |next| self.parts.histories.intern(next))
     }
 
-    /// Returns the views that a memoized predicate reads.
+    /// Returns the indices of the state values (the history and the actors' states) that key a memoized predicate's
+    /// result.
     fn views(
         &self,
         condition: &Condition<ActorModel<A, C, H>>,
@@ -340,7 +343,7 @@ impl<A: SearchableActor, C, H: SearchableHistory> ActorLearner<'_, A, C, H> {
             .chain(self.parts.width..self.parts.width + actors)
     }
 
-    /// Evaluates memoized predicates.
+    /// Decodes the state `row`, and returns the values of the predicates in `bits` as a bit mask.
     fn evaluate(&mut self, row: &[u32], bits: u64) -> u64 {
         let state = self.scratch.load_states_and_history(&self.parts, row);
         let conditions = self.wanted.conditions.iter().zip(0..);

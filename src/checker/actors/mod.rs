@@ -18,7 +18,7 @@ use stateright::actor::{Actor, ActorModel, ActorModelAction, ActorModelState};
 use crate::engine::check::Check;
 use crate::model::{Condition, PropertyInfo};
 
-/// The components that a [`Condition::Partial`] can read.
+/// The empty mask of the state components that a [`Condition::Partial`] reads. `STATES` and `HISTORY` are its flags.
 const NOTHING: u8 = 0;
 const STATES: u8 = 1;
 const HISTORY: u8 = 2;
@@ -48,7 +48,7 @@ impl<A> SearchableActor for A where
 {
 }
 
-/// The history of an [`ActorModel`]. Implemented for every type that meets these bounds.
+/// A type that can be the history variable of an [`ActorModel`]. Implemented for every type that meets these bounds.
 pub trait SearchableHistory: Clone + Debug + Hash + PartialEq + Send + Sync + 'static {}
 
 impl<H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static> SearchableHistory for H {}
@@ -56,7 +56,7 @@ impl<H: Clone + Debug + Hash + PartialEq + Send + Sync + 'static> SearchableHist
 impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C, H>> {
     /// Creates a check of an [`ActorModel`] that runs each handler once for each distinct input.
     ///
-    /// Counts, verdicts and counterexamples are those of [`Check::new`], and sequence diagrams also show where each
+    /// Counts, verdicts and counterexamples equal those of [`Check::new`], and sequence diagrams also show where each
     /// message was sent. The model's own properties are evaluated on every state. Those added with
     /// [`Check::history_property`], [`Check::actors_property`] and [`Check::actors_and_history_property`] are memoized.
     ///
@@ -114,7 +114,8 @@ impl<A: SearchableActor, C: 'static, H: SearchableHistory> Check<ActorModel<A, C
         check
     }
 
-    /// Adds a property of the history. After [`Check::actors`], `p` is evaluated once for each distinct history.
+    /// Adds a property that reads only the model's history variable. With [`Check::actors`], `p` is evaluated once for
+    /// each distinct history.
     #[must_use]
     pub fn history_property(
         self,

@@ -1,7 +1,7 @@
-//! The interned parts of the states of an actor system.
+//! Splits the state of an actor system into interned components (*parts*).
 //!
-//! A row has one [`Node`] for each actor, and then one inbox for each. A last inbox has the messages to unknown ids. The
-//! number of crashed actors, the history and the last delivery follow if they can change.
+//! A state's row of ids has one [`Node`] for each actor, and then one inbox for each. A last inbox has the messages to
+//! unknown actors. The number of crashed actors, the history and the last delivery follow if they can change.
 
 use std::any::Any;
 use std::hash::Hash;
@@ -14,7 +14,7 @@ use super::scratch::Scratch;
 use super::{SearchableActor, SearchableHistory};
 use crate::search::memo::{Contents, Decoder, Interner, Machine};
 
-/// An actor without the messages in flight to it.
+/// An actor's local state, without its inbox: the ids of its `Actor::State` and of its timers, storage and crash flag.
 #[derive(Clone, Copy, PartialEq, Hash)]
 pub(super) struct Node {
     pub(super) state: u32,
@@ -28,10 +28,11 @@ pub(super) struct Parts<A: SearchableActor, H> {
     pub(super) states: Vec<Interner<Arc<A::State>>>,
     pub(super) runtimes: Vec<Interner<RuntimeOf<A>>>,
     pub(super) envelopes: Interner<Envelope<A::Msg>>,
-    /// Envelopes sorted by link, and within a link by message or, on an ordered network, by age.
+    /// The interned inboxes of each actor, as envelope ids. They are sorted by link, and within a link by message or,
+    /// on an ordered network, by age.
     pub(super) inboxes: Vec<Interner<Box<[u32]>>>,
     pub(super) histories: Interner<H>,
-    /// The values of the last delivery.
+    /// The interned values of the last delivered envelope, which a duplicating network keeps in its state.
     pub(super) deliveries: Interner<Option<u32>>,
     pub(super) crashes_part: Option<usize>,
     pub(super) history_part: Option<usize>,
@@ -79,19 +80,21 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         matches!(self.initial.network, Network::Ordered(_))
     }
 
-    /// Returns the index of the inbox that takes an envelope.
+    /// Returns the index of the inbox for an envelope: its destination actor's, or the last one for an unknown
+    /// destination.
     pub(super) fn recipient(&self, envelope: u32) -> usize {
         usize::from(self.envelopes[envelope].dst).min(self.actors())
     }
 
-    /// Interns a node. Its [`Node::state`] is its class in the tables.
+    /// Interns an actor's local state, and returns its id. Also records its [`Node::state`], by which predicates are
+    /// memoized.
     pub(super) fn node(&mut self, part: usize, node: Node, machine: &mut Machine) -> u32 {
         let (number, is_new) = self.nodes[part].insert(node);
         machine.tables.classes[part].extend(is_new.then_some(node.state));
         number
     }
 
-    /// Adds envelopes to an inbox, and interns it.
+    /// Inserts the `sent` envelopes into an inbox in sorted order, and returns the id of the resulting inbox.
     pub(super) fn inbox(&mut self, owner: usize, mut inbox: Vec<u32>, sent: &[u32]) -> u32 {
         for number in sent {
             if self.delivery_part.is_some() && inbox.contains(number) {
@@ -110,7 +113,8 @@ impl<A: SearchableActor, H: SearchableHistory> Parts<A, H> {
         self.inboxes[owner].intern(inbox.into())
     }
 
-    /// Interns the initial state. It must come first, so that its row has only zeros.
+    /// Interns the initial state. Must be called before anything else is interned, so that all its component ids are
+    /// zero.
     pub(super) fn intern_initial(&mut self, machine: &mut Machine) {
         let state = self.initial.clone();
         let mut add = |envelope| self.envelopes.intern(envelope);

@@ -11,7 +11,7 @@ use stateright::actor::{
 
 use super::Action;
 
-/// Everything that belongs to one actor, apart from its state and its inbox.
+/// An actor's timers, crash flag, pending random choices and storage.
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub(super) struct Runtime<T: Hash + Eq, R, D> {
     pub(super) timers: Timers<T>,
@@ -32,7 +32,7 @@ pub(super) fn runtime_of<A: Actor, H>(state: &ActorModelState<A, H>, actor: usiz
     }
 }
 
-/// An actor after an action, with the messages that it sent, in order.
+/// The result of an actor's handler: the actor's new state and runtime data, and the messages that it sent, in order.
 pub(super) struct Reaction<A: Actor> {
     pub(super) state: Arc<A::State>,
     pub(super) runtime: RuntimeOf<A>,

@@ -1,4 +1,4 @@
-//! An `ActorModelState` that is patched from one row to the next.
+//! Decodes interned actor system states into a reusable `ActorModelState`, replacing only the components that changed.
 
 use std::any::Any;
 use std::hash::Hash;
@@ -10,13 +10,13 @@ use super::parts::Parts;
 use super::{SearchableActor, SearchableHistory};
 use crate::search::memo::Interner;
 
-/// The maximum number of spare copies of one part.
+/// The maximum number of cached copies of the values of one state component.
 const COPIES: usize = 4096;
 
-/// One thread's state, with the numbers of the values in it.
+/// One thread's reusable decoded state, with the ids of the interned values that it currently holds.
 pub(super) struct Scratch<A: SearchableActor, H> {
     state: ActorModelState<A, H>,
-    /// The row that the state represents. The initial state's row is all zeros.
+    /// The component ids that `state` currently represents. Those of the initial state are all zero.
     row: Vec<u32>,
     states: Vec<Copies<Arc<A::State>>>,
     timers: Vec<Copies<Timers<A::Timer>>>,
@@ -39,7 +39,8 @@ impl<T: Clone> Copies<T> {
         }
     }
 
-    /// Makes `place` a copy of `value`, which has this number.
+    /// Sets `place` to the interned `value` with the id `number`, using a cached copy if possible, and caches the old
+    /// value.
     #[inline]
     fn assign(&mut self, place: &mut T, number: u32, value: &T) {
         if number == self.current {
@@ -56,7 +57,7 @@ impl<T: Clone> Copies<T> {
 }
 
 impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
-    /// Creates a scratch state. The initial state must already be interned.
+    /// Creates a decoding buffer that holds the initial state, which must already be interned.
     pub(super) fn new(parts: &Parts<A, H>) -> Self {
         Scratch {
             state: parts.initial.clone(),
@@ -74,7 +75,7 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
             .expect("it comes from `Decoder::scratch`")
     }
 
-    /// Returns the state of a row.
+    /// Decodes the state with the component ids `row` into the buffer, and returns it.
     pub(super) fn load(&mut self, parts: &Parts<A, H>, row: &[u32]) -> &ActorModelState<A, H> {
         for (part, nodes) in parts.nodes.iter().enumerate() {
             let [old, new] =
@@ -111,7 +112,7 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
         self.load_states_and_history(parts, row)
     }
 
-    /// Returns a state in which only the actors' states and the history are those of the row.
+    /// Decodes only the actors' states and the history of `row`. The returned state's other fields may be stale.
     pub(super) fn load_states_and_history(
         &mut self,
         parts: &Parts<A, H>,
@@ -130,7 +131,7 @@ impl<A: SearchableActor, H: SearchableHistory> Scratch<A, H> {
     }
 }
 
-/// Replaces the envelopes of one inbox in a network.
+/// Updates `network` by replacing one inbox's envelopes `old` with `new`.
 fn patch<M: Clone + Eq + Hash>(
     network: &mut Network<M>,
     old: &[u32],

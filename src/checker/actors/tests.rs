@@ -1,4 +1,4 @@
-//! Random actor systems against a search by `==`, and against the unmemoized search.
+//! Compares the memoized search of random actor systems with a brute-force search and with the unmemoized search.
 
 #![allow(clippy::unwrap_used, reason = "a test that panics says what is wrong")]
 
@@ -54,7 +54,7 @@ impl Random {
         }
         for send in 0..draw(2, 3).min(state.fuel) {
             state.to_mut().fuel -= 1;
-            // One id beyond the actors is nobody's.
+            // The highest id belongs to no actor.
             out.send(
                 usize::from(draw(10 + send, self.actors + 1)).into(),
                 draw(20 + send, 2),
@@ -108,7 +108,7 @@ fn is_regular(seed: u64) -> bool {
 type System = ActorModel<Random, u64, u8>;
 type SystemState = ActorModelState<Random, u8>;
 
-/// Twelve consecutive seeds have every combination of network, loss and crashes.
+/// Returns a pseudo-random actor system. Twelve consecutive seeds cover every combination of network, loss and crashes.
 fn system(seed: u64) -> System {
     let (actors, crashes) = (
         2 + draw((seed, 0), 2),
@@ -156,7 +156,7 @@ fn phases(states: &[Arc<Local>]) -> Vec<u8> {
 
 const SAFETY: [&str; 5] = ["whole", "history", "actors", "both", "no_deadlock"];
 
-/// Returns whether a state decides each of [`SAFETY`].
+/// Returns, for each property in [`SAFETY`], whether the state decides it.
 fn decides(model: &System, state: &SystemState) -> [bool; 5] {
     let phases = phases(&state.actor_states);
     [
@@ -195,7 +195,7 @@ fn with_properties(check: Check<System>, is_live: bool) -> Check<System> {
 /// The numbers of states and transitions, the depth, and the length of a shortest path that decides each of [`SAFETY`].
 type Counts = (usize, u64, usize, [Option<usize>; 5]);
 
-/// Searches by `==`. Returns `None` for a space of more than `max_states`.
+/// Returns the counts from a brute-force search that compares states by `==`, or `None` beyond `max_states` states.
 fn reference(model: &System, max_states: usize) -> Option<Counts> {
     let mut seen: HashMap<u64, Vec<SystemState>> = HashMap::new();
     let (mut layer, mut counts) = (model.init_states(), Counts::default());
@@ -374,7 +374,7 @@ fn declared_boundary_replaces_the_models_own() {
     assert!(cut > 0);
 }
 
-/// The first actor sends two equal pings, each on a timeout. The second counts them.
+/// A test actor: even ids send two equal pings, each on a timeout, and odd ids count them.
 struct Pinger(&'static AtomicUsize);
 
 impl Actor for Pinger {

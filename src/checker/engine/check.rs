@@ -1,4 +1,4 @@
-//! The builder through which every model reaches the engine.
+//! The [`Check`] builder, which configures and runs the check of a model.
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
@@ -48,9 +48,9 @@ impl<M: Model + 'static> Check<M> {
         Self::with(Definition::of(&model), model)
     }
 
-    /// Creates a check of everything that the model declares through [`Checkable`].
+    /// Creates a check of the properties, fairness and bounds that the model declares through [`Checkable`].
     ///
-    /// The command fails such a model if one of its action kinds is never taken, and matches logs against
+    /// The command line fails such a model if one of its action kinds is never taken, and matches logs against
     /// [`Checkable::logged_action`] and [`Checkable::logged_state`] instead of `Debug` names.
     #[must_use]
     pub fn declared(model: M) -> Self
@@ -82,7 +82,7 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Adds a property with its last predicate.
+    /// Adds a property with the predicate `p`. For a `leads_to`, the trigger predicate must already be added.
     fn property(
         mut self,
         property: PropertyInfo,
@@ -162,7 +162,7 @@ impl<M: Model + 'static> Check<M> {
         self.property(PropertyInfo::new(name, Kind::LeadsTo), to)
     }
 
-    /// Adds an action property: `p(model, state, action, next)` holds for every transition within the boundary.
+    /// Adds an action property: `p(model, state, action, next)` holds for every transition within the model's boundary.
     ///
     /// Reports list it as an `always`. Its counterexample ends with the violating transition.
     #[must_use]
@@ -224,8 +224,8 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Marks the states in which the system may end, for [`Check::no_deadlock`] and `--deadlock`. Replaces
-    /// [`Checkable::may_terminate`], by which a cluster may end once its clients are done.
+    /// Marks the states in which the system may terminate, so that [`Check::no_deadlock`] and `--deadlock` accept them.
+    /// Replaces [`Checkable::may_terminate`], by which a cluster may terminate once its clients are done.
     #[must_use]
     pub fn terminates_when(
         mut self,
@@ -235,16 +235,17 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Describes the last property in one sentence.
+    /// Sets the one-sentence description of the most recently added property.
     #[must_use]
     pub fn stated(self, statement: &'static str) -> Self {
         self.document(|doc| doc.statement = statement)
     }
 
-    /// Describes a violation of the last property by its values, such as `expected 3, but a reads 2`. A counterexample
-    /// opens with this sentence.
+    /// Sets a function that describes a violation of the most recently added property by its values, such as
+    /// `expected 3, but a reads 2`. A counterexample opens with this sentence.
     ///
-    /// `explain` gets the violating state. For a liveness property, that is the first state of the cycle that misses the goal.
+    /// `explain` gets the violating state. For a liveness property, that is the first state of the cycle that misses
+    /// the goal.
     #[must_use]
     pub fn explains(
         self,
@@ -253,7 +254,8 @@ impl<M: Model + 'static> Check<M> {
         self.explains_path(move |model, states, _| explain(model, &states[states.len() - 1]))
     }
 
-    /// As [`Check::explains`], but `explain` gets the states up to the violating one, and the actions between them.
+    /// Sets a function that describes a violation, like [`Check::explains`], but from the whole path: the states up to
+    /// the violating one, and the actions between them.
     #[must_use]
     pub fn explains_path(
         mut self,
@@ -266,7 +268,7 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Sets the id that the last property has in a specification.
+    /// Sets the specification id, such as `CTR-S3`, of the most recently added property.
     #[must_use]
     pub fn id(self, id: &'static str) -> Self {
         self.document(|doc| doc.id = Some(id))
@@ -282,7 +284,7 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Attaches statements, ids and witnesses to the model's own properties of the same names. Adds no property.
+    /// Attaches descriptions, ids and witnesses to the model's own properties, matched by name. Adds no property.
     #[must_use]
     pub fn documented(mut self, properties: fn(&M) -> Vec<Stated<M>>) -> Self {
         self.definition.documentation = Some(properties);
@@ -335,7 +337,7 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Checks only this property, and those of other calls to this method.
+    /// Restricts the check to the named property. Call it repeatedly to select several.
     #[must_use]
     pub fn only(mut self, name: impl Into<String>) -> Self {
         self.definition.only.push(name.into());
@@ -367,8 +369,8 @@ impl<M: Model + 'static> Check<M> {
         self
     }
 
-    /// Keeps every state in memory, and compares by `==` on every fingerprint hit. Without this, spaces of more than
-    /// 10,000 states are compared by sample.
+    /// Keeps every state in memory, and compares states by `==` whenever their fingerprints match. Otherwise, only a
+    /// sample is compared in a state space of more than 10,000 states.
     #[must_use]
     pub fn exact(mut self) -> Self {
         self.options.is_exact = true;
@@ -493,7 +495,7 @@ impl<M: Model + 'static> Check<M> {
         self.representative(representative)
     }
 
-    /// Declares a [symmetry](Check::symmetry) without enabling it. The command's `--symmetry` does that.
+    /// Declares a [symmetry](Check::symmetry) without enabling the reduction. The `--symmetry` flag enables it.
     #[must_use]
     pub fn representative(mut self, representative: fn(&M::State) -> M::State) -> Self {
         self.definition.representative = Some(representative);
@@ -581,30 +583,31 @@ impl<M: Model + 'static> Check<M> {
 }
 
 impl<M: Searchable> Check<M> {
-    /// Searches every reachable state, unless a limit or a panic of the model comes first.
+    /// Runs the check in memory, and returns its result. Explores every reachable state, unless a limit is reached or
+    /// the model panics.
     #[must_use = "a violation is reported only through this result"]
     pub fn run(self) -> Checked<M> {
         let checked = self.search(&|search, model| Ok(search.run_in_memory(model)));
         checked.expect("errors of a search in memory are part of its result")
     }
 
-    /// Runs the check on disk, for a space beyond [`Check::memory`] or a run that can resume.
+    /// Runs the check on disk, for a state space that exceeds [`Check::memory`] or for a resumable run.
     ///
     /// A checkpoint records the program, the model's name and bounds, and a sample of its behavior. Declare values that
     /// the program reads at run time with [`Check::parameter`] or in [`Check::named`].
     ///
     /// # Errors
     ///
-    /// As [`check_on_disk`](crate::checker::check_on_disk).
+    /// Fails in the same cases as [`check_on_disk`](crate::checker::check_on_disk).
     pub fn run_on_disk(self, disk: &Disk) -> Result<Checked<M>, SearchError> {
         self.run_on(&Backend::Disk(disk.clone()))
     }
 
-    /// Runs the check together with other processes that make the same call.
+    /// Runs the check as one process of a distributed search. All processes must make the same call.
     ///
     /// # Errors
     ///
-    /// As [`check_distributed`](crate::checker::check_distributed).
+    /// Fails in the same cases as [`check_distributed`](crate::checker::check_distributed).
     #[cfg(feature = "distributed")]
     pub fn run_distributed(self, process: &Process) -> Result<Checked<M>, SearchError> {
         self.run_on(&Backend::Distributed(process.clone()))
@@ -629,7 +632,7 @@ impl<M: Searchable> Check<M> {
         Ok(Checked::new(&model, job, run(&search, &model)?))
     }
 
-    /// Constructs the actions of log lines, for values that [`Model::actions`] cannot enumerate.
+    /// Sets a function that constructs actions from log lines, for arguments that [`Model::actions`] cannot enumerate.
     ///
     /// `construct` returns the actions that may explain a line in a state, or `None` to try those that the model lists.
     /// They must still match the line's `kind`, `args` and `after`. They go straight to [`Model::next_state`], so one of
@@ -663,13 +666,14 @@ impl<M: Searchable> Check<M> {
     ///
     /// # Errors
     ///
-    /// As [`Specification::validate`].
+    /// Fails in the same cases as [`Specification::validate`].
     #[cfg(feature = "logs")]
     pub fn observed_by(self, log: Log) -> Result<Validated, LogError> {
         self.specification().validate_raising(&log)
     }
 
-    /// Returns the model with these limits as a specification, for several logs, their coverage, and test cases.
+    /// Converts the check to a [`Specification`] with the same limits, to validate several logs, measure their
+    /// coverage, or generate test cases.
     #[cfg(feature = "logs")]
     #[must_use]
     pub fn specification(self) -> Specification {
@@ -678,14 +682,14 @@ impl<M: Searchable> Check<M> {
         Specification::of(model, &name, None).limits(self.limits)
     }
 
-    /// Replays a counterexample on the model as it is configured here.
+    /// Replays a recorded counterexample on this model, and reports whether it still violates its property.
     #[must_use]
     pub fn rerun(self, recorded: &Counterexample) -> Rerun {
         let (model, options) = self.erase();
         super::reproduce(&Description::new(model, options).guarded(), recorded, None).into()
     }
 
-    /// Returns the model without its limits.
+    /// Returns the type-erased model and its options, and drops the limits.
     pub(crate) fn erase(self) -> (Arc<dyn DynModel>, Options) {
         (Typed::owned(self.model, self.definition), self.options)
     }

@@ -1,4 +1,4 @@
-//! The result of a check, and its text.
+//! The result of running a `Check`, and its formatting as text.
 
 use std::fmt::{self, Debug, Display};
 
@@ -14,14 +14,14 @@ use crate::model::{COMPUTABLE, Description, Options, Property, Searchable, Verdi
 use crate::search::assurance::Assurance;
 use crate::search::limits::{Notice, Stop};
 
-/// The result of a check.
+/// The result of running a [`Check`](crate::Check): state counts, and each property's verdict and path.
 pub struct Checked<M: Model> {
     summary: Summary,
-    /// One entry for each property of the summary.
+    /// The counterexample or example path of each property, in the order of the summary.
     paths: Vec<Option<Path<M>>>,
 }
 
-/// The part of a result that does not mention the model's types.
+/// The non-generic part of a check's result: counts, verdicts and counterexamples as text.
 struct Summary {
     run: Run,
     stop: Option<Stop>,
@@ -29,7 +29,7 @@ struct Summary {
     assurance: Option<Assurance>,
     options: Options,
     properties: Vec<PropertyResult>,
-    /// The assumption behind liveness verdicts if no action is fair.
+    /// The note that liveness was checked without fairness, if no action is fair.
     assumption: Option<&'static str>,
 }
 
@@ -40,12 +40,12 @@ struct PropertyResult {
     why: Option<String>,
 }
 
-/// A path from an initial state.
+/// A path through a model from an initial state: a counterexample, or an example of a `sometimes` property.
 pub struct Path<M: Model> {
     pub start: M::State,
-    /// Each action with the state that it leads to.
+    /// The path's steps, each an action with the state that it leads to.
     pub steps: Vec<(M::Action, M::State)>,
-    /// Index of the first of the steps that repeat forever, if the path has a cycle.
+    /// The index in `steps` at which the infinitely repeating cycle starts, if the path has one.
     pub cycle_start: Option<usize>,
 }
 
@@ -68,7 +68,7 @@ impl<M: Model> Checked<M> {
         self.summary.run.depth
     }
 
-    /// Returns whether every reachable state was covered.
+    /// Returns whether the search explored every reachable state.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.run.complete
@@ -98,7 +98,8 @@ impl<M: Model> Checked<M> {
         self.summary.properties[self.summary.index(name)].verdict
     }
 
-    /// Returns the path that violates a property or reaches a `sometimes`. A path without a cycle is a shortest one.
+    /// Returns a property's counterexample, or the example of a reached `sometimes`. A path without a cycle is a
+    /// shortest one.
     ///
     /// # Panics
     ///
@@ -144,7 +145,7 @@ impl<M: Model> Checked<M> {
     ///
     /// # Panics
     ///
-    /// With the verdicts and counterexamples, if it does not.
+    /// Panics with the verdicts and counterexamples if the check does not hold.
     #[track_caller]
     pub fn assert_holds(&self) {
         assert!(self.holds(), "{self}");

@@ -1,4 +1,4 @@
-//! Chooses a frontier for a model, and runs it on a backend.
+//! Chooses the search strategy for a model (memoized, depth-first lookahead or plain), and runs it on a backend.
 
 use super::findings::Job;
 use crate::digest::digest;
@@ -15,13 +15,13 @@ use crate::search::lookahead::Speculation;
 use crate::search::memo::ReloadedRows;
 use crate::search::{bfs, disk, liveness};
 
-/// The checkpoint subdirectory of the search that replaces a memoized one, whose fingerprints are different.
+/// The checkpoint subdirectory of the unmemoized fallback search, whose fingerprints differ from the memoized search's.
 const UNMEMOIZED: &str = "unmemoized";
 
 /// The liveness results, in property order, and the explored state space.
 type Searched = Result<(Vec<Answer>, Explored), SearchError>;
 
-/// Explores the space on a backend, memoized if possible.
+/// Explores the state space in memory, on disk or across processes, with memoization if the model supports it.
 pub(super) fn explore(
     model: &Description<'_>,
     job: Job<'_>,
@@ -65,7 +65,7 @@ impl Exploration<'_> {
         self.run(states, false, backend)
     }
 
-    /// Memoization tables cannot spill. If they outgrow the memory, the search starts again without them.
+    /// Runs the memoized search. Its tables cannot spill to disk, so if they outgrow the memory, restarts without them.
     fn while_tables_fit(&self, rows: ReloadedRows<'_>, backend: &Backend) -> Searched {
         let (setting, fallback) = (self.setting, backend.below(UNMEMOIZED));
         if self.has_begun(&fallback)? {

@@ -1,4 +1,4 @@
-//! The result for each property, and its conversion into a report.
+//! The per-property results of a search or a simulation, and their conversion into a report.
 
 use super::report::{PropertyVerdict, Reference, Run};
 use crate::counterexample::format::{CORRECT, Counterexample, Origin};
@@ -21,14 +21,14 @@ pub struct Outcome {
 /// The model and variant that a run checks.
 #[derive(Clone, Copy, Debug)]
 pub struct Job<'a> {
-    /// Name of the model, `system/model`.
+    /// The name of the model, in the form `system/model`.
     pub model: &'a str,
     /// The variant's name and the properties that it must violate, or `None` for the correct model.
     pub variant: Option<(&'a str, &'a [&'a str])>,
 }
 
 impl<'a> Job<'a> {
-    /// Returns the verdict that a property must get, if any.
+    /// Returns the verdict that a property must get for the run to pass, or `None` if any verdict is acceptable.
     pub(super) fn expected(self, property: &PropertyInfo) -> Option<Verdict> {
         let name = &property.doc.name;
         match (self.variant, property.kind) {
@@ -48,16 +48,16 @@ impl<'a> Job<'a> {
 
 /// The results of a search or a simulation.
 pub(crate) struct Findings {
-    /// The run, without its properties.
+    /// The run's report, with counts but without property verdicts yet.
     pub(super) run: Run,
     pub(super) stop: Option<Stop>,
     pub(super) notices: Vec<Notice>,
-    /// `None` unless there was a search.
+    /// The settings and caveats that qualify the verdicts. `None` for a simulation or an invalid model.
     pub(super) assurance: Option<Assurance>,
     pub(super) properties: Vec<Finding>,
 }
 
-/// The result for one property.
+/// The verdict on one property, with its supporting path.
 pub(super) struct Finding {
     pub(super) property: PropertyInfo,
     pub(super) verdict: Verdict,
@@ -95,7 +95,7 @@ impl Finding {
         self
     }
 
-    /// Returns the path as it is saved.
+    /// Returns the property's path in the saved counterexample format, or `None` if it has no path.
     pub(super) fn record(&self, model: &Description<'_>, job: Job<'_>) -> Option<Counterexample> {
         let record = |path| {
             Counterexample::new(model, &job.origin(), &self.property, path, self.cycle_start)
@@ -105,7 +105,8 @@ impl Finding {
 }
 
 impl Findings {
-    /// Returns the result for a model that cannot be checked, where the caller has no way to return an error.
+    /// Returns the result for an invalid model: all verdicts are unknown, and `error` is a notice. For callers that
+    /// cannot return an error.
     pub(super) fn invalid(model: &Description<'_>, job: Job<'_>, error: &SearchError) -> Self {
         let actions = vec![0; model.compiled.kinds];
         let properties = model.schema().properties.iter();
@@ -120,7 +121,8 @@ impl Findings {
         }
     }
 
-    /// Records a failure of the model's code, after which nothing counts as proved.
+    /// Records that the model panicked or was nondeterministic, and makes every verdict that needs a complete search
+    /// unknown.
     pub(super) fn fail(&mut self, why: String) {
         let guard = self
             .properties
@@ -137,7 +139,7 @@ impl Findings {
         self.run.complete = false;
     }
 
-    /// Builds the report. Reasons that the report has no field for are passed to the observer.
+    /// Converts the results into a report. Explanations that the report has no field for go to the observer.
     pub(crate) fn outcome(
         mut self,
         model: &Description<'_>,
@@ -198,7 +200,7 @@ impl Findings {
 }
 
 impl Run {
-    /// Returns an incomplete run with these counts and no properties.
+    /// Creates the report of an incomplete run with these counts and no property verdicts.
     pub(super) fn counted(
         model: &Description<'_>,
         origin: &Origin<'_>,

@@ -18,7 +18,7 @@ use crate::counterexample::format::Counterexample;
 use crate::counterexample::rerun::Reproduction;
 use crate::model::Description;
 
-/// Replays a counterexample, which may be the prefix of a rejected log.
+/// Replays a counterexample on a model. It may also be the prefix of a log that the model rejected.
 pub(crate) fn reproduce(
     model: &Description<'_>,
     recorded: &Counterexample,

@@ -11,9 +11,10 @@ use crate::model::{Bounds, FairKinds, Kind, Verdict};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Judgement {
-    /// A correct model satisfies its properties, or a variant was caught.
+    /// The correct model satisfies its properties, or the seeded bug of a variant was detected.
     Pass,
-    /// A correct model violates a property or never takes one of its actions, or a variant was not caught.
+    /// The correct model violates a property or never takes one of its actions, or a variant's seeded bug was not
+    /// detected.
     Fail,
     /// A limit ended the run before it passed or failed.
     Inconclusive,
@@ -46,11 +47,11 @@ pub struct PropertyVerdict {
 /// The report on one checked model.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Run {
-    /// Name of the system.
+    /// The name of the system that the model belongs to.
     pub system: String,
-    /// Name of the model.
+    /// The name of the model.
     pub model: String,
-    /// [`CORRECT`] or the name of a variant.
+    /// The name of the checked variant, or [`CORRECT`] for the model without seeded bugs.
     pub variant: String,
     /// The bounds of the model.
     pub bounds: Bounds,
@@ -60,7 +61,7 @@ pub struct Run {
     pub threads: usize,
     /// The number of unique states.
     pub states: usize,
-    /// Generated successors: enabled actions over all expanded states, initial states excluded.
+    /// The number of transitions: the enabled actions, summed over all expanded states.
     pub transitions: u64,
     /// The maximum distance of a state from the initial states, in steps.
     pub depth: usize,
@@ -93,7 +94,7 @@ impl Run {
         }
     }
 
-    /// Returns the run's overall result. A variant passes if it was caught, and fails if it was not.
+    /// Returns the run's overall result. A variant with a seeded bug passes if it violates the expected properties.
     pub fn judgement(&self) -> Judgement {
         if !self.failures().is_empty() {
             return Judgement::Fail;

@@ -1,4 +1,4 @@
-//! One check: the search, any follow-up searches, and the verdicts.
+//! Runs one check: the main search, any follow-up searches, and the construction of verdicts.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -20,7 +20,8 @@ use crate::search::liveness::{Answer, Lasso};
 use crate::search::lookahead::Speculation;
 use crate::search::pool::ThreadPool;
 
-/// The reason reported when a liveness violation depends on the boundary, and is withdrawn.
+/// The explanation for a liveness counterexample that is withdrawn because its fairness depends on the model's
+/// boundary.
 const STARVES_CUT_ACTION: &str =
     "this path is fair only without a transition that leads beyond the boundary";
 
@@ -39,9 +40,10 @@ pub(crate) struct Search<'a> {
     pub(crate) max_depth: Option<usize>,
     /// Whether the search of a variant ends once its expected violations are found.
     pub(crate) stops_early: bool,
-    /// Whether an in-memory, fail-fast search ends in the middle of a layer. Its counts then depend on the threads.
+    /// Whether an in-memory, fail-fast search ends in the middle of a layer. Its counts then depend on the thread
+    /// count.
     pub(crate) stops_at_once: bool,
-    /// Whether reached `sometimes` properties get a path.
+    /// Whether to compute an example path for each `sometimes` property that is reached.
     pub(crate) wants_examples: bool,
 }
 
@@ -67,7 +69,7 @@ impl<'a> Search<'a> {
         Ok(findings.outcome(model, self.job, self.observer))
     }
 
-    /// Searches in memory. A mistake in the model becomes part of the outcome.
+    /// Runs the check in memory. An invalid model is reported in the outcome instead of as an error.
     pub(crate) fn outcome_in_memory(&self, model: &Description<'_>) -> Outcome {
         self.run_in_memory(model)
             .outcome(model, self.job, self.observer)
@@ -78,7 +80,7 @@ impl<'a> Search<'a> {
         findings.unwrap_or_else(|error| Findings::invalid(model, self.job, &error))
     }
 
-    /// Checks every property.
+    /// Runs the check on a backend, and returns the result for every property.
     pub(super) fn run(
         &self,
         model: &Description<'_>,
@@ -131,7 +133,8 @@ impl<'a> Search<'a> {
         Ok(findings)
     }
 
-    /// Returns the invariants whose violation ends the search, and whether one of them suffices.
+    /// Returns the indices of the invariants whose violation ends the search, and whether violating one of them
+    /// suffices.
     fn awaited(&self, model: &Description<'_>) -> (Vec<usize>, bool) {
         let select = |is_awaited: &dyn Fn(&PropertyInfo) -> bool| {
             let indices = 0..model.properties.len();
@@ -155,7 +158,7 @@ impl<'a> Search<'a> {
     }
 }
 
-/// The searches of one check, which share its limits.
+/// The state shared by the main search and the follow-up searches of one check, such as the limits.
 struct Phases<'a> {
     search: Search<'a>,
     clock: Clock<'a>,
@@ -184,7 +187,8 @@ impl Phases<'_> {
         })
     }
 
-    /// Searches for the path to a failure of the model's code. The failure is reported even if it does not recur.
+    /// Searches again to find the path on which the model panicked or was nondeterministic. The failure is reported
+    /// even if it does not recur.
     fn diagnose(&self, model: &Description<'_>, message: String) -> Result<Findings, SearchError> {
         let model = model.with(|options| options.mode = Mode::Diagnosing);
         let search = || self.search(&model, &self.backend.below("panic"));
@@ -196,7 +200,7 @@ impl Phases<'_> {
         Ok(findings)
     }
 
-    /// Revises the liveness verdicts that may depend on transitions across the boundary.
+    /// Rechecks the liveness verdicts that may depend on transitions that leave the model's boundary.
     fn check_boundary(
         &self,
         model: &Description<'_>,
@@ -235,8 +239,8 @@ impl Phases<'_> {
         Ok(())
     }
 
-    /// Searches until the space is covered, the awaited invariants are violated, or a limit is reached. Also returns the
-    /// number of transitions that the boundary cut off.
+    /// Runs one search, until all states are explored, the awaited invariants are violated, or a limit is reached.
+    /// Returns its results, and the number of transitions that left the model's boundary.
     fn search(
         &self,
         model: &Description<'_>,
@@ -340,7 +344,7 @@ impl Phases<'_> {
         })
     }
 
-    /// Returns the result for one property. A liveness property takes the next of `answers`.
+    /// Returns the verdict and path for the property at `index`. A liveness property consumes the next of `answers`.
     fn finding(
         &self,
         model: &Description<'_>,
@@ -402,7 +406,7 @@ impl Phases<'_> {
     }
 }
 
-/// Executes a path of the spanning tree that decides the property at this index.
+/// Replays a spanning tree path on the model, to get the states and actions that decide the property at `index`.
 fn execute(model: &Description<'_>, index: usize, stem: &[(u32, u32)]) -> Option<Path> {
     let steps: Vec<_> = stem.iter().map(|(step, _)| *step).collect();
     let path = Path::of_enabled(model, &steps)?.split(model)?;

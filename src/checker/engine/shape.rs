@@ -10,7 +10,7 @@ use crate::search::identifier::restarting;
 use crate::search::limits::{Clock, Limits};
 use crate::search::pool::ThreadPool;
 
-/// See [`crate::checker::shape`].
+/// Returns a digest of the model's state graph; see [`crate::checker::shape`].
 pub(crate) fn shape(model: &Description<'_>) -> String {
     restarting(|| search(model))
 }

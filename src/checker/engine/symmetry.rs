@@ -1,4 +1,4 @@
-//! Checks a symmetry on a sample of the unreduced state space.
+//! Validates a declared symmetry on a sample of the unreduced state space.
 
 use indexmap::{IndexMap, IndexSet};
 use rand::seq::IndexedRandom as _;
@@ -12,15 +12,17 @@ use crate::search::identifier::SMALL_SPACE;
 use crate::search::invalid::refuse;
 use crate::search::limits::{Clock, Stop};
 
-/// Successors are compared for this many of the nearest states, and for at least as many on random walks.
+/// The number of shallowest states whose successors are compared with their representative's. Random walks check at
+/// least as many more.
 const SAMPLES: usize = 500;
-/// The random walks get one additional step per this many states of the reduced space.
+/// The sampling interval of the symmetry check: its random walks take one more step per this many explored states.
 const INTERVAL: usize = 64;
-/// The maximum number of states that one comparison expands, and the average once there were many comparisons.
+/// The maximum number of states expanded to compare one state with its representative. `MEAN_EXPANSIONS` limits the
+/// long-run average.
 const MAX_EXPANSIONS: usize = 200;
 const MEAN_EXPANSIONS: usize = 8;
 
-/// Rejects the model if a sample shows that its symmetry may have hidden a state from this complete search.
+/// Validates the symmetry after a complete search, and rejects the model if a sample shows that states may be missed.
 pub(super) fn audit(
     model: &Description<'_>,
     explored: &Explored,
@@ -49,15 +51,17 @@ pub(super) fn audit(
 
 struct Audit<'a> {
     model: &'a Description<'a>,
-    /// The bit mask of the properties that no state of the reduced space decides. Other verdicts have a path as proof.
+    /// The bit mask of the properties that no state of the reduced search decided. Only their verdicts rely on the
+    /// symmetry.
     open: u64,
     clock: &'a Clock<'a>,
-    /// The expansions that comparisons may still make.
+    /// The remaining budget of state expansions for comparing states with their representatives.
     credit: usize,
 }
 
 impl Audit<'_> {
-    /// Checks the states on random walks of at most `depth` steps, and of at least `steps` in total.
+    /// Checks the symmetry on the states of random walks, each of at most `depth` steps and together of at least
+    /// `steps`.
     fn walk(&mut self, steps: usize, depth: usize) -> Result<(), Stop> {
         let mut random = ChaCha8Rng::seed_from_u64(self.model.options.hashing.seed);
         let initial = self.model.initial();
@@ -99,7 +103,7 @@ impl Audit<'_> {
         ))
     }
 
-    /// Returns an undecided property that the state decides.
+    /// Returns the name of a property that this state decides although the reduced search left it undecided.
     fn settled(&self, state: &State) -> Option<&'static str> {
         let bits = self.model.evaluate(state, self.open);
         let mut claims = self.model.compiled.claims.iter();
@@ -108,10 +112,11 @@ impl Audit<'_> {
         Some(self.model.properties[index].doc.name)
     }
 
-    /// Returns whether the successors of two states correspond.
+    /// Returns whether two supposedly symmetric states have equivalent successors, as far as the budget allows
+    /// checking.
     ///
-    /// Successors with one representative cancel out. A representative need not be canonical, so the others are no
-    /// error yet: they are followed in lockstep, and must stay equal in number and settle no property.
+    /// Successors with equal representatives cancel out. A representative need not be canonical, so the others are not
+    /// yet an error: they are expanded in lockstep, and must stay equal in number and decide no property.
     fn are_alike(&mut self, one: &State, other: &State) -> bool {
         self.credit += MEAN_EXPANSIONS;
         let floor = self.credit.saturating_sub(MAX_EXPANSIONS);

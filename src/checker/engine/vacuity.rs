@@ -6,10 +6,10 @@ use crate::model::{COMPUTABLE, Description, Kind, PropertyInfo};
 use crate::search::bfs::Explored;
 use crate::search::invalid::refuse;
 
-/// The property that a warning violates in a strict check.
+/// The name of the pseudo-property that is reported as violated when a strict check has warnings.
 pub(super) const NO_WARNINGS: &str = "no_warnings";
 
-/// Rejects a model that cannot be checked.
+/// Rejects an invalid model, or a variant that expects a violation of an unknown or `sometimes` property.
 pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     let schema = model.schema();
     if let Some(why) = model.mistake() {
@@ -37,7 +37,8 @@ pub(super) fn validate(model: &Description<'_>, job: Job<'_>) {
     }
 }
 
-/// Returns the warnings about a search. A variant has none, because its pass is a counterexample.
+/// Returns the warnings that a search may be vacuous. A variant gets none, because it passes only with a
+/// counterexample.
 pub(super) fn warnings(model: &Description<'_>, explored: &Explored, run: &Run) -> Vec<String> {
     let mut warnings = Vec::new();
     if run.is_correct() && model.properties.is_empty() {

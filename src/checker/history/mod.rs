@@ -49,7 +49,7 @@ pub struct History {
     files: Vec<String>,
     /// The number of records that are not client operations.
     ignored: usize,
-    /// The file locations at which records are missing because a write was torn.
+    /// The file locations at which records are missing because the file ends within a record.
     torn: Vec<String>,
 }
 

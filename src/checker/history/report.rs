@@ -11,7 +11,7 @@ use crate::readable::{counted, visible};
 /// The maximum number of operations of a violation that are printed.
 const MAX_PRINTED: usize = 40;
 
-/// The verdict on a history.
+/// The result of checking a history: the verdict, the counts, and any violation.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Report {
@@ -21,50 +21,50 @@ pub struct Report {
     pub consistency: String,
     pub verdict: Conformance,
     pub counts: Counts,
-    /// The places at which records are missing.
+    /// The file locations at which records are missing because the file ends within a record.
     pub torn: Vec<String>,
     pub violation: Option<Violation>,
-    /// The final reads, if eventual consistency was checked.
+    /// The number of final reads and unchecked keys, if eventual consistency was checked.
     pub convergence: Option<Convergence>,
     /// The limit that made the check inconclusive.
     #[serde(serialize_with = "serialize_limit")]
     pub limit: Option<Stop>,
 }
 
-/// The size of a history and of its check.
+/// The numbers of operations in a history, and the size of the search that checked it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Counts {
     pub operations: usize,
     pub ok: usize,
     pub failed: usize,
-    /// Operations that ended with `info` or never completed.
+    /// The number of operations that ended with `info` or never completed.
     pub unknown: usize,
-    /// Records that are not client operations, such as those of Jepsen's nemesis.
+    /// The number of records that are not client operations, such as those of Jepsen's nemesis.
     pub ignored: usize,
-    /// Parts of the history that are checked independently.
+    /// The number of keys, each of which is checked independently.
     pub partitions: usize,
-    /// Search states visited.
+    /// The number of search states visited.
     pub states: usize,
 }
 
-/// A part of a history that violates the property by itself.
+/// A sub-history that violates the checked consistency property on its own.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Violation {
     /// One sentence that states the error.
     pub message: String,
     pub key: Option<Value>,
-    /// The sub-history, in the order of invocation.
+    /// The operations that show the violation, in the order of invocation.
     pub operations: Vec<Operation>,
     /// The index in `operations` of the operation that cannot be explained.
     pub culprit: usize,
-    /// False if minimization reached a limit.
+    /// Whether `operations` is fully minimized. It is `false` if minimization reached a limit.
     pub minimal: bool,
 }
 
 impl Report {
-    /// Returns the report of a check that found this violation or reached this limit.
+    /// Creates the report of a check from its `result`: a violation, none, or the limit that ended it.
     pub(super) fn new(
         history: &History,
         model: &str,
@@ -104,7 +104,7 @@ impl Report {
     ///
     /// # Panics
     ///
-    /// With the report, if the verdict is any other.
+    /// Panics with the report's text if the history does not conform.
     #[track_caller]
     pub fn assert_conforms(&self) {
         assert!(self.verdict == Conformance::Conforms, "{self}");
@@ -120,7 +120,7 @@ fn limit_name(limit: Stop) -> &'static str {
     }
 }
 
-/// Returns the statement that a limit was reached.
+/// Returns the message that says which limit ended a check.
 pub(super) fn reached(limit: Stop) -> &'static str {
     match limit {
         Stop::States => "the maximum number of states was reached",

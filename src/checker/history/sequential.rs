@@ -15,16 +15,17 @@ pub trait Sequential {
     /// An operation together with its result, if that is known. Equal calls are interchangeable.
     type Call: Eq + Hash;
 
-    /// Returns the name for reports.
+    /// Returns the specification's name in reports.
     fn name(&self) -> &str {
         "custom"
     }
 
-    /// Returns the state before the first operation.
+    /// Returns the object's state before the first operation.
     fn initial(&self) -> Self::State;
 
-    /// Converts an operation that succeeded or whose outcome is unknown. In the second case the call must allow every
-    /// result. Returns `None` if the operation neither changes nor reveals the state, such as a read without a result.
+    /// Converts an operation that succeeded or whose outcome is unknown to a call. For an unknown outcome, the call
+    /// must allow every result. Returns `None` if the operation neither changes nor reveals the state, such as a read
+    /// without a result.
     ///
     /// # Errors
     ///
@@ -34,24 +35,26 @@ pub trait Sequential {
     /// Returns the state after a call, or `None` if the call cannot have its result in this state.
     fn apply(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
 
-    /// Describes what [`Sequential::apply`] does with a call in all states.
+    /// Returns a hint that summarizes how [`Sequential::apply`] treats this call in every state.
     fn effect(&self, _call: &Self::Call) -> Effect<Self::State> {
         Effect::Any
     }
 
-    /// Returns false only if `goal` is impossible in `state` and after any calls other than [`Effect::Overwrite`]s.
+    /// Returns whether the call `goal` may become possible from `state` without an [`Effect::Overwrite`]. This is a
+    /// pruning hint: return `false` only if it certainly cannot.
     fn is_reachable(&self, _state: &Self::State, _goal: &Self::Call) -> bool {
         true
     }
 
-    /// Returns false only if applying `update` next is never necessary on the way from `state` to applying `goal`:
-    /// because `update` can be postponed until after `goal`, or because another update can always go first.
+    /// Returns whether applying `update` next may be necessary to get from `state` to applying `goal`. This is a
+    /// pruning hint: return `false` only if `update` can be postponed until after `goal`, or another update can always
+    /// go first.
     fn leads_to(&self, _state: &Self::State, _update: &Self::Call, _goal: &Self::Call) -> bool {
         true
     }
 
-    /// Returns false only if `update` cannot contribute to a state in which `goal` is possible. A violation leaves out
-    /// updates that neither cause it nor contribute to one of its calls.
+    /// Returns whether `update` may contribute to a state in which `goal` is possible; return `false` only if it
+    /// cannot. A reported violation omits the updates that neither cause it nor contribute to one of its calls.
     fn contributes(&self, _update: &Self::Call, _goal: &Self::Call) -> bool {
         true
     }
@@ -99,7 +102,7 @@ impl<State> Effect<State> {
         matches!(self, Effect::Overwrite(_))
     }
 
-    /// Returns the only state in which the call is possible.
+    /// Returns the only state in which the call is possible, if there is exactly one.
     pub(super) fn required(self) -> Option<State> {
         match self {
             Effect::Read(state) | Effect::Swap(state, _) => Some(state),
@@ -107,7 +110,7 @@ impl<State> Effect<State> {
         }
     }
 
-    /// Returns the state that an update always leaves.
+    /// Returns the state that an overwrite or a swap results in, or `None` for any other call.
     pub(super) fn produced(self) -> Option<State> {
         match self {
             Effect::Overwrite(state) | Effect::Swap(_, state) => Some(state),

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::operation::shown;
 use super::{Operation, Outcome};
 
-/// The meaning of an operation's function name.
+/// The built-in function that an operation's name denotes. Each has several aliases, such as `get` for `read`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Read,
@@ -45,7 +45,7 @@ pub(super) fn unknown_function(operation: &Operation, expected: &str) -> String 
     format!("unknown function {name}, expected {expected}")
 }
 
-/// Returns the result, if the operation succeeded.
+/// Returns an operation's result, or `None` unless it succeeded.
 pub(super) fn result(operation: &Operation) -> Option<&Value> {
     (operation.outcome == Outcome::Ok).then_some(&operation.result)
 }
@@ -86,7 +86,7 @@ pub(super) fn cas_arguments(operation: &Operation) -> Result<(&Value, &Value), S
     }
 }
 
-/// Returns whether a compare-and-set reported that it found another value. A failed one reports nothing.
+/// Returns whether a compare-and-set completed with `false`, meaning that it found a value other than the expected one.
 pub(super) fn is_mismatch(operation: &Operation) -> bool {
     result(operation) == Some(&Value::Bool(false))
 }

@@ -1,12 +1,12 @@
-//! The error of a law: a violation, or a refusal of the input.
+//! The error type of the law checks.
 
 use std::error::Error;
 use std::fmt::{self, Debug, Display};
 
-/// A law that does not hold, or a requirement that the input does not meet.
+/// The error of a law check: a violated law, or a requirement that the input does not meet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Broken {
-    /// The law or the requirement.
+    /// The statement of the violated law or the unmet requirement, such as `merge is commutative`.
     pub law: &'static str,
     /// The values that violate the law, each with its name.
     pub values: Vec<(&'static str, String)>,

@@ -61,7 +61,7 @@ impl<T, V: PartialEq + Debug> Replicas<'_, T, V> {
     }
 }
 
-/// Checks single instances of the merge laws. Operands are replica indices.
+/// Checks the merge laws on specific replicas, which are given by index.
 pub(super) struct MergeLaws<'a, T, V> {
     replicas: &'a Replicas<'a, T, V>,
     merge: &'a dyn Fn(&mut T, &T),

@@ -29,12 +29,12 @@ pub struct Replicas<'a, T, V> {
     pub(super) count: usize,
     pub(super) create: ByIndex<'a, T>,
     pub(super) value: Rc<dyn Fn(&T) -> V + 'a>,
-    /// Fails if an instance of the replica that no law operates on has changed.
+    /// Detects shared state: fails if an untouched instance of the replica with this index has changed.
     pub(super) check_isolation: ByIndex<'a, ()>,
 }
 
 impl<'a, T: 'a, V: PartialEq + Debug + 'a> Replicas<'a, T, V> {
-    /// Describes `count` replicas by a constructor and a projection.
+    /// Creates a set of `count` replicas from a constructor and a function that returns a replica's value.
     ///
     /// `create` is called many times with each index in `0..count`. It must be deterministic, and each call must
     /// return an independent instance. `value` returns a snapshot of the state on which replicas must agree;
@@ -74,7 +74,7 @@ impl<'a, T: 'a, V: PartialEq + Debug + 'a> Replicas<'a, T, V> {
 }
 
 impl<'a, T: Clone + Debug + 'a> Replicas<'a, T, T> {
-    /// Describes replicas that are clones of `originals`.
+    /// Creates a set of replicas that are clones of `originals`.
     pub(super) fn cloned(originals: impl IntoIterator<Item = &'a T>) -> Self {
         let originals = Vec::from_iter(originals);
         // If clones share state, `Debug` text is the only snapshot available. Unstable text is no evidence.

@@ -26,8 +26,8 @@ pub fn every_order(updates: usize) -> impl Iterator<Item = Vec<usize>> {
     })
 }
 
-/// Returns the permutation with this index. The digits of `number` in the bases `updates`, `updates - 1`, … each select
-/// one of the remaining updates.
+/// Returns the permutation of `0..updates` with the index `number`. Its digits in the bases `updates`, `updates - 1`, …
+/// each select one of the remaining updates.
 fn nth_order(mut number: u64, updates: usize) -> Vec<usize> {
     let mut left = Vec::from_iter(0..updates);
     let mut order = Vec::with_capacity(updates);

@@ -239,7 +239,7 @@ fn clones_that_share_state_are_refused() {
     }
 }
 
-/// Prints text that hides the value and changes after the first two calls.
+/// A wrapper whose `Debug` text hides the value, and changes after the first two calls.
 #[derive(Clone)]
 struct Opaque<T>(T, Cell<usize>);
 

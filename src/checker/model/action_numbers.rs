@@ -1,7 +1,7 @@
-//! Numbers actions by `==`, so that each can have its own fairness constraint.
+//! Assigns ids to actions by `==`, so that each distinct action can have its own fairness constraint.
 //!
-//! Actions need be neither `Hash` nor `Send`. Their `Debug` text therefore serves as a hint, and each thread has its
-//! own copy of the table, which it fills by listing the actions of recorded states again.
+//! Actions need be neither `Hash` nor `Send`. The hash of their `Debug` text therefore serves as a lookup hint, and
+//! each thread has its own copy of the table, which it fills by listing the actions of recorded states again.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,25 +19,26 @@ use crate::search::fingerprint::hash;
 use crate::search::identifier::SHARED;
 use crate::search::invalid::refuse;
 
-/// The number of recent actions that an action with a new text is compared with. Comparing all would be quadratic.
+/// The number of recent actions that are compared by `==` with an action whose `Debug` text is new. Comparing all would
+/// take quadratic time.
 const WINDOW: usize = 2048;
 
 type Table = IndexMap<u64, Action, FixedState>;
 
 thread_local! {
-    /// This thread's copy of each table, by [`ActionNumbers::id`].
+    /// This thread's copy of each table of action ids, by [`ActionNumbers::id`].
     static COPIES: RefCell<BTreeMap<u64, Table>> = RefCell::default();
 }
 
 pub(super) struct ActionNumbers {
     id: u64,
     origins: Mutex<Vec<Origin>>,
-    /// Whether equal actions have had different texts.
+    /// Whether two equal actions have had different `Debug` texts.
     is_unstable: AtomicBool,
 }
 
-/// The state and position at which a numbered action was first listed. A memoized search has no state, and assigns
-/// numbers on one thread.
+/// The state and list index at which an action was first seen, from which other threads can recreate it. The state is
+/// `None` in a memoized search, which assigns ids on one thread.
 struct Origin {
     number: u64,
     state: Option<State>,
@@ -63,7 +64,7 @@ impl Drop for ActionNumbers {
 }
 
 impl Description<'_> {
-    /// Returns a number that only equal actions share. `capture` copies the action and the state that lists it.
+    /// Returns an id that only equal actions share. If the action is new, `capture` copies it and its source state.
     pub(super) fn action_number(
         &self,
         action: &dyn AnyValue,
@@ -97,7 +98,7 @@ impl Description<'_> {
         })
     }
 
-    /// Returns the action's number in the table, or else a free one.
+    /// Returns the id of an equal action in `table`, or else an unused id.
     fn look_up(&self, table: &Table, hint: u64, action: &dyn AnyValue) -> u64 {
         let is_equal = |known: &Action| known.value().is_some_and(|known| known.equals(action));
         let mut number = hint;
@@ -137,7 +138,7 @@ impl Description<'_> {
         *known
     }
 
-    /// Adds the actions that other threads have numbered.
+    /// Updates this thread's table with the actions to which other threads have assigned ids.
     fn catch_up(&self, table: &mut Table, origins: &[Origin]) {
         for origins in origins[table.len()..].chunk_by(|a, b| a.state == b.state) {
             let state = origins[0].state.as_ref().and_then(State::value);
@@ -150,7 +151,7 @@ impl Description<'_> {
     }
 }
 
-/// Hashes as the `Debug` text of a value, without allocating.
+/// A wrapper that hashes a value's `Debug` text without allocating.
 struct DebugText<'a>(&'a dyn Debug);
 
 impl Hash for DebugText<'_> {

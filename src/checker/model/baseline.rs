@@ -49,14 +49,14 @@ pub fn explore<M: Checkable>(model: M, address: &str) -> io::Result<()> {
     baseline.serve(address)
 }
 
-/// One of stateright's searches.
+/// The search order of a baseline run of stateright.
 #[derive(Clone, Copy)]
 pub(crate) enum Traversal {
     BreadthFirst { threads: usize },
     DepthFirst,
 }
 
-/// A model with its safety properties.
+/// A wrapper that presents a model and its safety properties to stateright's checker.
 pub(crate) struct Baseline<M: Model> {
     model: Arc<M>,
     properties: Vec<(PropertyInfo, Condition<M>)>,
@@ -118,7 +118,8 @@ impl<M: Searchable> Baseline<M> {
         }
     }
 
-    /// Stateright's conditions are function pointers, so the property's index must be part of the function.
+    /// Evaluates the property at `INDEX`. The index is a const parameter because stateright takes plain function
+    /// pointers.
     fn holds<const INDEX: usize>(&self, state: &M::State) -> bool {
         self.properties[INDEX].1.holds(&self.model, state)
     }

@@ -48,7 +48,8 @@ pub trait Checkable:
         self.kinds().contains(&kind)
     }
 
-    /// Returns whether a declared kind may never occur, without a warning or a failure. Reports then omit it.
+    /// Returns whether a declared action kind may go untaken without a warning or a failure. Reports omit it if it
+    /// does.
     fn is_optional(&self, _kind: &str) -> bool {
         false
     }
@@ -61,7 +62,7 @@ pub trait Checkable:
         0
     }
 
-    /// As [`Checkable::instance_of`], with a table that numbers values by `==`.
+    /// Returns the action's fairness key like [`Checkable::instance_of`], but may use `keys` to avoid hash collisions.
     #[doc(hidden)]
     fn exact_instance_of(&self, action: &Self::Action, _keys: &Identifier) -> u64 {
         self.instance_of(action)
@@ -89,7 +90,7 @@ pub trait Checkable:
         readable::lossless(|| self.readable(state))
     }
 
-    /// Returns each replica's name with the value that its clients see. The page compares them side by side.
+    /// Returns each replica's name with the value that its clients see. `concord explore` shows them side by side.
     fn views(&self, _state: &Self::State) -> Vec<(String, String)> {
         Vec::new()
     }
@@ -111,7 +112,7 @@ pub trait Checkable:
         &[]
     }
 
-    /// Returns the actions to try for a log line, or `None` if the listed ones apply.
+    /// Returns the actions that may explain a log line, or `None` to try those from [`Model::actions`].
     #[doc(hidden)]
     fn logged_actions(
         &self,
@@ -121,13 +122,13 @@ pub trait Checkable:
         None
     }
 
-    /// As [`Model::next_state`], and also for the actions of [`Checkable::logged_actions`].
+    /// Applies an action like [`Model::next_state`], but also accepts those from [`Checkable::logged_actions`].
     #[doc(hidden)]
     fn logged_step(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
         self.next_state(state, action)
     }
 
-    /// Returns whether [`Checkable::logged_actions`] can go beyond this bound.
+    /// Returns whether [`Checkable::logged_actions`] can return actions that exceed the named bound.
     #[doc(hidden)]
     fn lifts(&self, _bound: &str) -> bool {
         false
@@ -192,8 +193,8 @@ pub trait Checkable:
         false
     }
 
-    /// Returns a function that undoes later changes of bounds and symmetry. Without one, each changed bound is set
-    /// back to its earlier value.
+    /// Returns a function that restores the model's current bounds and symmetry setting. With `None`, the checker
+    /// resets each changed bound by name.
     #[doc(hidden)]
     fn snapshot_bounds(&self) -> Option<Restore<Self>> {
         None
@@ -212,19 +213,21 @@ pub trait Checkable:
         self.actions(state, actions);
     }
 
-    /// Returns the individual steps of a reduced action, or an empty list if the action is a single step.
+    /// Returns the individual steps of an action that partial-order reduction has merged, or an empty list for a single
+    /// step.
     #[doc(hidden)]
     fn split(&self, _action: &Self::Action) -> Vec<Self::Action> {
         Vec::new()
     }
 
-    /// Returns the form that an action takes after shrinking has removed some earlier ones.
+    /// Returns `action` with its references adjusted after counterexample shrinking has removed the earlier actions
+    /// `removed`.
     #[doc(hidden)]
     fn renumbered(&self, action: &Self::Action, _removed: &[Self::Action]) -> Self::Action {
         action.clone()
     }
 
-    /// Checks a counterexample before it is reported. An error invalidates the check.
+    /// Lets the model verify a counterexample before it is reported. An error makes the whole check invalid.
     #[doc(hidden)]
     fn confirm(&self, _last: &Self::State, _actions: &[Self::Action]) -> Result<(), String> {
         Ok(())

@@ -14,10 +14,10 @@ use crate::search::fairness::Instance;
 use crate::search::identifier::Identifier;
 use crate::search::memo::{Learner, Machine};
 
-/// Restores a model's bounds.
+/// A function that resets a model's bounds to saved values.
 pub(crate) type Restore<M> = Box<dyn Fn(&mut M) + Send + Sync>;
 
-/// The inputs of a memoized model.
+/// The predicates, boundary and action classifier with which a model's memoized form is built.
 #[doc(hidden)]
 pub struct Wanted<'a, M: Model> {
     pub(crate) conditions: &'a [Condition<M>],
@@ -26,7 +26,7 @@ pub struct Wanted<'a, M: Model> {
 }
 
 impl<M: Model> Wanted<'_, M> {
-    /// Returns the kind of an action, and its fairness label in a machine.
+    /// Returns an action's kind, and its fairness label as interned in the memoization tables.
     pub(crate) fn kind_and_label(&self, action: &M::Action, machine: &mut Machine) -> (u16, u32) {
         let (kind, instance) = (self.classify)(action);
         (kind, machine.labels.label(instance))
@@ -35,13 +35,14 @@ impl<M: Model> Wanted<'_, M> {
 
 type Classifier<'a, A> = Box<dyn Fn(&A) -> (u16, Option<Instance>) + 'a>;
 
-/// A memoized model.
+/// The memoized form of a model: its memoization tables, and the adapter that fills them.
 #[doc(hidden)]
 pub struct Tabling<'a>(pub(crate) Box<dyn Learner + 'a>, pub(crate) Machine);
 
 type Step<M, S = <M as Model>::State> = fn(&M, &S, <M as Model>::Action) -> Option<S>;
 
-/// The methods of [`Checkable`] that the search loop calls, or that mention the model's type.
+/// Function pointers to the [`Checkable`] methods that the search loop calls or that mention the model's type, for code
+/// that knows only `M: Model`.
 pub(super) struct Hooks<M: Model> {
     pub(super) claims: fn(&M) -> Vec<Claim<M>>,
     pub(super) is_for_good: fn(&M, usize) -> bool,
@@ -78,7 +79,7 @@ impl<M: Checkable> Hooks<M> {
     }
 }
 
-/// The remaining methods of [`Checkable`], on erased states and actions.
+/// An object-safe form of the [`Checkable`] methods outside the search loop, on type-erased states and actions.
 pub(crate) trait Declared {
     fn bounds(&self) -> Bounds;
     fn kinds(&self) -> Vec<&'static str>;
@@ -110,7 +111,7 @@ pub(crate) trait Declared {
     fn split(&self, action: &dyn AnyValue) -> Vec<Rc<dyn AnyValue>>;
 }
 
-/// The lanes of a sequence diagram, and the marks of each step.
+/// A sequence diagram: its participants, and the events of each step.
 pub(crate) type Diagram = (Vec<Lane>, Vec<Vec<Mark>>);
 
 impl<M: Checkable> Declared for M {

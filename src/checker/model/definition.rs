@@ -35,8 +35,8 @@ pub(crate) enum Condition<M: Model> {
     Own(Predicate<M>),
     /// A predicate added through `Check`.
     Added(StateFn<M, bool>),
-    /// A predicate added through `Check` that reads only some components of the state. The model's memoizer defines
-    /// their bits.
+    /// A predicate added through `Check`, with a bit mask of the state components that it reads. The model's memoizer
+    /// defines the bits.
     Partial(StateFn<M, bool>, u8),
 }
 
@@ -64,7 +64,7 @@ impl<M: Model> Condition<M> {
     }
 }
 
-/// Returns whether a state is within a boundary or, without one, within the model's own.
+/// Returns whether a state satisfies `boundary` or, if that is `None`, the model's own `within_boundary`.
 #[inline]
 pub(crate) fn is_within<M: Model>(
     boundary: Option<&Condition<M>>,
@@ -84,39 +84,40 @@ pub(crate) fn short_type_name<T>() -> String {
     name.rsplit("::").next().unwrap_or(name).to_owned()
 }
 
-/// A number in a model that `--bound` can change.
+/// A named numeric parameter of a model, which `--bound` can change.
 pub(crate) struct Parameter<M> {
     pub(crate) name: &'static str,
     pub(crate) get: Box<dyn Fn(&mut M) -> u64 + Send + Sync>,
     pub(crate) set: Setter<M>,
 }
 
-/// Changes that the command makes to a model.
+/// The command-line options that modify a model: bounds, symmetry, deadlock checking and property selection.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) bounds: Vec<(String, u64)>,
     pub(crate) symmetry: bool,
     pub(crate) deadlock: bool,
-    /// The properties to check; all if empty.
+    /// The names of the properties to check; all if empty.
     pub(crate) only: Vec<String>,
 }
 
-/// Everything that the engine needs to know beyond [`Model`].
+/// The properties, fairness, parameters and other settings that a check adds to a [`Model`].
 pub(crate) struct Definition<M: Model> {
     pub(super) hooks: Option<Hooks<M>>,
     is_strict: bool,
     pub(crate) name: String,
-    /// Properties that follow the model's own, and their predicates in the same order.
+    /// The properties added through `Check`, checked after the model's own. `predicates` has their predicates in order.
     pub(crate) properties: Vec<PropertyInfo>,
     pub(crate) predicates: Vec<Condition<M>>,
-    /// The conditions of transition properties by name. Their predicates apply to initial states only.
+    /// The transition predicate of each action property, by name. Its entry in `predicates` applies to initial states
+    /// only.
     pub(crate) transitions: Vec<(&'static str, TransitionFn<M>)>,
     pub(crate) deadlock: bool,
     pub(crate) termination: Vec<StateFn<M, bool>>,
-    /// The properties to check; all if empty.
+    /// The names of the properties to check; all if empty.
     pub(crate) only: Vec<String>,
     pub(crate) documentation: Option<Documentation<M>>,
-    /// Documentation of the last of [`Model::properties`].
+    /// The documentation that the builder attached to the last property in [`Model::properties`].
     pub(crate) last_own: Option<Property>,
     /// The functions that describe violations, by the name of their property.
     pub(crate) explainers: Vec<(&'static str, Explainer<M>)>,
@@ -126,11 +127,11 @@ pub(crate) struct Definition<M: Model> {
     pub(crate) label: Option<StateFn<M, String>>,
     pub(crate) representative: Option<Representative<M::State>>,
     pub(crate) parameters: Vec<Parameter<M>>,
-    /// Replaces [`Model::within_boundary`].
+    /// A boundary predicate that overrides [`Model::within_boundary`].
     pub(crate) boundary: Option<Condition<M>>,
-    /// Replaces [`Checkable::tabling`].
+    /// A constructor of the model's memoized form that overrides [`Checkable::tabling`].
     pub(crate) memoizer: Option<Memoizer<M>>,
-    /// Replaces [`Checkable::lanes`] and [`Checkable::marks`].
+    /// A sequence diagram function that overrides [`Checkable::lanes`] and [`Checkable::marks`].
     pub(crate) diagram: Option<Illustrator<M>>,
     pub(crate) line_actions: Option<LineActions<M>>,
     pub(crate) line_constraints: Vec<LineConstraint<M>>,
@@ -181,7 +182,7 @@ impl<M: Model + 'static> Definition<M> {
         self.hooks.is_some()
     }
 
-    /// Returns the schema and the predicates of `model` under its current bounds.
+    /// Returns the property metadata and the predicates of `model` under its current bounds.
     pub(super) fn resolve(&self, model: &M, settings: &Settings) -> (Schema, Vec<Condition<M>>) {
         let (mut schema, own) = match &self.hooks {
             Some(hooks) => declared_schema(model, hooks),
@@ -223,7 +224,7 @@ impl<M: Model + 'static> Definition<M> {
         named.find_map(|it| it.cause(model, states, actions))
     }
 
-    /// A transition that the boundary cuts off counts as enabled.
+    /// Returns the predicate of the `no_deadlock` invariant. A transition that leaves the boundary counts as enabled.
     fn no_deadlock(&self) -> Condition<M> {
         let mut termination = self.termination.clone();
         if let (Some(hooks), []) = (&self.hooks, &*termination) {
@@ -237,7 +238,7 @@ impl<M: Model + 'static> Definition<M> {
         }))
     }
 
-    /// Sets a parameter, or else one of the model's own bounds.
+    /// Sets the declared parameter with this name or, if there is none, the model's own bound.
     pub(super) fn set_bound(&self, model: &mut M, name: &str, to: u64) -> Result<(), String> {
         if let Some(parameter) = self.parameters.iter().find(|known| known.name == name) {
             return (parameter.set)(model, to).map_err(|why| format!("{name}={to}: {why}"));

@@ -27,17 +27,18 @@ pub(crate) const COMPUTABLE: &str = "every step can be computed";
 pub(crate) const SYMMETRY_WITH_LIVENESS: &str = "symmetry cannot be used with liveness properties: a cycle \
     of representatives does not show whether one node is starved or all take turns. Check these properties without it";
 
-/// How far the engine trusts a model's code. Each mode is slower than the one before.
+/// How the engine guards against panics and nondeterminism in a model. Each mode is slower than the one before.
 #[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
 pub(crate) enum Mode {
-    /// Panics propagate.
+    /// The model is not checked for determinism, and its panics propagate.
     #[default]
     Trusted,
-    /// The search also repeats a sample of transitions, and unwinds if one differs.
+    /// The search recomputes a sample of transitions, and unwinds if one differs.
     Audited,
-    /// A panic or a differing sample violates the invariant [`COMPUTABLE`], which yields a path to it.
+    /// A panic, or a recomputed sample that differs, violates the invariant [`COMPUTABLE`] and so gets a
+    /// counterexample.
     Guarded,
-    /// As `Guarded`, and every transition is repeated.
+    /// Failures get a counterexample as in `Guarded`, and every transition is recomputed instead of a sample.
     Diagnosing,
 }
 
@@ -54,24 +55,26 @@ pub(crate) struct Options {
     pub(crate) is_exact: bool,
     /// Whether a checkpoint or another process relies on the fingerprints.
     pub(crate) is_shared: bool,
-    /// Whether the model's partial-order reduction applies, if it has one.
+    /// Whether this is an exhaustive search, the only use in which the model's partial-order reduction applies.
     pub(crate) is_search: bool,
     pub(crate) fails_fast: bool,
-    /// Whether a passing check may omit the exact depth and the examples.
+    /// Whether the search may run purely depth first, so that a pass reports neither the exact depth nor example paths.
     pub(crate) is_depth_first: bool,
     /// Whether a warning fails the check.
     pub(crate) denies_warnings: bool,
 }
 
-/// The treatment of transitions across the boundary.
+/// How a search treats the transitions that leave the model's boundary.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum Beyond {
-    /// Transitions across the boundary are disabled.
+    /// Transitions that leave the boundary are disabled.
     #[default]
     Cut,
-    /// The transitions lead to a pseudo-state that meets no goal, so a pass does not depend on them.
+    /// Transitions that leave the boundary lead to a pseudo-state that meets no liveness goal, so a pass does not
+    /// depend on them.
     Pessimistic,
-    /// The transitions lead to a pseudo-state that meets every goal, so a violation does not depend on them.
+    /// Transitions that leave the boundary lead to a pseudo-state that meets every liveness goal, so a violation does
+    /// not depend on them.
     Optimistic,
 }
 
@@ -82,18 +85,20 @@ pub(crate) struct Description<'a> {
     /// The properties to check, in the order of `compiled`.
     pub(crate) properties: Vec<PropertyInfo>,
     pub(crate) compiled: CompiledProperties,
-    /// The index of [`COMPUTABLE`] among the properties, in guarded modes.
+    /// The index of the invariant [`COMPUTABLE`] among the properties, in the modes that catch the model's panics.
     pub(crate) guard: Option<usize>,
     pub(crate) has_liveness: bool,
     pub(crate) kinds: Kinds,
     pub(crate) notes: SharedNotes,
     pub(crate) states: Identifier,
-    /// Identifies the rows of a memoized search. They must not use up the exact comparisons of `states`, or vice versa.
+    /// The collision check for a memoized search's fingerprints. It is separate from `states`, so that each has its own
+    /// quota of `==` comparisons.
     pub(super) rows: Identifier,
-    /// Numbers the keys of fairness constraints.
+    /// The table that assigns unique ids to the keys of fairness constraints.
     pub(super) keys: Identifier,
     pub(super) action_numbers: ActionNumbers,
-    /// The number of guarded calls into the model so far.
+    /// The number of panic-guarded calls into the model so far, which selects the calls to repeat as a determinism
+    /// check.
     pub(super) calls: AtomicUsize,
 }
 
@@ -147,7 +152,7 @@ impl<'a> Description<'a> {
         }
     }
 
-    /// Returns a fresh description of the same model with changed options.
+    /// Returns a new description of the same model with changed options, and with empty caches and counters.
     pub(crate) fn with(&self, change: impl FnOnce(&mut Options)) -> Self {
         let mut options = self.options;
         change(&mut options);
@@ -158,7 +163,7 @@ impl<'a> Description<'a> {
         self.with(|options| options.mode = Mode::Guarded)
     }
 
-    /// Returns why the model cannot be checked.
+    /// Returns the reason why the model is invalid, such as a missing initial state, or `None` if it can be checked.
     pub(crate) fn mistake(&self) -> Option<&str> {
         let no_start = || {
             self.initial()
@@ -200,12 +205,12 @@ impl<'a> Description<'a> {
         }
     }
 
-    /// Returns a frontier of rows, if the model has a memoized form.
+    /// Returns the search frontier that uses memoized transitions, if the model and the options allow memoization.
     pub(crate) fn memoized(&self, pool: ThreadPool, detail: Detail) -> Option<Memoized<'_>> {
         (!self.has_pseudo_states()).then(|| self.model.memoized(self, pool, detail))?
     }
 
-    /// Returns a frontier of whole states.
+    /// Returns the unmemoized search frontier, which stores whole states.
     pub(crate) fn values(&self, pool: ThreadPool, detail: Detail) -> Box<dyn Reloading + '_> {
         match self.has_pseudo_states() {
             true => Box::new(Replayed::new(self, pool, detail)),
@@ -225,7 +230,8 @@ impl<'a> Description<'a> {
         self.model.lookahead(self, pool, speculation)
     }
 
-    /// Returns a signer that identifies states as the memoized or the other frontiers do.
+    /// Returns the calculator of the model's signature, which fingerprints states as the memoized search does if
+    /// `is_memoized`.
     pub(crate) fn signer(&self, is_memoized: bool) -> Box<dyn Signer + '_> {
         let (compiled, is_exact) = (&self.compiled, self.options.is_exact);
         match is_memoized.then(|| self.memoized(ThreadPool::ALONE, Detail::NewStates)) {

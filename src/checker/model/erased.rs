@@ -37,12 +37,13 @@ where
 {
 }
 
-/// Any model with its definition.
+/// The type-erased interface of a model together with its properties and fairness.
 pub(crate) trait DynModel: Send + Sync {
     fn schema(&self) -> &Schema;
     fn declared(&self) -> Option<&dyn Declared>;
 
-    /// Undoes earlier settings and applies these, skipping any that the model refuses. Returns the last one's result.
+    /// Undoes earlier command-line settings and applies `settings`, skipping any that the model rejects. Returns the
+    /// error, if any, of the symmetry setting or else of the first rejected bound.
     fn configure(&mut self, settings: &Settings) -> Result<(), String>;
 
     fn initial(&self) -> Vec<State>;
@@ -57,7 +58,8 @@ pub(crate) trait DynModel: Send + Sync {
         action: &dyn AnyValue,
         position: u32,
     ) -> Option<Instance>;
-    /// Evaluates a transition property on the step into `state` or, without one, on an initial state.
+    /// Evaluates the action property with this predicate bit on the `step` into `state`. Without a step, `state` is
+    /// initial.
     fn allows(
         &self,
         bit: u32,
@@ -78,17 +80,17 @@ pub(crate) trait DynModel: Send + Sync {
         actions: &[&dyn AnyValue],
     ) -> Option<String>;
 
-    /// Returns the actions that the user constructs from a log line.
+    /// Returns the actions that the user's `Check::line_actions` function constructs from a log line, if any.
     fn line_actions(&self, state: &dyn AnyValue, line: &LogLine<'_>) -> Option<Candidates<Action>>;
     fn line_successor(&self, state: &dyn AnyValue, action: &dyn AnyValue) -> Option<(State, bool)>;
     fn line_holds(&self, line: &LogLine<'_>, before: &dyn AnyValue, after: &dyn AnyValue) -> bool;
-    /// Returns whether the user's code looks at log lines.
+    /// Returns whether the check has a user function that constructs actions from log lines or constrains their steps.
     fn reads_lines(&self) -> bool;
 
     /// Returns the sequence diagram of a path, if the model has its own.
     fn diagram(&self, states: &[&dyn AnyValue], actions: &[&dyn AnyValue]) -> Option<Diagram>;
 
-    /// Returns a frontier that works on the model's own types.
+    /// Returns the unmemoized search frontier, monomorphized for the model's state type.
     fn values<'a>(
         &'a self,
         of: &'a Description<'a>,
@@ -96,7 +98,7 @@ pub(crate) trait DynModel: Send + Sync {
         detail: Detail,
     ) -> Box<dyn Reloading + 'a>;
 
-    /// Returns a frontier of rows, if the model has a memoized form.
+    /// Returns the search frontier that uses memoized transitions, if the model has a memoized form.
     fn memoized<'a>(
         &'a self,
         of: &'a Description<'a>,
@@ -104,7 +106,7 @@ pub(crate) trait DynModel: Send + Sync {
         detail: Detail,
     ) -> Option<Memoized<'a>>;
 
-    /// Returns a depth-first frontier for safety, unless the model is symmetric or has small states.
+    /// Returns the depth-first lookahead frontier, or `None` if the model uses symmetry reduction or has small states.
     fn lookahead<'a>(
         &'a self,
         of: &'a Description<'a>,
@@ -112,12 +114,12 @@ pub(crate) trait DynModel: Send + Sync {
         speculation: &'a Speculation,
     ) -> Option<Box<dyn Frontier + 'a>>;
 
-    /// Runs a search of stateright on the model's own types.
+    /// Runs stateright's own search on the model, as a baseline for benchmarks.
     #[cfg(all(feature = "baseline", not(debug_assertions)))]
     fn baseline(&self, traversal: super::baseline::Traversal) -> super::baseline::Peer;
 }
 
-/// A state or an action of any model.
+/// A type-erased state or action of a model.
 pub(crate) trait AnyValue: Any + Debug {
     fn equals(&self, other: &dyn AnyValue) -> bool;
 }
@@ -135,10 +137,10 @@ impl dyn AnyValue {
     }
 }
 
-/// A state of the model, or one of two pseudo-states without successors.
+/// A type-erased state of the model, or one of two pseudo-states without successors.
 #[derive(Clone)]
 pub(crate) enum State {
-    /// A state with its hash.
+    /// A state within the model's boundary, with its cached hash.
     Within(Arc<dyn AnyValue + Send + Sync>, u64),
     /// Any state outside the model's boundary.
     Beyond,
@@ -159,7 +161,7 @@ impl State {
         }
     }
 
-    /// Returns a hash, which unequal states may share.
+    /// Returns the state's cached hash, which unequal states may share.
     pub(crate) fn cached_hash(&self) -> u64 {
         // Arbitrary constants: a hash of a small number or a word could be that of a real state.
         match self {
@@ -197,13 +199,13 @@ impl Debug for State {
     }
 }
 
-/// An action of the model, or one of two pseudo-actions.
+/// A type-erased action of the model, or one of two pseudo-actions.
 #[derive(Clone)]
 pub(crate) enum Action {
-    /// An action with its position among those that its state lists.
+    /// An action of the model, with its index in its state's action list.
     Listed(Rc<dyn AnyValue>, u32),
     Stutter,
-    /// Stands for actions that could not be listed, with the reason.
+    /// A pseudo-action for a state whose `actions` call panicked or was nondeterministic, with the reason.
     Fail(String),
 }
 
@@ -215,7 +217,8 @@ impl Action {
         }
     }
 
-    /// Returns the number by which saved counterexamples name an action that has no JSON form.
+    /// Returns the action's index in its state's action list, or a reserved value for a pseudo-action. Saved
+    /// counterexamples use it for actions that have no JSON form.
     pub(super) fn position(&self) -> u32 {
         match self {
             Action::Listed(_, position) => *position,

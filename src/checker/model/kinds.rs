@@ -16,7 +16,7 @@ pub(crate) struct Kinds {
     pub(crate) declared: Vec<&'static str>,
     /// For each declared kind, whether a liveness property assumes fairness for it.
     fair: Vec<bool>,
-    /// For each possible inferred kind, whether the notes have its name. Empty if the model declares its kinds.
+    /// For each possible inferred action kind, whether its name is recorded yet. Empty if the model declares its kinds.
     named: Vec<AtomicBool>,
 }
 
@@ -28,7 +28,7 @@ impl Kinds {
             let fairness = property.fairness.unwrap_or_default();
             for name in fairness.weak.iter().chain(fairness.strong) {
                 fair.extend(property.kind.is_liveness().then_some(name));
-                // An undeclared kind is tolerated then, and must not lose its fairness.
+                // A non-strict check tolerates an undeclared kind, which must not lose its fairness.
                 if !is_strict && !declared.contains(name) {
                     declared.push(name);
                 }
@@ -43,7 +43,8 @@ impl Kinds {
         }
     }
 
-    /// Returns the kind of stuttering and undeclared actions. It comes last, and reports omit it.
+    /// Returns the index of the pseudo-kind for stuttering steps and undeclared actions. It comes last, and reports
+    /// omit it.
     #[inline]
     pub(super) fn pseudo(&self) -> u16 {
         (self.declared.len() + self.named.len()) as u16
@@ -107,7 +108,7 @@ impl Description<'_> {
         named.store(true, Ordering::Relaxed);
     }
 
-    /// Returns transition counts by the name of their kind.
+    /// Returns the number of transitions per action kind name, given the `counts` per kind index.
     pub(crate) fn coverage(&self, counts: &[u64]) -> BTreeMap<String, u64> {
         let names = self.kinds.declared.iter().map(|kind| (*kind).to_owned());
         let mut coverage: BTreeMap<_, _> = names.zip(counts.iter().copied()).collect();
@@ -121,7 +122,7 @@ impl Description<'_> {
     }
 }
 
-/// Folds a discriminant into a byte, so that all threads and processes number kinds alike without coordination.
+/// Folds an enum discriminant into a byte, so that all threads and processes assign the same index to an action kind.
 #[inline]
 pub(super) fn variant_index<A>(discriminant: Discriminant<A>) -> u8 {
     struct Sum(u8);

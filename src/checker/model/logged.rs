@@ -1,4 +1,4 @@
-//! The steps that a log line allows, beyond those that a model lists.
+//! Constructs and constrains a model's steps from log lines, including actions that the model does not enumerate.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,10 +10,10 @@ use super::erased::AnyValue;
 use super::{Action, Description, State};
 use crate::search::invalid::in_model;
 
-/// The position of an action that [`Check::line_actions`](crate::Check::line_actions) constructed.
+/// The reserved action list index of an action that [`Check::line_actions`](crate::Check::line_actions) constructed.
 pub(crate) const CONSTRUCTED: u32 = u32::MAX - 2;
 
-/// The kind that matches every action.
+/// The wildcard action kind, which matches every action.
 pub(crate) const ANY_KIND: &str = "*";
 
 /// A line of a log, as [`Check::line_actions`](crate::Check::line_actions) and
@@ -29,17 +29,17 @@ pub struct LogLine<'a> {
     pub fields: &'a Value,
 }
 
-/// A request for the actions that may explain a line, or that may be hidden before it.
+/// A request to a model for the actions that may explain a log line, or that may occur unlogged before it.
 #[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Request<'a> {
     pub(crate) line: LogLine<'a>,
     pub(crate) is_hidden: bool,
-    /// Whether actions beyond the model's bounds are wanted too.
+    /// Whether to include actions that exceed the model's bounds.
     pub(crate) lifts_bounds: bool,
 }
 
-/// Actions, each with the bound that it exceeds, if any.
+/// The actions that may explain a log line, each with the name of the model bound that it exceeds, if any.
 pub(crate) type Candidates<A> = Vec<(A, Option<&'static str>)>;
 
 pub(crate) type LineActions<M, S = <M as Model>::State, A = <M as Model>::Action> =
@@ -53,7 +53,7 @@ pub(super) fn erase<A: AnyValue>(actions: Candidates<A>, position: u32) -> Candi
 }
 
 impl Description<'_> {
-    /// Returns the actions to try for a line, or `None` if the listed ones apply.
+    /// Returns the actions that may explain a log line, or `None` to try those that the model enumerates.
     pub(crate) fn line_actions(
         &self,
         state: &State,
@@ -71,14 +71,14 @@ impl Description<'_> {
         })
     }
 
-    /// Returns the target of a listed or constructed action, and whether it is within the boundary.
+    /// Applies an action for a log line. Returns the successor, and whether it is within the model's boundary.
     pub(crate) fn line_successor(&self, state: &State, action: &Action) -> Option<(State, bool)> {
         in_model("a transition", || {
             self.model.line_successor(state.value()?, action.value()?)
         })
     }
 
-    /// Returns whether the model's line constraints hold for a step.
+    /// Returns whether the step from `before` to `after` satisfies the user's constraints for this log line.
     pub(crate) fn line_holds(&self, line: &LogLine<'_>, before: &State, after: &State) -> bool {
         let states = before.value().zip(after.value());
         in_model("a line constraint", || {
@@ -86,7 +86,8 @@ impl Description<'_> {
         })
     }
 
-    /// Returns a saved action with its target, if a log line could construct it in this state.
+    /// Rebuilds a saved action that the model does not enumerate, as a log line would, and returns it with its
+    /// successor.
     pub(crate) fn reconstruct(
         &self,
         state: &State,

@@ -18,16 +18,16 @@ pub struct Lane {
 #[non_exhaustive]
 pub struct Mark {
     pub kind: MarkKind,
-    /// The lane on which the event happens.
+    /// The participant at which the event happens.
     pub lane: String,
-    /// The sender's lane, for a message or an answer.
+    /// The sending participant, if the event is a message or an answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The text of a message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// The number of steps taken when a message was sent: 0 if it was in flight initially, and `None` if it arrives
-    /// immediately or the number is unknown.
+    /// The number of steps of the path that preceded the message's sending: 0 if it was in flight initially, and `None`
+    /// if it arrives immediately or the number is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent: Option<usize>,
 }
@@ -57,13 +57,13 @@ pub enum MarkKind {
     Crash,
     /// Another kind of fault occurs.
     Fault,
-    /// Any other event on one lane. Kinds that later releases add are also read as this one.
+    /// Any other event at one participant. Event kinds that later releases add are also deserialized as this one.
     #[serde(other)]
     Local,
 }
 
 impl Mark {
-    /// Creates an event on one lane.
+    /// Creates an event at the participant `lane`.
     #[must_use]
     pub fn new(kind: MarkKind, lane: impl Into<String>) -> Self {
         Mark {
@@ -75,7 +75,7 @@ impl Mark {
         }
     }
 
-    /// Sets the sender's lane.
+    /// Sets the participant that sent the message.
     #[must_use]
     pub fn from(mut self, lane: impl Into<String>) -> Self {
         self.from = Some(lane.into());
@@ -97,7 +97,7 @@ impl Mark {
     }
 }
 
-/// Infers an event from an action's field names: a message between two lanes, or an event on one lane.
+/// Infers a sequence diagram event from an action's field names: a message between two participants, or a local event.
 pub(crate) fn mark_of(action: &Value, name: impl Fn(&str) -> String) -> Option<Mark> {
     const FROM: [&str; 3] = ["src", "from", "sender"];
     const TO: [&str; 3] = ["dst", "to", "receiver"];

@@ -1,7 +1,7 @@
-//! The description of a model.
+//! How models and their properties are declared, and the type-erased form in which the engine uses them.
 //!
-//! A model and its [`Definition`] become a [`DynModel`], which erases their types. Everything else works on a
-//! [`Description`] of that. Only the search loop in [`typed`] is compiled for each model.
+//! A model and its [`Definition`] become a [`DynModel`], which erases their types. The engine works on a
+//! [`Description`], which adds options and compiled properties. Only the code in [`typed`] is compiled for each model.
 
 mod action_numbers;
 pub(crate) mod baseline;

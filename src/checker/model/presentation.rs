@@ -14,12 +14,12 @@ use crate::digest::digest;
 use crate::readable;
 use crate::search::invalid::{in_model, refuse};
 
-/// A stuttering step among actions in JSON form, where a number could be a real action.
+/// The JSON encoding of a stuttering step. It is a string because a number could encode a real action.
 const STUTTER: &str = "(stutter)";
 
 type Values<'a> = Vec<&'a dyn AnyValue>;
 
-/// An action as a file identifies it.
+/// An action as a saved counterexample identifies it: by value, or by its index in its state's action list.
 pub(crate) enum RecordedAction {
     Value(Rc<dyn AnyValue>),
     Position(u32),
@@ -46,7 +46,8 @@ impl Description<'_> {
         })
     }
 
-    /// Returns the action's JSON form, or its position if it has none or `by_position` is set.
+    /// Encodes an action for a saved counterexample: as JSON or, if it has none or `by_position` is set, as its index
+    /// in its state's action list.
     pub(crate) fn encode(&self, action: &Action, by_position: bool) -> Value {
         match (action, self.model.declared().filter(|_| !by_position)) {
             (Action::Listed(_, CONSTRUCTED), _) => CONSTRUCTED.into(),
@@ -84,7 +85,8 @@ impl Description<'_> {
         }
     }
 
-    /// Returns whether a saved digest is the state's. Files of earlier releases digest a cluster's `Debug` text.
+    /// Returns whether `saved` is the digest of `state`. Also accepts the digest of its `Debug` text, which earlier
+    /// releases saved for clusters.
     pub(crate) fn has_digest(&self, state: &State, saved: &str) -> bool {
         self.digest(state) == saved || text_digest(state) == saved
     }
@@ -125,7 +127,7 @@ impl Description<'_> {
         (lanes, marks)
     }
 
-    /// Returns the replicas' views, if the model has any.
+    /// Returns each replica's name with the value that its clients see, if the model provides these.
     pub(crate) fn views(&self, state: &State) -> Vec<(String, String)> {
         let declared = self.model.declared().zip(state.value());
         declared.map_or_else(Vec::new, |(model, state)| {
@@ -141,7 +143,7 @@ impl Description<'_> {
         })
     }
 
-    /// Unwinds if the model rejects a counterexample.
+    /// Lets the model verify a counterexample, and aborts the check if the model rejects it.
     pub(crate) fn confirm(&self, states: &[State], actions: &[Action]) {
         if let Some((model, states, actions)) = self.declared_path(states, actions)
             && let Err(why) = model.confirm(states[states.len() - 1], &actions)
@@ -150,7 +152,7 @@ impl Description<'_> {
         }
     }
 
-    /// Returns the form that an action takes without some earlier actions.
+    /// Returns `action` with its references adjusted after shrinking has removed the earlier actions `removed`.
     pub(crate) fn renumbered(&self, action: &Action, removed: &[Action]) -> Action {
         let Some((model, value)) = self.model.declared().zip(action.value()) else {
             return action.clone();
@@ -159,7 +161,8 @@ impl Description<'_> {
         Action::Listed(model.renumbered(value, &removed), action.position())
     }
 
-    /// Returns a path without its stuttering steps, or `None` if it has a pseudo-state or the model declares nothing.
+    /// Returns the `Checkable` model with a path's states and actions, without stuttering steps. Returns `None` if the
+    /// path has a pseudo-state or the model is not `Checkable`.
     fn declared_path<'a>(
         &'a self,
         states: &'a [State],

@@ -1,4 +1,4 @@
-//! Recognizes a cluster behind a bare `M: Model`.
+//! Detects at run time that a generic `M: Model` is a cluster, to recover its [`Checkable`] methods.
 //!
 //! Without specialization, generic code cannot ask whether `M` also implements [`Checkable`]. It can call
 //! [`Model::properties`], though, and a cluster answers that call through a thread-local slot.
@@ -18,11 +18,12 @@ struct Answers {
 }
 
 thread_local! {
-    /// `Some` during [`probe`].
+    /// The data that a model reports from inside `Model::properties`. `Some` only while [`probe`] runs.
     static ANSWERS: RefCell<Option<Answers>> = const { RefCell::new(None) };
 }
 
-/// Returns the model's hooks if it offers them, and the liveness properties that [`Model::properties`] omits.
+/// Calls [`Model::properties`] to discover the model's `Checkable` methods, if it offers them, and the liveness
+/// properties that it omits there.
 pub(super) fn probe<M: Model + 'static>(model: &M) -> (Option<Hooks<M>>, Vec<PropertyInfo>) {
     let outer = ANSWERS.replace(Some(Answers::default()));
     model.properties();
@@ -32,12 +33,12 @@ pub(super) fn probe<M: Model + 'static>(model: &M) -> (Option<Hooks<M>>, Vec<Pro
     (hooks.map(|hooks| *hooks), omitted)
 }
 
-/// Tells a running probe that `M` is [`Checkable`].
+/// Reports to the enclosing `probe` call, if there is one, that `M` implements [`Checkable`].
 pub(crate) fn offer<M: Checkable>() {
     answer(|answers| answers.hooks.push(Box::new(Hooks::<M>::new())));
 }
 
-/// Tells a running probe about a property that stateright cannot express.
+/// Reports to the enclosing `probe` call, if there is one, a liveness property that stateright cannot express.
 pub(super) fn omit(property: PropertyInfo) {
     answer(|answers| answers.omitted.push(property));
 }

@@ -103,7 +103,8 @@ pub fn safety<M: Model>(claims: &[Claim<M>]) -> Vec<stateright::Property<M>> {
     claims.iter().filter_map(of).collect()
 }
 
-/// The action kinds for which fairness is assumed, separately for each instance.
+/// The action kinds for which fairness is assumed. Each instance of a kind, such as the delivery of one message, has
+/// its own constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Fairness {
     /// The weakly fair kinds: an instance that stays enabled forever is eventually taken.
@@ -112,7 +113,7 @@ pub struct Fairness {
     pub strong: &'static [&'static str],
 }
 
-/// The kind of a property.
+/// The temporal operator of a property, without its predicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -122,12 +123,12 @@ pub enum Kind {
     Sometimes,
     /// On every fair path, the predicate eventually holds.
     Eventually,
-    /// One predicate is followed by another on every fair path.
+    /// On every fair path, whenever the first predicate holds, the second holds then or later.
     LeadsTo,
 }
 
 impl Kind {
-    /// Returns the number of predicates of such a property.
+    /// Returns the number of predicates that a property of this kind has.
     pub(super) fn predicates(self) -> u32 {
         if self == Kind::LeadsTo { 2 } else { 1 }
     }
@@ -170,16 +171,17 @@ pub struct Property {
     pub witness: Option<&'static str>,
 }
 
-/// A property without its predicates.
+/// A property's metadata, without its predicates.
 #[derive(Clone, Copy)]
 pub(crate) struct PropertyInfo {
     pub(crate) doc: Property,
     pub(crate) kind: Kind,
-    /// Whether an `eventually` must hold forever from some point on.
+    /// Whether an `eventually` property must hold forever from some point on (`<>[]p`).
     pub(crate) is_stable: bool,
-    /// Whether an `always` is about transitions. Its predicate is false in the source of a violating one.
+    /// Whether this `always` is an action property. Its predicate is then false in the source state of a violating
+    /// transition.
     pub(crate) is_transition: bool,
-    /// The fairness that the model declares for it; `None` if the model declares no action kinds for it.
+    /// The action kinds that the property assumes to be fair, or `None` if it was not declared through `Checkable`.
     pub(crate) fairness: Option<Fairness>,
 }
 

@@ -1,33 +1,34 @@
-//! The properties and bounds of a model, without its types.
+//! The non-generic metadata of a model: its name, properties and bounds.
 
 use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
 use super::{Bounds, COMPUTABLE, Kind, NO_DEADLOCK, Property, PropertyInfo};
 
-/// The values of all predicates in a state are the bits of one word.
+/// The maximum number of predicates in one check, because their values in a state are the bits of one `u64`.
 pub(super) const MAX_PREDICATES: u32 = u64::BITS;
 
-/// The parts of a definition that do not mention the model's types.
+/// A model's name, property metadata and bounds, independent of its state and action types.
 #[derive(Default)]
 pub(crate) struct Schema {
-    /// Whether this is an `ActorModel` that did not come through `Check::actors`.
+    /// Whether the model is an `ActorModel` that `Check::actors` would memoize, but was not created with it.
     pub(crate) could_memoize: bool,
     pub(crate) name: String,
-    /// Why the model cannot be checked.
+    /// The reason why the model is invalid, if it is.
     pub(crate) mistake: Option<String>,
     pub(crate) properties: Vec<PropertyInfo>,
-    /// The properties that are not selected.
+    /// The properties that `--property` or `Check::only` excludes from the check.
     pub(crate) skipped: Vec<PropertyInfo>,
     pub(super) checks_deadlock: bool,
-    /// The properties that `list` shows.
+    /// The documentation of the properties, as `concord list` shows it.
     pub(crate) documented: Vec<Property>,
     /// Liveness properties that the model is known to have, but that [`Model`] does not expose.
     pub(crate) omitted: Vec<PropertyInfo>,
     pub(crate) bounds: Bounds,
-    /// Whether closures select fair actions.
+    /// Whether the check declares fairness through closures, such as those of `Check::weakly_fair`.
     pub(crate) has_selectors: bool,
-    /// Whether the model was passed as a `Checkable`: every action kind must then occur, and logs use its vocabulary.
+    /// Whether the model was passed as a `Checkable`. Every action kind must then occur, and logs use its declared
+    /// names.
     pub(crate) is_strict: bool,
 }
 
@@ -60,8 +61,8 @@ impl Schema {
         self.checks_deadlock = true;
     }
 
-    /// Keeps the properties that both the program and the command select, and records an error in their names or
-    /// number. Returns for each predicate whether it is kept.
+    /// Keeps the properties that both `Check::only` and `--property` select, and records an error for a duplicate or
+    /// unknown name or too many predicates. Returns for each predicate whether it is kept.
     pub(super) fn select(&mut self, by_program: &[String], by_command: &[String]) -> Vec<bool> {
         let names: Vec<_> = self.properties.iter().map(|p| p.doc.name).collect();
         let mut seen = BTreeSet::from([COMPUTABLE]);
@@ -96,7 +97,7 @@ impl Schema {
         stays
     }
 
-    /// Returns the bit of a property's first predicate.
+    /// Returns the bit index of the named property's first predicate in a state's mask of predicate values.
     pub(super) fn bit(&self, name: &str) -> Option<u32> {
         let index = self.properties.iter().position(|p| p.doc.name == name)?;
         let bit = self.properties[..index]

@@ -84,14 +84,16 @@ impl<M: Model> Stated<M> {
         self
     }
 
-    /// Describes a violation by its values, as [`Check::explains`](crate::Check::explains) does.
+    /// Sets a function that describes a violation by the values in its state, as
+    /// [`Check::explains`](crate::Check::explains) does.
     #[must_use]
     pub fn explains(mut self, explain: fn(&M, &M::State) -> String) -> Self {
         self.explains = Some(explain);
         self
     }
 
-    /// Describes a violation from its path, as [`Check::explains_path`](crate::Check::explains_path) does.
+    /// Sets a function that describes a violation from its whole path, as
+    /// [`Check::explains_path`](crate::Check::explains_path) does.
     #[must_use]
     pub fn explains_path(mut self, explain: PathExplainer<M>) -> Self {
         self.explains_path = Some(explain);
@@ -113,7 +115,7 @@ impl<M: Model> Stated<M> {
         }
     }
 
-    /// Returns the documentation, unless the property is switched off.
+    /// Returns the property's documentation, or `None` if `when` has disabled the property.
     pub(super) fn doc(&self) -> Option<Property> {
         self.is_claimed.then_some(Property {
             name: self.claim.name,

@@ -18,7 +18,7 @@ impl Description<'_> {
         in_model("`init_states`", || self.model.initial())
     }
 
-    /// Returns the actions that a state lists. Some may be disabled.
+    /// Returns the actions from the model's `actions`, plus a stuttering step if allowed. Some may be disabled.
     pub(crate) fn listed(&self, state: &State) -> Vec<Action> {
         let Some(state) = state.value() else {
             return Vec::new();
@@ -29,7 +29,7 @@ impl Description<'_> {
         actions
     }
 
-    /// Returns the action's target, or `None` if the action is disabled.
+    /// Returns the state that an action leads to, or `None` if the action is disabled.
     pub(crate) fn successor(&self, state: &State, action: &Action) -> Option<State> {
         self.target(state, action).filter(|next| !self.is_cut(next))
     }
@@ -38,7 +38,7 @@ impl Description<'_> {
         matches!(state, State::Beyond) && self.options.beyond == Beyond::Cut
     }
 
-    /// As [`Description::successor`], but the boundary disables nothing.
+    /// Returns an action's successor like [`Description::successor`], but a pseudo-state if it is outside the boundary.
     pub(crate) fn target(&self, state: &State, action: &Action) -> Option<State> {
         let value = state.value()?;
         let next = match action {
@@ -51,7 +51,7 @@ impl Description<'_> {
         next.unwrap_or_else(|why| Some(State::Failed(why)))
     }
 
-    /// Returns the enabled actions with their targets.
+    /// Returns a state's enabled actions with their successors.
     pub(crate) fn enabled(&self, state: &State) -> impl Iterator<Item = (Action, State)> {
         self.listed(state).into_iter().filter_map(|action| {
             let next = self.successor(state, &action)?;
@@ -64,7 +64,7 @@ impl Description<'_> {
         kind.unwrap_or(self.kinds.pseudo())
     }
 
-    /// Returns the action's instance if a fairness constraint applies to it.
+    /// Returns the data that determines the action's fairness constraints, or `None` if none applies.
     pub(crate) fn instance(&self, state: &State, action: &Action) -> Option<Instance> {
         let value = action.value().filter(|_| self.has_liveness)?;
         in_model("a fairness closure", || {
@@ -80,7 +80,7 @@ impl Description<'_> {
         })
     }
 
-    /// Evaluates one predicate.
+    /// Returns whether the predicate with this bit index holds in a state.
     pub(crate) fn holds(&self, bit: u32, state: &State) -> bool {
         let mask = 1 << bit;
         let open = if mask == self.guard_mask() { !0 } else { mask };
@@ -92,8 +92,8 @@ impl Description<'_> {
         matches!(self.compiled.claims[property], Expectation::Always(bit) if !self.holds(bit, state))
     }
 
-    /// As [`Description::violates`], but a transition property is about the step into the state. An initial state has
-    /// no such step.
+    /// Returns whether arriving in `state` violates a property, like [`Description::violates`]. An action property is
+    /// evaluated on `step`, which is `None` for an initial state.
     pub(crate) fn violates_on_arrival(
         &self,
         property: usize,
@@ -141,7 +141,8 @@ impl Description<'_> {
         })
     }
 
-    /// Repeats the transitions of a state, and unwinds with the reason if one differs.
+    /// Checks determinism: recomputes a state's transitions `repeats` times, and unwinds with the reason if one
+    /// differs.
     pub(super) fn audit_state(&self, state: &dyn AnyValue, repeats: usize) {
         let audited = self.repeat_actions(state, repeats).and_then(|actions| {
             let mut actions = actions.iter().filter_map(Action::value);
@@ -177,7 +178,8 @@ impl Description<'_> {
         Ok(next)
     }
 
-    /// Calls the model with the number of repeats that the mode asks for.
+    /// Runs `call` with the number of determinism repeats that the mode requires. In guarded modes, a panic becomes an
+    /// error.
     fn guard<T>(&self, call: impl FnOnce(usize) -> Result<T, String>) -> Result<T, String> {
         let repeats = self.guard.map_or(0, |_| {
             let calls = self.calls.fetch_add(1, Ordering::Relaxed);
@@ -187,7 +189,7 @@ impl Description<'_> {
         result.map_err(|message| format!("it panics: {message}"))?
     }
 
-    /// Turns a panic into its message, in guarded modes.
+    /// Runs `call`, which executes the model. In guarded modes, returns a panic's message as an error.
     fn catch<T>(&self, call: impl FnOnce() -> T) -> Result<T, String> {
         match self.guard {
             Some(_) => catch_unwind(AssertUnwindSafe(call)).map_err(|panic| panic_message(&*panic)),
@@ -199,7 +201,8 @@ impl Description<'_> {
         self.guard.map_or(0, |at| self.compiled.claims[at].mask())
     }
 
-    /// Returns predicate values that violate the guard, meet every goal, and decide no other property.
+    /// Returns the predicate values of a pseudo-state: they violate only the built-in panic invariant, meet every
+    /// liveness goal, and satisfy no `sometimes`.
     fn failed_bits(&self) -> u64 {
         let goals = self.compiled.claims.iter().map(|claim| match claim {
             Expectation::Sometimes(_) => 0,

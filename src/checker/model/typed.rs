@@ -1,4 +1,4 @@
-//! The code that is compiled for each model: the search loop's view of it, and the erasure of its types.
+//! The code that is monomorphized for each model: its interface to the search loop, and the erasure of its types.
 
 use std::any::Any;
 use std::mem::{discriminant, needs_drop};
@@ -28,15 +28,15 @@ use crate::search::memo::{Inspector, Memoized};
 use crate::search::pool::ThreadPool;
 use crate::search::values::SMALL;
 
-/// A model with its definition.
+/// A concretely typed model with its properties and settings. It implements the type-erased `DynModel`.
 pub(crate) struct Typed<'a, M: Model> {
     model: ModelRef<'a, M>,
     definition: Definition<M>,
     schema: Schema,
     conditions: Vec<Condition<M>>,
-    /// The transition properties with their bits.
+    /// The action properties, each as its predicate bit index and its transition predicate.
     transitions: Vec<(u32, TransitionFn<M>)>,
-    /// The initial states that violate one of them, each with the bit.
+    /// The initial states that violate an action property, each with that property's bit index. Computed on first use.
     bad_starts: OnceLock<Vec<(u32, State)>>,
     /// The earlier values of the bounds that `configure` changed.
     undo: Vec<(String, u64)>,
@@ -95,7 +95,7 @@ impl<'a, M: Searchable> Typed<'a, M> {
         Arc::new(typed)
     }
 
-    /// Reads the properties and bounds, which may depend on parameters.
+    /// Recomputes the model's properties and bounds, which may depend on its parameters.
     fn resolve(&mut self, settings: &Settings) {
         (self.schema, self.conditions) = self.definition.resolve(self.model.get(), settings);
         self.bad_starts = OnceLock::new();
@@ -150,7 +150,8 @@ impl<'a, M: Searchable> Typed<'a, M> {
         bits
     }
 
-    /// Clears the bits of the transition properties that a transition out of the state violates.
+    /// Returns `bits` without the action properties that `state` violates, as an initial state or by an outgoing
+    /// transition.
     #[inline(never)]
     fn evaluate_transitions(&self, state: &M::State, mut bits: u64) -> u64 {
         for (bit, start) in self.bad_starts.get_or_init(|| self.find_bad_starts()) {
@@ -399,7 +400,7 @@ impl<M: Searchable> DynModel for Typed<'_, M> {
     }
 }
 
-/// The model as the search loop sees it. It does not catch panics; see [`Mode`].
+/// The statically typed model interface that the search loop calls. It does not catch panics; see [`Mode`].
 struct Space<'a, M: Model> {
     model: &'a M,
     typed: &'a Typed<'a, M>,
@@ -500,7 +501,7 @@ impl<'a, M: Searchable> Space<'a, M> {
         (kind, Some(instance))
     }
 
-    /// Returns the fairness constraints that closures put on an action.
+    /// Returns the fairness constraints that the check's fairness closures put on an action.
     #[inline(never)]
     fn selected(
         self,

@@ -10,16 +10,16 @@ use crate::search::memo::{
     Decoder, Entry, Learner, MAX_PARTS, Machine, Missing, Move, NewValue, Question, Sample, View,
 };
 
-/// The computation that a memoized lookup stands for.
+/// The computation whose result a memoization table caches.
 #[derive(Clone, Copy)]
 enum Subject {
-    /// The list of moves of a process.
+    /// The enabled actions of the process with this index, and their effects.
     Process(usize),
     /// The values of the predicates with these bits.
     Predicates(u64),
 }
 
-/// The kind, fairness label and changes of a move.
+/// A memoized action: its kind, its fairness label, and its changes to the state's parts.
 type Step = (u16, u32, Vec<(u8, NewValue)>);
 
 struct ProcessLearner<'a, M: Processes> {
@@ -28,15 +28,15 @@ struct ProcessLearner<'a, M: Processes> {
     infers_kinds: bool,
     rows: Rows<M>,
     subjects: HashMap<Question, Subject>,
-    /// The interned lists of moves. Many states have equal lists, and sharing them keeps the tables in the cache.
+    /// The interned action lists. Many states have equal lists, and sharing them keeps the tables in the CPU cache.
     lists: HashMap<Vec<Step>, u32>,
-    /// The predicates that the search still needs.
+    /// The bit mask of the predicates that the search still needs.
     open: u64,
-    /// For each predicate, the parts that it has ever read.
+    /// For each predicate, the bit mask of the state's parts that it has ever read.
     footprints: Vec<u64>,
 }
 
-/// Returns the memoized form of a model, unless it has no state or too many parts.
+/// Returns the memoized form of a model, or `None` if it has no initial state, no parts or too many.
 pub(super) fn memoize<'a, M: Processes>(
     model: &'a M,
     wanted: Wanted<'a, M>,
@@ -74,7 +74,8 @@ impl<M: Processes> ProcessLearner<'_, M> {
         }
     }
 
-    /// Lists and executes the actions of a process.
+    /// Executes a process's actions in the loaded state. Returns the id of their memoized list, and the parts that they
+    /// read.
     fn process(&mut self, process: usize, machine: &mut Machine) -> (u32, Reads) {
         let (recording, mut actions, mut steps) = (self.rows.record(), Vec::new(), Vec::new());
         self.model
@@ -105,8 +106,8 @@ impl<M: Processes> ProcessLearner<'_, M> {
         )
     }
 
-    /// Evaluates the predicates in `bits`. Returns `None` if one read a part for the first time, which regroups the
-    /// predicates.
+    /// Evaluates the predicates in `bits`, and returns the id of their values and the parts read. If one read a part
+    /// for the first time, regroups the predicates and returns `None`.
     fn predicates(&mut self, bits: u64, machine: &mut Machine) -> Option<(u32, Reads)> {
         let recording = self.rows.record();
         let (mut values, mut all, mut has_grown) = (0, Reads::NONE, false);

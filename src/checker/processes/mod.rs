@@ -101,7 +101,8 @@ pub trait Processes: Searchable {
 }
 
 impl<M: Processes> Check<M> {
-    /// Runs each step and each predicate once for each combination of the [`Part`]s that it reads.
+    /// Enables memoization: each step and predicate runs once for each combination of values of the [`Part`]s that it
+    /// reads.
     ///
     /// Counts, verdicts and counterexamples do not change. A state with more than 64 parts is not memoized.
     #[must_use]

@@ -1,4 +1,4 @@
-//! The cell that reports every access to a field of a state.
+//! [`Part`], a wrapper that records every access to a field of a state.
 
 use std::any::Any;
 use std::cmp::Ordering;
@@ -115,14 +115,14 @@ pub struct Parts<'a> {
 }
 
 impl Parts<'_> {
-    /// Adds a part.
+    /// Registers one part of the state.
     pub fn add<T: PartValue>(&mut self, part: &mut Part<T>) -> &mut Self {
         (self.each)(self.count, part);
         self.count += 1;
         self
     }
 
-    /// Adds each of several parts.
+    /// Registers each of several parts of the state, in order.
     pub fn add_all<'p, T: PartValue>(
         &mut self,
         parts: impl IntoIterator<Item = &'p mut Part<T>>,
@@ -131,7 +131,7 @@ impl Parts<'_> {
     }
 }
 
-/// Calls `each` with the index of every part that `list` adds, and returns their number.
+/// Calls `each` with every part that `list` registers and its index. Returns the number of parts.
 pub(super) fn visit(
     list: impl FnOnce(&mut Parts<'_>),
     each: &mut dyn FnMut(usize, &mut dyn AnyPart),
@@ -141,7 +141,7 @@ pub(super) fn visit(
     parts.count
 }
 
-/// The interned values of one part.
+/// A type-erased interner for the values of one part of the state.
 pub(super) trait Values: Any + Send + Sync {
     fn contents(&self, number: u32) -> Option<&dyn Contents>;
 }
@@ -152,7 +152,7 @@ impl<T: Hash + fmt::Debug + Send + Sync + 'static> Values for Interner<T> {
     }
 }
 
-/// A part of any type. No method records a read of the part itself.
+/// A type-erased `Part`. Its methods do not record a read of the part itself.
 pub(super) trait AnyPart {
     fn tag(&mut self) -> &mut Tag;
     fn new_values(&self) -> Box<dyn Values>;

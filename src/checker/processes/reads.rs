@@ -5,26 +5,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::search::memo::MAX_PARTS;
 
-/// Marks an unmodified copy of one part in one recording. Values with equal tags are equal.
+/// A marker on a `Part` that says which part it is an unmodified copy of, in which recording. Equal tags imply equal
+/// values.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Tag(u64);
 
-/// The parts that a computation read.
+/// The parts of a state that a computation read, in the order of their first reads.
 #[derive(Clone, Copy)]
 pub(super) struct Reads {
-    /// One bit for each part.
+    /// The bit mask of the parts that were read.
     pub(super) set: u64,
     order: [u8; MAX_PARTS],
 }
 
-/// A recording in progress on this thread.
+/// A handle to this thread's active recording of which parts of a state are read.
 pub(super) struct Recording(u64);
 
 struct Log {
-    /// The recording's number. Tags of earlier recordings remain in interned values, and are ignored.
+    /// The id of the active recording. Tags from earlier recordings remain in interned values, and are ignored.
     epoch: u64,
     reads: Reads,
-    /// The parts with a copy that may have ended up anywhere, one bit each.
+    /// The bit mask of the parts that were cloned, and whose clone is not yet known to be overwritten or left in place.
     copied: u64,
 }
 
@@ -62,7 +63,7 @@ impl Reads {
 }
 
 impl Tag {
-    /// The tag of every part outside a memoized search.
+    /// The tag of a part whose reads are not recorded, as is every part outside a memoized search.
     pub(super) const NONE: Tag = Tag(0);
 
     #[inline]
@@ -72,7 +73,7 @@ impl Tag {
         }
     }
 
-    /// Records a copy. Only one copy of a part is tracked, so a second one counts as a read.
+    /// Records that the tagged part was cloned. Only one clone per part is tracked, so a second one counts as a read.
     #[inline]
     pub(super) fn copy(self) {
         if self != Tag::NONE {
@@ -83,7 +84,7 @@ impl Tag {
         }
     }
 
-    /// Records that a copy was overwritten, or stayed in its place.
+    /// Records that the tagged part's clone was overwritten or kept its place in the successor, so it is not a read.
     #[inline]
     pub(super) fn account(self) {
         if self != Tag::NONE {
@@ -118,7 +119,7 @@ impl Recording {
         LOG.with_borrow(|log| log.reads.set >> part & 1 == 1)
     }
 
-    /// Counts every part with a copy that is unaccounted for as read, because a result may contain that copy.
+    /// Marks as read every part whose clone was neither overwritten nor left in place, because a result may contain it.
     pub(super) fn read_copies(&self) {
         LOG.with_borrow_mut(|log| {
             while log.copied != 0 {
@@ -128,12 +129,12 @@ impl Recording {
         });
     }
 
-    /// Ignores the copies made so far, which no result contains.
+    /// Discards the pending clones of parts without counting them as reads, because no result contains them.
     pub(super) fn forget_copies(&self) {
         LOG.with_borrow_mut(|log| log.copied = 0);
     }
 
-    /// Returns the reads since the last call.
+    /// Returns the parts that were read since the last call, and clears the record.
     pub(super) fn take_reads(&self) -> Reads {
         LOG.with_borrow_mut(|log| {
             assert_eq!(log.epoch, self.0, "memoized searches must not be nested");

@@ -1,4 +1,4 @@
-//! Converts between states and rows of interned parts.
+//! Converts between model states and *rows*, the arrays of their interned parts' ids.
 
 use std::any::Any;
 
@@ -8,13 +8,13 @@ use super::reads::Recording;
 use crate::search::invalid::refuse;
 use crate::search::memo::{Contents, Decoder};
 
-/// The interned parts of a model, and the state that the learner computes with.
+/// The interners of a model's parts, and a working state into which a row of ids is decoded to run the model.
 pub(super) struct Rows<M: Processes> {
     values: Vec<Box<dyn Values>>,
     loaded: Loaded<M>,
 }
 
-/// A state with its row. Its fields outside of parts are equal in all states.
+/// A decoded state, with the ids of its parts' values. Its other fields are equal in all states.
 struct Loaded<M: Processes> {
     state: M::State,
     row: Vec<u32>,
@@ -61,7 +61,7 @@ impl<M: Processes> Rows<M> {
         self.loaded.load(&self.values, row);
     }
 
-    /// Starts to record the reads of the loaded state.
+    /// Tags the parts of the working state, and starts recording which of them are read.
     pub(super) fn record(&mut self) -> Recording {
         let recording = Recording::start();
         each::<M>(&mut self.loaded.state, |at, part| {
@@ -70,7 +70,7 @@ impl<M: Processes> Rows<M> {
         recording
     }
 
-    /// Interns an initial state.
+    /// Interns an initial state, and returns the ids of its parts' values.
     pub(super) fn row(&mut self, state: M::State) -> Vec<u32> {
         let (recording, mut row) = (self.record(), self.loaded.row.clone());
         each::<M>(&mut self.loaded.state, |at, part| {
@@ -84,7 +84,7 @@ impl<M: Processes> Rows<M> {
         row
     }
 
-    /// Reports each part that a successor of the loaded state has replaced.
+    /// Calls `changed` with the index and the new value id of each part that the successor `next` has replaced.
     pub(super) fn changes(
         &mut self,
         mut next: M::State,

@@ -21,7 +21,7 @@ fn draw(key: impl Hash, end: usize) -> usize {
     hasher.finish() as usize % end
 }
 
-/// Threads whose instructions are pseudo-random functions of the seed.
+/// A shared-memory program whose threads' instructions are pseudo-random functions of the seed.
 struct Program {
     seed: u64,
     threads: usize,
@@ -32,14 +32,15 @@ struct Program {
 struct Memory {
     cells: [Part<usize>; CELLS],
     counters: Vec<Part<usize>>,
-    /// A copy of a cell, which keeps the tag that it had when it was made.
+    /// A clone of one memory cell, nested in another part. It keeps the read-tracking tag that it had when it was
+    /// cloned.
     saved: Part<Option<Part<usize>>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Action {
     Run(usize, usize),
-    /// Carries a copy of a cell.
+    /// An action that carries a clone of a memory cell.
     Store(usize, Part<usize>),
     Never,
 }
@@ -127,7 +128,7 @@ impl Processes for Program {
     }
 }
 
-/// Returns a predicate that holds in one state of `rarity`, and whose reads depend on the values that it reads.
+/// Returns a pseudo-random predicate that holds in about one state in `rarity`, and whose reads are data-dependent.
 fn rare(rarity: usize) -> impl Fn(&Program, &Memory) -> bool + Copy {
     move |program, memory| {
         let first = *memory.cells[draw((program.seed, rarity), CELLS)];
@@ -214,7 +215,8 @@ fn steps_are_shared_between_states() {
     );
 }
 
-/// Counts to 3. Mistake 0 changes a plain field, 1 adds a part twice, and 2 omits a process.
+/// A model that counts to 3 and misuses `Processes`: `MISTAKE` 0 changes a plain field, 1 adds a part twice, and 2
+/// omits a process.
 struct Mistaken<const MISTAKE: u8>;
 
 impl<const MISTAKE: u8> Model for Mistaken<MISTAKE> {

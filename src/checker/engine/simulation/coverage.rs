@@ -15,7 +15,7 @@ pub(super) struct WalkCoverage {
     states: Visited,
     /// The number of steps per action kind.
     pub(super) actions: Vec<u64>,
-    /// How often one kind of action followed another.
+    /// For each pair of action kinds, the number of times that the second directly followed the first.
     pairs: HashMap<[u16; 2], u64>,
     /// The length of the longest walk.
     pub(super) longest: usize,

@@ -48,8 +48,8 @@ impl Walks {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Simulated {
-    /// The outcome, whose run is never complete. No single step can be removed from a counterexample, unless a limit
-    /// ended its shrinking.
+    /// The simulation's report and counterexamples. The run is never marked complete. Counterexamples are shrunk until
+    /// no single step can be removed, unless a limit is reached.
     pub outcome: Outcome,
     pub coverage: Coverage,
 }
@@ -66,7 +66,7 @@ pub struct Coverage {
     pub counts_all_states: bool,
 }
 
-/// See [`crate::checker::simulate`].
+/// Runs random walks on a model, and returns their verdicts and coverage; see [`crate::checker::simulate`].
 pub(crate) fn simulate(
     model: &Description<'_>,
     job: Job<'_>,
@@ -84,7 +84,7 @@ pub(crate) fn simulate(
     })
 }
 
-/// Runs the walks. Unwinds if the model is invalid.
+/// Runs the random walks of a simulation. Unwinds if the model is invalid.
 fn make_walks(
     model: &Description<'_>,
     job: Job<'_>,
@@ -133,7 +133,7 @@ struct Simulation<'a> {
     walks: Walks,
     clock: &'a Clock<'a>,
     covered: WalkCoverage,
-    /// For each property, the first [`RandomWalk::choices`] that decided it.
+    /// For each property, the [`RandomWalk::choices`] of the first walk that decided it, up to the deciding state.
     deciding: Vec<Option<Vec<u32>>>,
 }
 
@@ -180,7 +180,7 @@ impl Simulation<'_> {
         }
     }
 
-    /// Returns whether an invariant is violated, and no expected violation is missing.
+    /// Returns whether the simulation can stop: some invariant is violated, and so is each one that is expected to be.
     fn is_enough(&self) -> bool {
         let properties = self.model.properties.iter().zip(&self.deciding);
         let mut invariants = properties.filter(|(property, _)| property.kind == Kind::Always);
@@ -189,7 +189,8 @@ impl Simulation<'_> {
             && invariants.all(|(property, walk)| walk.is_some() || !is_awaited(property))
     }
 
-    /// Returns the result for a property. The guard is reported only if it is violated.
+    /// Returns the simulation's result for a property, or `None` for the built-in panic invariant if it is not
+    /// violated.
     fn finding(&self, index: usize) -> Option<Finding> {
         let (model, property) = (&self.model.with(|_| ()), self.model.properties[index]);
         let finding = |verdict| Finding::new(property, verdict);

@@ -9,7 +9,7 @@ use crate::model::Description;
 use crate::search::frontier::StateSpace as _;
 use crate::search::limits::Clock;
 
-/// The weights that a swarm walk picks from for each action kind. The first nearly disables the kind.
+/// The weights from which a swarm-testing walk draws one for each action kind. The first nearly disables the kind.
 const WEIGHTS: [f64; 4] = [1e-4, 0.1, 1.0, 1.0];
 
 /// A completed random walk.
@@ -24,10 +24,12 @@ pub(super) struct RandomWalk {
     pub(super) found: Vec<Option<u32>>,
 }
 
-/// The policy by which a walk chooses actions. Walks rotate through uniform, swarm, guided, and guided swarm.
+/// The policy by which a random walk chooses actions. Walks rotate through four policies: uniform, swarm testing
+/// (random weights per action kind), coverage-guided, and both.
 pub(super) struct Policy<'a> {
     random: ChaCha8Rng,
-    /// Swarm testing: the walk has its own weight for each kind, so some walks have many crashes and no losses.
+    /// The walk's own weight for each action kind, if it uses swarm testing. Some walks then have many crashes and no
+    /// losses.
     mix: Option<Vec<(u16, f64)>>,
     /// The coverage so far, if the walk is guided: it prefers action kinds that rarely followed its last step.
     guide: Option<&'a WalkCoverage>,
@@ -80,7 +82,7 @@ impl<'a> Policy<'a> {
     }
 }
 
-/// Takes at most `depth` steps, and evaluates the predicates whose bits are set in `open`.
+/// Runs one random walk of at most `depth` steps, evaluating in each state the predicates whose bits are set in `open`.
 pub(super) fn make(
     model: &Description<'_>,
     mut policy: Policy<'_>,

@@ -1,4 +1,4 @@
-//! Delta debugging of a walk that violates an `always`.
+//! Shrinks a random walk that violates an invariant, by delta debugging.
 
 use std::iter::successors;
 use std::ops::Range;
@@ -7,7 +7,8 @@ use crate::counterexample::path::Path;
 use crate::model::Description;
 use crate::search::limits::Clock;
 
-/// Gaps of up to this many steps are tried at every position, longer gaps only block by block.
+/// The maximum number of consecutive steps whose removal is tried at every offset. Longer runs are tried only in
+/// blocks.
 const FEW: usize = 6;
 
 /// Shrinks the walk with these [choices](super::RandomWalk::choices) to a path that violates the same property, and
@@ -37,7 +38,8 @@ pub(crate) fn shrink(
     }
 }
 
-/// Returns the path up to its first violation, without the steps in `gap` and the steps that they enabled.
+/// Replays `path` without the steps in `gap` and any steps that become disabled. Returns it up to its first violation
+/// of the property `claim`, or `None` if there is none.
 fn without(model: &Description<'_>, claim: usize, path: &Path, gap: Range<usize>) -> Option<Path> {
     let mut shorter = Path {
         states: path.states[..=gap.start].to_vec(),

@@ -1,4 +1,4 @@
-//! Plain stateright models through `Check`.
+//! Tests of the `Check` builder on plain stateright models.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,7 +9,7 @@ use stateright::{Checker as _, Expectation, Model, Property};
 use crate::Check;
 use crate::checker::{Claim, Disk, Fairness, RerunVerdict, SearchError, Verdict, safety};
 
-/// A model of plain functions on small numbers.
+/// A model whose states are numbers up to `most`, and whose successors are given by the function `steps`.
 #[derive(Clone)]
 struct Numbers {
     steps: fn(u8) -> Vec<u8>,
@@ -44,7 +44,7 @@ impl Model for Numbers {
     }
 }
 
-/// 0 and 1 follow each other for ever; 2 can be gone to from 1, and is the end.
+/// Returns the successors in a graph where 0 and 1 form a cycle, and 1 also leads to the terminal state 2.
 fn restless(state: u8) -> Vec<u8> {
     match state {
         0 => vec![1],
@@ -213,7 +213,7 @@ fn a_step_that_differs_once_is_found_out() {
 
 #[test]
 fn what_rests_on_cut_steps_is_not_settled() {
-    // A message arrives, which is 1, or is lost once more, and only so many losses are looked at.
+    // A message arrives (state 1) or is lost again. The boundary limits the number of losses.
     let retry = |state| match state {
         1 => vec![],
         losses => vec![1, losses.max(1) + 1],
@@ -326,7 +326,7 @@ fn an_actor_model_has_the_same_space_in_both_checkers() {
     assert_eq!(checked.verdict("four"), Verdict::Reached);
     assert!(theirs.discovery("four").is_some());
     assert_eq!(checked.steps("four"), Some(4));
-    // A lost message is gone for good, whatever is fair.
+    // A lost message never arrives, under any fairness.
     assert_eq!(checked.verdict("ends"), Verdict::Violated);
 }
 
@@ -387,7 +387,8 @@ Numbers: 3 states, 3 transitions, depth 2
     assert_eq!(text, expected);
 }
 
-/// The step from 1 to 250 is cut off before the checkpoint, and is not computed again once the search has ended.
+/// The transition from 1 to 250 leaves the boundary before the checkpoint, and the resumed search does not recompute
+/// it.
 #[test]
 fn a_checkpoint_remembers_that_the_boundary_cut_a_step() {
     let folder = tempfile::tempdir().unwrap();

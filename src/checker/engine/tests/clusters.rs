@@ -1,4 +1,4 @@
-//! A cluster keeps everything through `Check` and `model`.
+//! Tests that a cluster keeps its declarations when it is passed to `Check` or `model` as a generic model.
 
 use std::cell::Cell;
 
@@ -17,12 +17,12 @@ thread_local! {
     static RECEIVED: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Calls with special effects.
+/// Call values with special effects: the receiver panics, it is nondeterministic, or the call is not broadcast.
 const PANICS: u8 = 66;
 const VARIES: u8 = 77;
 const MUTE: u8 = 88;
 
-/// Keeps the highest number that it hears of, and announces each call once.
+/// A replica that keeps the highest number that it has seen, and broadcasts each call once.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Highest(u8);
 
@@ -60,7 +60,7 @@ fn agree(cluster: &Gossip, state: &Snapshot) -> bool {
     cluster.images(state).all(|image| Some(image) == first)
 }
 
-/// The only client is at node b.
+/// Returns a cluster of `Highest` replicas with one client, at node b, that makes `calls`.
 fn gossip(nodes: usize, calls: &[u8], losses: u8) -> Gossip {
     let mut cluster = replicas(ClusterBounds {
         replicas: nodes,
@@ -141,7 +141,7 @@ fn closure_may_select_part_of_a_declared_instance() {
     assert_eq!(check.run().verdict("converges"), Verdict::Holds);
 }
 
-/// The search on disk is not memoized, so it is the oracle.
+/// Compares the search in memory with the search on disk, on predicates that read the state in unusual ways.
 #[test]
 fn memoized_predicates_may_read_the_state_in_any_way() {
     let predicates: [fn(&Gossip, &Snapshot) -> bool; 6] = [
@@ -246,7 +246,7 @@ fn logs_use_debug_names_unless_the_model_is_declared() {
     );
 }
 
-/// A lone node declares no `deliver`, and a map with tuple keys has no JSON form.
+/// A single-node cluster declares no `deliver` kind, and a map with tuple keys has no JSON form. Neither is an error.
 #[test]
 fn undeclared_kinds_and_messages_without_json_are_tolerated() {
     #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]

@@ -1,5 +1,5 @@
-//! Every defect of the search is noticed, by the comparison with stateright or by the sample of steps
-//! that each run executes again.
+//! Tests that every bug injected into the search is detected, by comparison with stateright or by the sample of
+//! transitions that each run recomputes.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -8,12 +8,12 @@ use crate::checker::{Checkable, Verdict, peer};
 use crate::cluster::tests::restarting as cluster;
 use crate::search::defects::{Defect, with};
 
-/// A model whose states are values.
+/// Returns a model that is searched without memoization.
 fn values() -> impl Checkable {
     two_phase::of_managers(4)
 }
 
-/// How concord's search of a correct model differs from stateright's, or from what must hold.
+/// Describes how the search of a correct model differs from stateright's or from the expected verdicts, if it does.
 fn difference<M: Checkable>(model: fn() -> M) -> Option<String> {
     let run = match catch_unwind(AssertUnwindSafe(|| run(&model(), &threads(1)).run)) {
         Ok(run) => run,

@@ -1,4 +1,4 @@
-//! The search on disk against that in memory.
+//! Tests that the search on disk agrees with the search in memory.
 
 use std::cell::RefCell;
 use std::fs::{self, File};
@@ -57,7 +57,7 @@ fn the_result_is_that_of_memory_however_often_it_spills() {
     assert_same(&Line::to(300));
 }
 
-/// A complete ternary tree. Its steps are the last ones of `.0` actions; the others are disabled.
+/// A model of a complete ternary tree. Each state lists `.0` actions, of which only the last three are enabled.
 struct Sparse(u32, &'static AtomicUsize);
 
 impl Model for Sparse {
@@ -119,7 +119,7 @@ fn a_variant_ends_with_the_same_layer() {
     );
 }
 
-/// What a kill leaves behind a checkpoint does not count.
+/// A run that is interrupted and resumed many times ends like an uninterrupted one. Data after a checkpoint is ignored.
 #[test]
 fn a_run_in_many_pieces_ends_as_a_whole_one() {
     let (model, folder) = (of_managers(5), tempfile::tempdir().unwrap());
@@ -201,7 +201,7 @@ fn a_checkpoint_that_is_damaged_or_in_use_is_left_alone() {
         let file = directory.join(name);
         let whole = fs::read(&file).unwrap();
         let mut flipped = whole.clone();
-        // In the document that is a count of actions.
+        // In the manifest, this flips a digit of an action count.
         flipped[whole
             .windows(5)
             .rposition(|text| text == b"  30\n")

@@ -1,4 +1,4 @@
-//! The search by several processes against that by one.
+//! Tests that the distributed search agrees with the single-process search.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::checker::{
     Checkable, Disk, Limits, Outcome, Process, SearchError, Stop, check_distributed,
 };
 
-/// Does `work` for each process at once.
+/// Runs `work` for all processes concurrently, and returns their results.
 pub(crate) fn together<R: Send>(
     processes: &[Process],
     work: impl Fn(usize, &Process) -> R + Sync,
@@ -62,7 +62,7 @@ pub(super) fn spilling(count: usize, disk: &Disk) -> Vec<Process> {
     workers.map(|process| process.disk(disk)).collect()
 }
 
-/// Makes one more round, since the time of the last process is up.
+/// Resumes a two-process search for exactly one round, by giving the last process a timeout of zero.
 fn advance(model: &impl Checkable, directory: &Path) -> usize {
     let outcomes = together(&resuming(2, directory), |index, process| {
         let limits = Limits {

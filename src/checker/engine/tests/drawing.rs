@@ -1,4 +1,4 @@
-//! Drawings.
+//! Tests of the Graphviz output of state graphs.
 
 use super::graph::{Graph, arrow, plain};
 use crate::checker::{digest, draw};

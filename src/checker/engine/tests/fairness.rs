@@ -1,4 +1,4 @@
-//! Liveness on graphs drawn by hand.
+//! Tests of liveness checking on hand-written graphs.
 
 use stateright::{Checker, Model};
 
@@ -6,7 +6,8 @@ use super::graph::{Arrow, Graph, arrow, plain};
 use super::{assert_reproduces, counterexample, oracle, run, threads, verdict};
 use crate::checker::{Fairness, Verdict};
 
-/// The claim of `graph` is violated by exactly these states, the last part of which is a cycle.
+/// Asserts that the property of `graph` is violated by a path through exactly `states`, with a cycle from
+/// `cycle_start`.
 fn violated(graph: &Graph, states: &[u32], cycle_start: Option<usize>) {
     let outcome = run(graph, &threads(1));
     assert_eq!(verdict(&outcome, "live"), Verdict::Violated);
@@ -41,7 +42,7 @@ fn path_that_joins_a_visited_state_violates() {
     let arrows = [plain(0, 1), plain(0, 2), plain(1, 3), plain(2, 3)];
     let graph = Graph::eventually(&arrows, &[1]);
     violated(&graph, &[2, 3], None);
-    // Stateright came to 3 through the goal first, and says that all is well.
+    // Stateright first reaches 3 through the goal, and so misses the violation.
     graph.checker().spawn_bfs().join().assert_properties();
 }
 
@@ -129,7 +130,7 @@ fn exit_enabled_now_and_then_is_taken_only_under_strong_fairness() {
 
 #[test]
 fn strong_fairness_leaves_a_smaller_cycle() {
-    // Going through 1 obliges to leave; staying between 2 and 3 does not.
+    // Fairness forces a path through 1 to leave, but not one that stays between 2 and 3.
     let arrows = [
         plain(0, 1),
         plain(1, 2),
@@ -173,7 +174,7 @@ fn cycle_passes_where_a_weakly_fair_action_is_disabled() {
 
 #[test]
 fn enabledness_counts_steps_that_leave_the_region() {
-    // `a` leads to the goal from both states: it never stays inside, yet it is owed.
+    // `a` leads out of the cycle from both states, and fairness still requires taking it.
     let arrows = [
         plain(0, 1),
         plain(1, 0),
@@ -258,7 +259,7 @@ fn long_cycle_needs_no_deep_stack() {
     );
 }
 
-/// A graph whose arrow number n leaves state n, so that a big one is quick.
+/// A graph model in which edge n leaves state n, so that listing actions is fast in a large graph.
 struct Ring(Graph);
 
 impl Model for Ring {

@@ -1,4 +1,4 @@
-//! Three counters that gossip, after `FiniteMonotonic/MCCRDT` of the TLA+ examples.
+//! Tests on three gossiping counters, modelled on `FiniteMonotonic/MCCRDT` of the TLA+ examples.
 
 use serde::{Deserialize, Serialize};
 use stateright::Model;
@@ -12,11 +12,11 @@ use crate::checker::{Bounds, Checkable, Claim, Fairness, Goal, Judgement, Verdic
 const NODES: usize = 3;
 const MOST: u8 = 3;
 
-/// Each node counts in its own entry, and gossip takes the larger of each entry.
+/// A grow-only counter model: each node increments its own entry, and gossip takes the maximum of each entry.
 #[derive(Clone)]
 struct Gossip {
     fairness: Fairness,
-    /// Whether delivering between one pair discharges the duty to every pair.
+    /// Whether all gossip shares one fairness constraint, instead of one per pair of nodes.
     is_one_instance: bool,
 }
 
@@ -104,7 +104,7 @@ impl Checkable for Gossip {
         };
         let none = Fairness::default();
         vec![
-            // Counters only grow, so what is synced again and again is synced for good in the end.
+            // Counters only grow, so being synced infinitely often implies eventually staying synced.
             claim("synced", Goal::LeadsTo(|_, _| true, synced), self.fairness),
             claim("apart", Goal::Sometimes(|_, s: &State| s[0] != s[1]), none),
             claim("own_is_largest", Goal::Always(own_is_largest), none),
@@ -127,7 +127,7 @@ const FAIR: Gossip = Gossip {
     is_one_instance: false,
 };
 
-/// Counters that are synced in the end.
+/// Returns the gossip model with enough fairness for the counters to converge.
 pub(super) fn fair() -> impl Checkable {
     FAIR
 }
@@ -162,7 +162,7 @@ fn counters_can_stay_apart_if_gossip_is_not_fair() {
     let outcome = run_variant(&unfair, &["synced"], &threads(2));
     assert_eq!(outcome.run.judgement(), Judgement::Pass);
     let found = counterexample(&outcome, "synced");
-    // One increment, and gossip that tells nothing for ever.
+    // One increment, then gossip that changes nothing, forever.
     assert_eq!((found.steps.len(), found.cycle_start), (2, Some(1)));
     assert_reproduces(&unfair, &outcome);
 }

@@ -1,4 +1,4 @@
-//! A model that is given state by state and step by step.
+//! A test model that is defined by an explicit list of transitions.
 
 use serde::{Deserialize, Serialize};
 use stateright::{Model, Property};
@@ -7,17 +7,17 @@ use crate::checker::{Bounds, Checkable, Claim, Fairness, Goal};
 
 pub(super) const KINDS: [&str; 3] = ["a", "b", "c"];
 
-/// One step of a [`Graph`].
+/// One transition of a [`Graph`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Arrow {
     pub(super) from: u32,
     pub(super) to: u32,
-    /// Index into [`KINDS`].
+    /// The transition's action kind, as an index into [`KINDS`].
     pub(super) kind: usize,
     pub(super) instance: u64,
 }
 
-/// An arrow of kind `c`, to which no test is fair.
+/// Returns a transition of kind `c`, for which no test assumes fairness.
 pub(super) fn plain(from: u32, to: u32) -> Arrow {
     arrow(from, to, "c", 0)
 }
@@ -37,7 +37,8 @@ pub(super) enum Form {
     LeadsTo,
 }
 
-/// States are numbers; the claim is `live`: `eventually(q)` or `leads_to(p, q)`.
+/// A model with numbered states and explicit transitions. Its one property, `live`, is `eventually(q)` or
+/// `leads_to(p, q)`.
 #[derive(Clone, Debug)]
 pub(super) struct Graph {
     pub(super) initial: Vec<u32>,

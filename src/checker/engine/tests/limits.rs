@@ -1,4 +1,4 @@
-//! Runs that are cut short.
+//! Tests of runs that a limit ends early.
 
 use std::cell::RefCell;
 use std::sync::Arc;

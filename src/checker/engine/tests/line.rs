@@ -1,4 +1,4 @@
-//! A model that counts, for what is about paths and nothing else.
+//! Tests of paths and counterexamples, on a model that is a single chain of states.
 
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model, Property};
@@ -6,11 +6,11 @@ use stateright::{Checker, Model, Property};
 use super::{assert_reproduces, counterexample, property, run, run_variant, threads, verdict};
 use crate::checker::{Bounds, Checkable, Claim, Fairness, Goal, Judgement, Verdict};
 
-/// Counts up to `most` by one, from zero.
+/// A model that counts from zero up to `most` in steps of one.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     pub(super) most: u32,
-    /// An action that is declared and never enabled.
+    /// Whether the model declares an action kind that is never enabled.
     pub(super) has_silent_kind: bool,
 }
 
@@ -102,7 +102,7 @@ fn each_of_several_violations_is_shortest() {
         assert_eq!(outcome.run.judgement(), Judgement::Fail);
         assert_reproduces(&Line::to(30), &outcome);
     }
-    // Stateright overwrites what it found first.
+    // Stateright replaces its first counterexample with a later, longer one.
     let stateright = Line::to(30).checker().spawn_bfs().join();
     let path = stateright.discovery("below_three").unwrap();
     assert_eq!(path.into_actions().len(), 20);

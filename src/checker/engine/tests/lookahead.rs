@@ -1,4 +1,4 @@
-//! The depth-first frontier against the breadth-first one.
+//! Tests that the depth-first lookahead agrees with the plain breadth-first search.
 
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,7 +11,7 @@ use crate::checker::Verdict;
 use crate::search::fingerprint::hash;
 use crate::{Check, Checked};
 
-/// A random graph whose states own memory.
+/// A pseudo-random graph model whose states own heap memory, so that the lookahead applies.
 #[derive(Clone, Default)]
 struct Maze {
     seed: u64,
@@ -84,7 +84,7 @@ fn check(seed: u64, is_shuffled: bool) -> Check<Maze> {
         .sometimes("far", |_, room| room.number % 400 == 399)
 }
 
-/// A limit of states rules out looking ahead.
+/// Runs a check without the depth-first lookahead, by setting a state limit.
 fn breadth_first(check: Check<Maze>) -> Checked<Maze> {
     check.max_states(usize::MAX).run()
 }

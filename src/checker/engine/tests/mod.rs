@@ -31,13 +31,14 @@ use crate::checker::{
     check, rerun,
 };
 
-/// As `common::soak`, whose crate depends on this one.
+/// Returns `long` if `CONCORD_SOAK=1`, and otherwise `short`. Duplicates `common::soak`, whose crate depends on this
+/// one.
 pub(crate) fn soak<T>(short: T, long: T) -> T {
     let soaks = std::env::var("CONCORD_SOAK").is_ok_and(|soak| soak == "1");
     if soaks { long } else { short }
 }
 
-/// Checks `model` as a correct one.
+/// Checks `model`, expecting all its properties to hold.
 fn run<M: Checkable>(model: &M, limits: &Limits) -> Outcome {
     let job = Job {
         model: "fixture/model",
@@ -76,7 +77,7 @@ fn counterexample<'a>(outcome: &'a Outcome, name: &str) -> &'a Counterexample {
     counterexamples.find(|c| c.property == name).unwrap()
 }
 
-/// Every counterexample reproduces on the model it was found on.
+/// Asserts that every counterexample in `outcome` replays on `model`.
 fn assert_reproduces<M: Checkable>(model: &M, outcome: &Outcome) {
     for counterexample in &outcome.counterexamples {
         let confirmed = Rerun {
@@ -88,7 +89,7 @@ fn assert_reproduces<M: Checkable>(model: &M, outcome: &Outcome) {
     }
 }
 
-/// Checks `model` on one, two and three threads, with each of these limits of states.
+/// Asserts that one, two and three threads give equal results, under each of these state limits.
 fn assert_same_for_any_threads<M: Checkable>(model: &M, limits: &[Option<usize>]) {
     for most in limits {
         let limited = |used| Limits {
@@ -102,7 +103,7 @@ fn assert_same_for_any_threads<M: Checkable>(model: &M, limits: &[Option<usize>]
     }
 }
 
-/// All that must be the same at every run and for any number of threads.
+/// Returns the report and counterexamples as JSON, without the fields that vary between runs or thread counts.
 fn stable(outcome: &Outcome) -> (Value, Value) {
     let mut run = serde_json::to_value(&outcome.run).unwrap();
     for field in ["seconds", "states_per_second", "threads", "peak_bytes"] {

@@ -1,13 +1,13 @@
-//! What violates liveness, by trying every set of states; and whether a path does, by definition.
+//! A brute-force oracle for liveness: finds violations by trying every set of states, and validates counterexamples
+//! against the definition.
 //!
-//! Shares nothing with the checker: a fair path that goes on for ever visits some set of states for
-//! ever, so it is enough to try all sets. Going round a set and taking every step inside it is as
-//! fair as a path that stays there can be.
+//! It shares no code with the checker. An infinite fair path visits some set of states infinitely often, so trying all
+//! sets suffices. Taking every transition inside a set is the fairest way to stay in it.
 
 use super::graph::{Arrow, Form, Graph, KINDS};
 use crate::checker::{Counterexample, digest};
 
-/// Steps on the shortest path to a state from which a violation need not leave its set any more.
+/// Returns the length of the shortest stem of any liveness counterexample, or `None` if the property holds.
 pub(super) fn distance_to_violation(graph: &Graph) -> Option<usize> {
     let distance = owed_distance(graph);
     let mut nearest: Option<usize> = None;
@@ -36,7 +36,7 @@ fn states(graph: &Graph) -> u32 {
     ends.chain(graph.initial.iter().copied()).max().unwrap() + 1
 }
 
-/// Of each state, the length of the shortest path to it on which the goal is owed at the end.
+/// Returns, for each state, the length of the shortest path to it on which the goal is required but not yet reached.
 fn owed_distance(graph: &Graph) -> Vec<Option<usize>> {
     let count = states(graph) as usize;
     let mut plain = vec![None; count];
@@ -72,7 +72,7 @@ fn relax(distance: &mut [Option<usize>], arrows: &[Arrow], may_enter: impl Fn(u3
     }
 }
 
-/// Whether each state of the set reaches each, itself too, by steps inside the set.
+/// Returns whether `set` is strongly connected by nonempty paths inside it.
 fn is_strong(graph: &Graph, set: &[u32]) -> bool {
     set.iter().all(|from| {
         let mut reached: Vec<u32> = Vec::new();
@@ -98,7 +98,7 @@ fn is_fair_set(graph: &Graph, set: &[u32]) -> bool {
     is_fair(graph, set, &taken)
 }
 
-/// Whether visiting exactly `states` and taking exactly `taken` for ever is fair to every arrow.
+/// Returns whether a cycle that visits exactly `states` and takes exactly `taken` satisfies every fairness constraint.
 fn is_fair(graph: &Graph, states: &[u32], taken: &[Arrow]) -> bool {
     graph.arrows.iter().all(|owed| {
         let same = |arrow: &Arrow| (arrow.kind, arrow.instance) == (owed.kind, owed.instance);
@@ -113,7 +113,7 @@ fn is_fair(graph: &Graph, states: &[u32], taken: &[Arrow]) -> bool {
     })
 }
 
-/// Asserts that a counterexample violates the claim of `graph`, by definition.
+/// Asserts that a counterexample violates the property of `graph`, according to the definition of that property.
 pub(super) fn assert_violates(graph: &Graph, found: &Counterexample) {
     let arrows: Vec<Arrow> = found
         .actions()

@@ -1,4 +1,4 @@
-//! Random graphs against the oracle.
+//! Tests that liveness checking agrees with a brute-force oracle on random graphs.
 
 use petgraph::algo::tarjan_scc;
 use petgraph::graph::DiGraph;

@@ -1,4 +1,4 @@
-//! Counterexamples that are executed again, on the same model and on others.
+//! Tests of replaying counterexamples, on the original model and on changed ones.
 
 use serde_json::json;
 
@@ -47,7 +47,7 @@ fn initial_state_that_differs_is_begun_with() {
     let (mut graph, mut found) = lasso();
     graph.initial = vec![3];
     assert_differs(rerun(&graph, &found), Some(0), "`c 0->1` is not enabled");
-    // Of several, the one from which the property is violated.
+    // Among several initial states, replay picks the one from which the property is violated.
     graph.initial = vec![3, 0];
     found.init = "0".repeat(16);
     let rerun = rerun(&graph, &found);
@@ -77,7 +77,7 @@ fn cycle_that_does_not_close_is_named() {
 #[test]
 fn cycle_that_is_not_fair_is_named() {
     let (graph, found) = lasso();
-    // It is judged by the fairness that is owed now.
+    // Replay uses the model's current fairness.
     let graph = graph.weak(&["a"]);
     let message = "the cycle is not fair to `a 1->2`";
     assert_differs(rerun(&graph, &found), Some(1), message);

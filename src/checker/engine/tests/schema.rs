@@ -1,4 +1,4 @@
-//! Documents match their schemas, down to the order of fields.
+//! Tests that the JSON documents match their schemas, down to the order of fields.
 
 use serde_json::json;
 

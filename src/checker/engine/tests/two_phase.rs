@@ -1,4 +1,4 @@
-//! Two-phase commit, as in stateright's example.
+//! Tests on a model of two-phase commit, as in stateright's example.
 
 use serde::{Deserialize, Serialize};
 use stateright::Model;

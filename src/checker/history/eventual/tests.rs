@@ -1,4 +1,4 @@
-//! Scenarios, simulated replicas with and without bugs, and a brute-force oracle.
+//! Tests of the eventual consistency checks: scenarios, simulated replicas with and without bugs, and an oracle.
 
 mod oracle;
 mod simulation;
@@ -39,7 +39,7 @@ fn check(history: &History, model: Model, options: Eventual) -> Report {
     report.expect("the operations belong to the model")
 }
 
-/// The options, a history, and for a violation a part of its message and the size of its sub-history.
+/// A test case: option flags, a history, and for a violation a part of its message and the size of its sub-history.
 type Case<'a> = (&'a str, &'a str, Option<(&'a str, usize)>);
 
 fn assert_cases(model: Model, cases: &[Case<'_>]) {

@@ -93,7 +93,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the suffix of the history from a successful overwrite on. Operations that completed before it are
-    /// dropped. Concurrent ones may have depended on those, so their outcomes become unknown.
+    /// dropped. Concurrent ones that may have depended on those get an unknown outcome.
     pub(super) fn since<S: Sequential>(&self, spec: &S, overwrite: &Entry) -> View<'a> {
         let weaken = |entry: &Entry| match entry.deadline {
             Some(deadline) if deadline < overwrite.start => None,

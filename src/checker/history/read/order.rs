@@ -1,4 +1,4 @@
-//! Derives the positions of events from their times.
+//! Derives the real-time order of a history's events from their timestamps.
 
 use std::iter;
 
@@ -6,7 +6,7 @@ use serde_json::Number;
 
 use crate::history::{Event, History, LogError, Operation};
 
-/// Returns a key that orders integers and fractions exactly.
+/// Returns a sort key that orders integer and fractional timestamps exactly.
 fn instant(time: &Number) -> (i128, u64) {
     match (time.as_i128(), time.as_f64()) {
         (None, Some(real)) => (real.floor() as i128, (real - real.floor()).to_bits()),
@@ -29,7 +29,7 @@ pub(super) fn has_times_out_of_order(history: &History) -> bool {
     })
 }
 
-/// Sets each position to the rank of its time, so that equal times are concurrent.
+/// Sets each event's position to the rank of its timestamp, so that events with equal timestamps are concurrent.
 pub(super) fn by_time(history: &mut History) -> Result<(), LogError> {
     let mut times = Vec::new();
     for operation in &history.operations {

@@ -1,4 +1,4 @@
-//! The fields of one record of a history.
+//! Converts one record of a history file to an invocation, a completion or a whole operation.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::history::operation::shown;
 use crate::history::values::Function;
 use crate::history::{Event, Operation, Outcome};
 
-/// The accepted names of each field.
+/// The accepted names of a record's process field. The constants below list those of the other fields.
 const PROCESS: &[&str] = &["process", "client", "client_id", "thread"];
 const FUNCTION: &[&str] = &["f", "function", "op", "operation"];
 const TYPE: &[&str] = &["type", "outcome", "status"];
@@ -20,13 +20,14 @@ const FINAL: &[&str] = &["final?", "final"];
 
 pub(super) struct Record(pub(super) Map<String, Value>);
 
-/// The meaning of a record.
+/// A parsed record of a history file.
 pub(super) enum Entry {
     Invocation(Operation),
-    /// The time and line of the completion are in `invoked`. The function is empty if the record has none.
+    /// A completion event. Its time and line are in the operation's `invoked`, and the function is empty if not
+    /// recorded.
     Completion(Operation),
     Interval(Operation),
-    /// An event of the fault injector.
+    /// A record that is not a client operation, such as an event of Jepsen's nemesis.
     Ignored,
 }
 
@@ -105,7 +106,7 @@ impl Record {
         })
     }
 
-    /// Takes the first of these fields that is not null.
+    /// Removes and returns the value of the first of these fields that is not null.
     fn take(&mut self, names: &[&str]) -> Option<Value> {
         self.named(names).map(|(_, value)| value)
     }

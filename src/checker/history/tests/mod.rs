@@ -39,7 +39,7 @@ fn check(history: &History, model: Model) -> Report {
     history.check(model, &limits).unwrap()
 }
 
-/// Returns operations of one client, one after the other.
+/// Returns a history in which one client performs these operations sequentially and successfully.
 fn sequence(operations: impl IntoIterator<Item = (&'static str, Value, Value)>) -> History {
     let mut history = History::new();
     for (function, argument, result) in operations {
@@ -54,7 +54,8 @@ fn shown(report: &Report) -> Vec<String> {
     operations.iter().map(Operation::to_string).collect()
 }
 
-/// No subset of the even amounts has an odd sum, which only trying them all shows.
+/// Returns a hard counter history: the read is odd and all amounts are even, which the search finds only by trying
+/// every subset.
 fn subset_sum() -> History {
     let adds = (0..40).map(|bit| Operation::new(bit, "add", 2_u64 << bit).key("hard"));
     let read = Operation::new("reader", "read", ())

@@ -1,4 +1,4 @@
-//! Compares the search with brute force on small random histories.
+//! Compares the linearizability search with brute force on small random histories.
 
 use std::collections::HashSet;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::workload::{Workload, execute, initial};
 use super::*;
 
-/// Tries every order of the operations of one key that respects real time.
+/// Returns whether the operations on one key are linearizable, by trying every order that respects real time.
 fn is_linearizable(model: Model, operations: &[Operation]) -> bool {
     let indices = || 0..operations.len();
     let mut stack = vec![(0_u32, initial(model))];
@@ -117,7 +117,8 @@ fn agrees(model: Model, functions: &'static [&'static str], check: impl Fn(&Hist
     );
 }
 
-/// Returns whether the violation remains if the omitted updates may take effect, unless a write has hidden them.
+/// Returns whether a reported violation remains when the updates that it omits may take effect, except those hidden by
+/// a later write.
 fn is_sound(model: Model, operations: &[Operation], violation: &Violation) -> bool {
     let mut weakened = violation.operations.clone();
     let is_narrowed = violation.message.contains("only the element");
@@ -148,7 +149,7 @@ fn is_sound(model: Model, operations: &[Operation], violation: &Violation) -> bo
     !is_linearizable(model, &weakened)
 }
 
-/// Returns whether the violation needs its culprit and each of its reads.
+/// Returns whether a violation disappears when its offending operation, or any one of its reads, is made unknown.
 fn is_minimal(model: Model, violation: &Violation) -> bool {
     let mut operations = violation.operations.iter().enumerate();
     operations.all(|(index, operation)| {
@@ -188,7 +189,7 @@ fn counters_agree_with_brute_force() {
     built_in_agrees(Model::Counter, &["read", "add", "decrement"]);
 }
 
-/// A specification without hints, for any functions of [`execute`].
+/// A sequential specification without search hints, which supports every function of [`execute`].
 struct Plain(Model);
 
 impl Sequential for Plain {

@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use super::{Model, Operation, Outcome};
 
-/// The value of one write in the middle of a workload, and of no other.
+/// A value that only one write uses, in the middle of the workload, so that a later read of it is stale.
 const RARE: &str = "rare";
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Workload {
     pub(crate) model: Model,
-    /// Each operation has one of these functions.
+    /// The function names from which each operation's is drawn.
     pub(crate) functions: &'static [&'static str],
     pub(crate) clients: usize,
     pub(crate) operations: usize,
@@ -26,7 +26,7 @@ pub(crate) struct Workload {
     pub(crate) seed: u64,
 }
 
-/// Runs an operation on a plain JSON state, and returns its result. `insert` and `delete` report a change.
+/// Applies an operation to a JSON state, and returns its result. `insert` and `delete` return whether they changed it.
 pub(crate) fn execute(model: Model, state: &mut Value, function: &str, argument: &Value) -> Value {
     let before = state.clone();
     let mut members = before.as_array().cloned().unwrap_or_default();

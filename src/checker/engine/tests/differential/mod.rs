@@ -1,4 +1,5 @@
-//! Random models and random clusters with random properties, on every backend, against a brute-force search.
+//! Differential tests: random models and clusters with random properties, on every backend, against a brute-force
+//! search.
 
 mod reference;
 
@@ -29,7 +30,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 struct Case<'a, M: Searchable> {
     seed: u64,
     model: &'a (dyn Fn() -> M + Sync),
-    /// The parts of a state and of an action that properties depend on.
+    /// The projection of a state on which the random properties depend. `key` is the projection of an action.
     view: fn(&M, &M::State) -> u64,
     key: fn(&M::Action) -> u64,
     /// Whether `Hash` or `Debug` disagrees with `==`, which some backends may refuse.
@@ -37,13 +38,13 @@ struct Case<'a, M: Searchable> {
 }
 
 impl<M: Searchable<Action: Send>> Case<'_, M> {
-    /// Returns a predicate that holds in one state of `rarity`.
+    /// Returns a pseudo-random predicate that holds in about one state in `rarity`.
     fn rare(&self, rarity: u64) -> impl Fn(&M, &M::State) -> bool + Copy + use<M> {
         let Case { seed, view, .. } = *self;
         move |model, state| draw((seed, rarity, view(model, state)), rarity) == 0
     }
 
-    /// Returns a function that puts some of the actions into two groups.
+    /// Returns a pseudo-random function that assigns some actions to one of two fairness groups.
     fn group(&self, role: u8) -> impl Fn(&M::Action) -> Option<u64> + Copy + use<M> {
         let (seed, key, end) = (self.seed, self.key, 2 + draw((self.seed, role), 12));
         move |action| Some(draw((seed, role, key(action)), end)).filter(|group| *group < 2)
@@ -161,7 +162,7 @@ impl<M: Searchable<Action: Send>> Case<'_, M> {
         safety.chain([format!("live {live:?}")]).collect()
     }
 
-    /// Random walks may miss a violation, but must not invent one.
+    /// Checks that random walks report only real violations. They may miss some.
     fn compare_walks(&self, safety: &[(&str, Option<usize>)]) {
         let (named, walks) = (
             crate::model("m", self.check(true)),
@@ -216,7 +217,8 @@ fn random_models_agree_with_the_reference() {
     assert_eq!(verdicts.len(), 9, "some verdict never occurs: {verdicts:?}");
 }
 
-/// A replica, a call or a message. Its reactions depend on the seed, and so does whether `Hash` omits the value.
+/// A value that serves as replica, call and message. The seed determines its behavior, and whether `Hash` omits
+/// `value`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Token {
     seed: u64,

@@ -6,7 +6,7 @@ use stateright::Model;
 
 use crate::checker::Verdict;
 
-/// A whole state space.
+/// The complete state graph of a model, computed by brute force.
 pub(super) struct Space<M: Model> {
     pub(super) states: Vec<M::State>,
     pub(super) depths: Vec<usize>,
@@ -14,7 +14,7 @@ pub(super) struct Space<M: Model> {
     pub(super) rows: Vec<Vec<(M::Action, Option<usize>)>>,
 }
 
-/// Fairness to a set of actions.
+/// A weak or strong fairness constraint on a set of actions.
 pub(super) struct Fair<A> {
     pub(super) actions: Vec<A>,
     pub(super) is_strong: bool,

@@ -1,4 +1,4 @@
-//! Fairness depends on `==` and not on text, applies to groups, and respects the boundary.
+//! Tests that fairness identifies actions by `==` and not by text, applies to groups, and respects the boundary.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn assert_verdicts(all: Vec<Checked<Plane>>, verdict: Verdict) {
     }
 }
 
-/// Each of 300 states on a ring has an exit. They form one layer, so that two threads share them.
+/// Returns a ring of 300 initial states, each with an exit to the goal. They form one layer, which two threads share.
 fn ring(exit: fn(i64) -> Move) -> Plane {
     let mut ring = plane(move |point| match point.0 {
         GOAL => Vec::new(),

@@ -1,4 +1,4 @@
-//! Unequal states are not merged, and one model does not answer for another.
+//! Tests that unequal states are never merged, and that one model's results are never reused for another.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -9,7 +9,7 @@ use crate::checker::{Comparison, Verdict};
 use crate::conformance::{Conformance, Log};
 use crate::registry::{Budget, Subject as _};
 
-/// A grid in which the selected points have a twin with the same hash.
+/// Returns a check of a grid in which each selected point leads to an unequal state with the same hash.
 fn with_twins(max: i64, has_twin: fn(Point) -> bool) -> Check<Plane> {
     let grid = grid(max);
     let model = plane(move |point @ Point(x, y, _)| {

@@ -1,4 +1,4 @@
-//! Wrong symmetries, vacuous checks and other mistakes get an error or a warning.
+//! Tests that wrong symmetries, vacuous checks and other modelling mistakes get an error or a warning.
 
 use super::*;
 use crate::checker::{Bounds, Checkable, Claim, Judgement, Limits, Walks};
@@ -163,7 +163,7 @@ fn panics_outside_transitions_are_reported() {
 
 #[test]
 fn random_walks_need_a_declared_kind_only_for_an_enabled_action() {
-    /// Counts to 3. It always lists a reset, which is enabled at this count.
+    /// A model that counts to 3. It always lists a reset action, which is enabled only at the count `.0`.
     struct Count(u8);
 
     impl Model for Count {

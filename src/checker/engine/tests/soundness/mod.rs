@@ -1,4 +1,4 @@
-//! Models that tempt a checker into a wrong verdict.
+//! Soundness tests, on models designed to provoke a wrong verdict.
 
 mod fairness;
 mod identity;
@@ -16,7 +16,7 @@ use super::distributed::together;
 use crate::check::{Check, Checked, Searchable};
 use crate::checker::{Disk, Process, SearchError};
 
-/// `Hash` omits the last number.
+/// A state of three numbers whose `Hash` omits the last, so that unequal states can collide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Point(pub(super) i64, pub(super) i64, pub(super) i64);
 
@@ -30,7 +30,7 @@ pub(super) fn at(x: i64) -> Point {
     Point(x, 0, 0)
 }
 
-/// An action whose text may say less than `==` compares, or more.
+/// An action whose `Debug` text is independent of `==`: unequal actions can share a text, and equal ones can differ.
 #[derive(Clone)]
 pub(super) struct Move {
     pub(super) id: i64,
@@ -113,7 +113,7 @@ impl Model for Plane {
     }
 }
 
-/// Runs a check on the backends that resolve collisions.
+/// Runs a check on the backends that resolve fingerprint collisions: in memory on one and two threads, and on disk.
 pub(super) fn locally<M: Searchable>(check: &dyn Fn() -> Check<M>) -> Vec<Checked<M>> {
     let on_disk = check().run_on_disk(&Disk::temporary().spill_at(50));
     vec![check().run(), check().threads(2).run(), on_disk.unwrap()]

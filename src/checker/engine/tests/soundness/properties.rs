@@ -1,10 +1,10 @@
-//! Deadlocks, action properties, refinement, and stopping at the first violation.
+//! Tests of deadlocks, action properties, refinement, and stopping at the first violation.
 
 use super::*;
 use crate::checker::{Limits, RerunVerdict, Verdict, Walks};
 use crate::registry::{Budget, Subject as _};
 
-/// Every backend and the random walks find a counterexample of this length, which replays.
+/// Asserts that every backend and the random walks find a replayable counterexample of `steps` steps.
 #[track_caller]
 fn assert_violated(check: &(dyn Fn() -> Check<Plane> + Sync), name: &str, steps: usize) {
     let walks = Walks::new(1, 50, 20);

@@ -1,4 +1,4 @@
-//! A counterexample counts as repaired only if the bug is gone.
+//! Tests that replay reports a counterexample as fixed only if the bug is gone.
 
 use super::*;
 use crate::checker::{Reproduction, RerunVerdict, States, tell};

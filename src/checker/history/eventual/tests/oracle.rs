@@ -27,7 +27,8 @@ impl<'a> Oracle<'a> {
         oracle.extend(&mut Vec::new())
     }
 
-    /// Returns whether the remaining reads have views, given those of the first reads as bit sets of updates.
+    /// Returns whether each remaining read has a legal set of visible updates, given the earlier reads' sets in
+    /// `views`.
     fn extend(&self, views: &mut Vec<u32>) -> bool {
         let Some(read) = self.reads.get(views.len()) else {
             return true;
@@ -73,7 +74,7 @@ impl<'a> Oracle<'a> {
     }
 }
 
-/// Returns overlapping operations of two processes, and then up to two final reads.
+/// Generates a random history: overlapping operations of two processes, then up to two final reads.
 fn generate(rng: &mut ChaCha8Rng, model: Model, amounts: &[i64]) -> Vec<Operation> {
     let (mut operations, mut clocks, mut added) = (Vec::new(), [0, 0], Vec::new());
     let count = rng.random_range(2..8);
@@ -110,7 +111,7 @@ fn generate(rng: &mut ChaCha8Rng, model: Model, amounts: &[i64]) -> Vec<Operatio
     operations
 }
 
-/// Returns the history without the other reads, and with unknown outcomes for the other successful updates.
+/// Returns the history with the outcome of every successful operation outside `kept` made unknown.
 fn relax(operations: &[Operation], kept: &[Operation]) -> Vec<Operation> {
     let mut operations = operations.to_vec();
     for operation in &mut operations {
@@ -121,7 +122,8 @@ fn relax(operations: &[Operation], kept: &[Operation]) -> Vec<Operation> {
     operations
 }
 
-/// With `is_exact`, the check must also refuse everything that the oracle refuses.
+/// Compares the check with the oracle on random histories. With `is_exact`, it must find every violation that the
+/// oracle does.
 fn compare(model: Model, amounts: &[i64], is_exact: bool) {
     let mut refused = 0;
     for seed in 0..3_000 {

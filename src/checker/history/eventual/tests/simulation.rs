@@ -1,4 +1,4 @@
-//! Three replicas that gossip their updates, each with one client.
+//! Generates test histories by simulating three replicas that gossip their updates, each with one client.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ enum Bug {
 struct Update {
     is_add: bool,
     value: i64,
-    /// The updates that its replica had seen.
+    /// The ids of the updates that the issuing replica had seen before this one.
     past: BTreeSet<usize>,
 }
 
