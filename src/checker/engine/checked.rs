@@ -296,7 +296,7 @@ impl Display for PropertyResult {
             Verdict::Violated => "violated",
             Verdict::Reached => "reached",
             Verdict::Unreached => "never reached",
-            Verdict::Unknown => "not settled",
+            Verdict::Unknown => "inconclusive",
         };
         let Property {
             name,

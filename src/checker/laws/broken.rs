@@ -26,7 +26,7 @@ impl Display for Broken {
         if self.is_vacuous() || INVALID.contains(&self.law) {
             write!(f, "cannot check the law: {}", self.law)?;
         } else {
-            write!(f, "not so: {}", self.law)?;
+            write!(f, "violated: {}", self.law)?;
         }
         for (name, value) in &self.values {
             write!(f, "\n  {name} = {value}")?;

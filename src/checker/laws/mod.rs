@@ -45,7 +45,7 @@
 //! // The last writer wins, and each replica considers itself the last.
 //! let broken = merges(&[1, 2], |a, b| *a = *b).unwrap_err();
 //! assert_eq!(broken.law, "merge is commutative");
-//! assert_eq!(broken.to_string(), "not so: merge is commutative\n  a = 1\n  b = 2\n  a + b = 2\n  b + a = 1");
+//! assert_eq!(broken.to_string(), "violated: merge is commutative\n  a = 1\n  b = 2\n  a + b = 2\n  b + a = 1");
 //! ```
 //!
 //! For handles, and for types whose `==` includes the replica id, use [`Replicas`].

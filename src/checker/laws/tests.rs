@@ -300,7 +300,7 @@ fn constructed_handles_pass_or_violate_each_law() {
     };
     assert_eq!(check(u8::max).map(law), [None; 4]);
     for result in check(|_, last| last) {
-        assert!(result.unwrap_err().to_string().starts_with("not so"));
+        assert!(result.unwrap_err().to_string().starts_with("violated"));
     }
 }
 

@@ -1,6 +1,8 @@
 //! Tests that a cluster keeps its declarations when it is passed to `Check` or `model` as a generic model.
 
 use std::cell::Cell;
+use std::collections::HashSet;
+use std::iter::successors;
 
 use serde::Serialize;
 use stateright::Model;
@@ -141,7 +143,18 @@ fn closure_may_select_part_of_a_declared_instance() {
     assert_eq!(check.run().verdict("converges"), Verdict::Holds);
 }
 
-/// Compares the search in memory with the search on disk, on predicates that read the state in unusual ways.
+/// Returns the length of a shortest path to a state that satisfies `predicate`, without memoization.
+fn distance(cluster: &Gossip, predicate: fn(&Gossip, &Snapshot) -> bool) -> Option<usize> {
+    let mut visited = HashSet::new();
+    let mut layers = successors(Some(cluster.init_states()), |layer| {
+        let mut next = Vec::from_iter(layer.iter().flat_map(|state| cluster.next_states(state)));
+        next.retain(|state| visited.insert(state.clone()));
+        (!next.is_empty()).then_some(next)
+    });
+    layers.position(|layer| layer.iter().any(|state| predicate(cluster, state)))
+}
+
+/// Compares the memoized searches with a plain one, on predicates that read the state in unusual ways.
 #[test]
 fn memoized_predicates_may_read_the_state_in_any_way() {
     let predicates: [fn(&Gossip, &Snapshot) -> bool; 6] = [
@@ -163,9 +176,11 @@ fn memoized_predicates_may_read_the_state_in_any_way() {
                 .always_eventually("recurs", predicate)
                 .may_stop()
         };
-        let (memoized, plain) = (check().run(), check().run_on_disk(&Disk::temporary()));
+        let (memoized, on_disk) = (check().run(), check().run_on_disk(&Disk::temporary()));
         assert_eq!(memoized.verdict("never"), Verdict::Violated, "{at}");
-        assert_eq!(memoized.to_string(), plain.unwrap().to_string(), "{at}");
+        let expected = distance(&gossip(3, &[1, 2], 1), predicate);
+        assert_eq!(memoized.steps("never"), expected, "{at}");
+        assert_eq!(memoized.to_string(), on_disk.unwrap().to_string(), "{at}");
     }
 }
 
