@@ -43,7 +43,7 @@ pub(crate) fn mismatch(subject: &str, actual: &dyn Debug, expected: &dyn Debug) 
     format!("got {actual:?}, expected {expected:?}\n{subject}")
 }
 
-/// The maximum number of characters of a compared value in a cause.
+/// The maximum number of characters of a compared value in the explanation of a mismatch.
 const MAX_VALUE_LEN: usize = 100;
 
 /// Turns the error of a comparison into a sentence. Long values are shortened to their first difference.
@@ -78,7 +78,7 @@ fn mismatch_text(error: &str) -> String {
     format!("{subject}: the code has {actual}, but the reference has {expected}")
 }
 
-/// The real code together with its reference.
+/// An implementation paired with a simple reference, so that the checker can run both in lockstep and compare them.
 pub(crate) trait Pair:
     Clone + Eq + Hash + Debug + Serialize + Send + Sync + 'static
 {
@@ -89,9 +89,9 @@ pub(crate) trait Pair:
     const NAME: &'static str;
     /// The statement of the property `matches_reference`.
     const STATEMENT: &'static str;
-    /// The name and the statement of the witness.
+    /// The name and statement of the `sometimes` property that shows that the interesting case is reached.
     const WITNESS: (&'static str, &'static str);
-    /// The name and the statement of the variant.
+    /// The name and description of the model's variant with a seeded bug.
     const VARIANT: (&'static str, &'static str);
     /// The names of the configurations that a run can start from.
     const SETUPS: &'static [&'static str];
@@ -100,7 +100,7 @@ pub(crate) trait Pair:
     /// The maximum number of steps in the quick budget. The full budget has one more.
     const STEPS: u8;
 
-    /// Applies the variant's defect.
+    /// Changes `strategies` to introduce the variant's seeded bug.
     fn seed_defect(strategies: &mut Self::Strategies);
 
     fn new(setup: &str, strategies: Self::Strategies) -> Self;
@@ -109,7 +109,7 @@ pub(crate) trait Pair:
 
     fn kind(action: &Self::Action) -> &'static str;
 
-    /// Applies an enabled action to both sides and compares them.
+    /// Applies an enabled action to the implementation and the reference, and compares their results.
     fn step(&mut self, action: Self::Action) -> Comparison;
 
     fn is_witness(&self) -> bool;
@@ -119,13 +119,13 @@ pub(crate) trait Pair:
         format!("{action:?}")
     }
 
-    /// Returns both sides as counterexamples display them.
+    /// Returns the states of the implementation and the reference as counterexamples display them.
     fn displayed(&self) -> Value {
         readable::without(readable::of(self), &["strategies", "settings"])
     }
 }
 
-/// Returns the registry entry for a pair.
+/// Returns the registry entry of the lockstep model for `P`.
 pub(crate) fn model<P: Pair>() -> Named {
     let check = |budget| {
         let model = Lockstep::<P> {
@@ -270,7 +270,7 @@ fn properties<P: Pair>(_: &Lockstep<P>) -> Vec<Stated<Lockstep<P>>> {
     ]
 }
 
-/// Repeats the last step, because the state does not keep the name of the values that differ.
+/// Explains a mismatch by replaying the last step, because the state does not record which values differ.
 fn mismatch_cause<P: Pair>(
     _: &Lockstep<P>,
     runs: &[Run<P>],

@@ -26,11 +26,11 @@ pub(crate) fn pair<P: Protocol>(clients: &[(usize, &[P::Call])]) -> ClusterBound
     }
 }
 
-/// A protocol whose nodes replicate through the store.
+/// A protocol whose nodes replicate through the Merkle store.
 pub(crate) trait Replicated: Protocol {
     type Ids: Ids;
 
-    /// Returns the store's part of a disk.
+    /// Returns the Merkle store's part of a node's disk.
     fn store(disk: &Self::Disk) -> &Disk<Self::Ids>;
 
     /// Returns whether all replicas run and agree.
@@ -41,8 +41,8 @@ pub(crate) fn merge_function<P: Replicated>() -> Stated<Cluster<P>> {
     invariant!(
         "merge_function",
         wrong_merge::<P>,
-        "Every entry is the greatest write, by height and then by value, among the blocks that \
-         its replica merged."
+        "Every entry holds the greatest write to its key, by height and then by value, among the \
+         blocks that its replica merged."
     )
     .witness("concurrent_heads")
 }
@@ -51,7 +51,10 @@ pub(crate) fn agreement_at_rest<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::always("agreement_at_rest", |cluster, state| {
         !at_rest(cluster, state) || agree(cluster, state)
     })
-    .stated("Running replicas with equal heads, no hole and nothing in flight have equal entries.")
+    .stated(
+        "Running replicas have equal entries if their heads are equal, no block is known to be \
+         missing, and no message is in flight.",
+    )
     .explains(|cluster, state| format!("the heads are equal, but {}", side_by_side(cluster, state)))
     .witness("rest_after_work")
 }
@@ -68,7 +71,7 @@ pub(crate) fn rest_after_work<P: Replicated>() -> Stated<Cluster<P>> {
     Claim::<Cluster<P>>::sometimes("rest_after_work", |cluster, state| {
         cluster.clients_done(state) && at_rest(cluster, state)
     })
-    .stated("All clients are done, nothing is in flight, and replicas have equal heads.")
+    .stated("All clients are done, no message is in flight, and all replicas have equal heads.")
 }
 
 pub(crate) fn converged_after_every_fault<P: Replicated>() -> Stated<Cluster<P>> {
@@ -78,10 +81,13 @@ pub(crate) fn converged_after_every_fault<P: Replicated>() -> Stated<Cluster<P>>
             && cluster.all_connected(state)
             && P::converged(cluster, state)
     })
-    .stated("Every budgeted fault struck, all clients are done, and the replicas converged.")
+    .stated(
+        "Every budgeted fault has occurred, all clients are done, and the replicas have converged.",
+    )
 }
 
-/// Returns whether all replicas run and have equal heads, none has a known hole, and nothing is in flight.
+/// Returns whether all replicas are running with equal heads, none is known to miss a block, and no message is in
+/// flight.
 pub(crate) fn at_rest<P: Replicated>(cluster: &Cluster<P>, state: &State<P>) -> bool {
     cluster.all_running(state)
         && cluster.quiet(state)
@@ -235,7 +241,7 @@ fn wrong_entry<I: Ids>(disk: &Disk<I>) -> Option<String> {
         })
 }
 
-/// Returns a store in readable form: entries as `value@priority`, and blocks and heads as `name` names them.
+/// Returns a Merkle store in readable form: entries as `value@priority`, and blocks and heads labelled by `name`.
 pub(crate) fn readable<I: Ids>(
     disk: &Disk<I>,
     name: impl Fn(&I::Address, &Block<I>) -> String,

@@ -17,15 +17,15 @@ pub(crate) enum Value {
     Message(Vec<Field>),
     Fixed32,
     Fixed64,
-    /// A group that holds a varint and another group.
+    /// A protobuf group that contains a varint field and a nested group.
     Group,
     /// A varint of ten bytes in which only bit 64 is set.
     Overflowing,
-    /// This number of continuation bytes, at the end of the input.
+    /// A varint that never ends: this number of continuation bytes at the end of the input.
     Unterminated(usize),
-    /// A length of 2 before the last byte of the input.
+    /// A length-delimited value that declares two bytes, of which the input contains only one.
     Truncated,
-    /// A key of this wire type without a value.
+    /// A field key with this wire type and no value after it.
     BareKey(u8),
 }
 

@@ -8,15 +8,15 @@ use std::cell::RefCell;
 
 use crate::checker::{Checkable, Goal};
 
-/// A description, with its property if a step detected the violation.
+/// The text that describes a violation, with the property's name if a step (not a predicate) detected it.
 type Description = (Option<&'static str>, String);
 
 thread_local! {
-    /// `Some` only during [`collect`].
+    /// The descriptions recorded so far. `Some` only while [`collect`] runs.
     static DESCRIPTIONS: RefCell<Option<Vec<Description>>> = const { RefCell::new(None) };
 }
 
-/// In a predicate: evaluates to the condition. The format arguments describe the violation if it is false.
+/// Evaluates to the condition, for use in a predicate. The format arguments describe the violation if it is false.
 macro_rules! holds {
     ($condition:expr, $($text:tt)+) => {{
         let holds: bool = $condition;
@@ -27,7 +27,7 @@ macro_rules! holds {
     }};
 }
 
-/// In a step: evaluates to the condition. The format arguments describe the property's violation if it is true.
+/// Evaluates to the condition, for use in a step. The format arguments describe the property's violation if it is true.
 macro_rules! violates {
     ($property:expr, $condition:expr, $($text:tt)+) => {{
         let violates: bool = $condition;
@@ -38,7 +38,7 @@ macro_rules! violates {
     }};
 }
 
-/// As [`violates!`], but sets the field of `flags` that is named after the property.
+/// Records a violation that a step detects, like [`violates!`], and sets the field of `flags` named after the property.
 macro_rules! flag {
     ($flags:expr, $property:ident, $($rest:tt)+) => {
         $flags.$property |= $crate::violation::violates!(stringify!($property), $($rest)+)
@@ -54,7 +54,7 @@ macro_rules! cause {
 
 pub(crate) use {cause, flag, holds, violates};
 
-/// Records a description if a cause is being computed.
+/// Records the description of a violation if a counterexample is being explained. Does nothing during a search.
 #[cold]
 pub(crate) fn describe(property: Option<&'static str>, text: &dyn Fn() -> String) {
     if DESCRIPTIONS.with_borrow(Option::is_some) {
@@ -71,7 +71,7 @@ fn collect<T>(property: Option<&str>, run: impl FnOnce() -> T) -> Option<String>
     all.find_map(|(name, text)| (name == property).then_some(text))
 }
 
-/// Returns the description from the predicate, or else from the latest step that violates the property.
+/// Returns the description of a violation that the predicate records, or else the one from the latest violating step.
 pub(crate) fn find<M: Checkable>(
     property: &str,
     model: &M,

@@ -1,7 +1,8 @@
 //! The concurrent scenarios W1 to W9 (spec section 5) and their possible outcomes.
 //!
-//! [`outcomes`] explores every order of the atomic steps of [`super::Threads`]. The tests of the shell run the same
-//! threads on real primitives, and must find the same set of outcomes if both prefer the same select cases.
+//! [`outcomes`] explores every order of the atomic steps of [`super::Threads`]. The tests of the thread-safe
+//! broadcaster run the same threads on real primitives, and must find the same outcomes if both prefer the same select
+//! cases.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fmt;
@@ -27,9 +28,9 @@ pub struct Case {
     pub pending: &'static [u8],
     /// Whether the parent context is cancelled initially, after the pending messages were received.
     pub cancelled: bool,
-    /// The calls of each thread. A Next of a thread is given the signal of that thread, which
-    /// [`Call::Signal`] names by its index and sets to [`concord_systems::broadcast::Reason::Cancelled`].
-    /// A publication ends once all threads that do not publish have ended.
+    /// The calls of each thread. Each thread's Next calls use that thread's cancellation signal, which [`Call::Signal`]
+    /// selects by thread index and sets to [`concord_systems::broadcast::Reason::Cancelled`]. A publication ends once
+    /// all threads that do not publish have ended.
     pub threads: &'static [&'static [Call]],
 }
 
@@ -76,32 +77,32 @@ const fn case(
     }
 }
 
-/// Receive ∥ Next on a full queue of one.
+/// Scenario W1: a Receive races with a Next on a full queue of capacity 1.
 pub const W1: Case = case("W1", ONE, &[1], &[&[Receive(2)], &[Next]]);
-/// Receive ∥ Receive ∥ Next on a full queue of one.
+/// Scenario W2: two Receives race with a Next on a full queue of capacity 1.
 pub const W2: Case = case("W2", ONE, &[1], &[&[Receive(2)], &[Receive(3)], &[Next]]);
-/// Receive ∥ Next, Next on a full queue of two.
+/// Scenario W3: a Receive races with two successive Nexts on a full queue of capacity 2.
 pub const W3: Case = case("W3", TWO, &[1, 2], &[&[Receive(3)], &[Next, Next]]);
-/// Receive ∥ Next on a full queue of two.
+/// Scenario W4: a Receive races with a Next on a full queue of capacity 2.
 pub const W4: Case = case("W4", TWO, &[1, 2], &[&[Receive(3)], &[Next]]);
-/// Receive ∥ cancel ∥ Next on a full queue of one.
+/// Scenario W5: a Receive, a cancellation and a Next race on a full queue of capacity 1.
 pub const W5: Case = case("W5", ONE, &[1], &[&[Receive(2)], &[Cancel], &[Next]]);
-/// Receive ∥ cancel ∥ Next on an empty queue of one.
+/// Scenario W6: a Receive, a cancellation and a Next race on an empty queue of capacity 1.
 pub const W6: Case = case("W6", ONE, &[], &[&[Receive(1)], &[Cancel], &[Next]]);
-/// Next ∥ Next, cancelled before.
+/// Scenario W7: two Nexts race on a broadcaster that is already cancelled.
 pub const W7: Case = Case {
     cancelled: true,
     ..case("W7", ONE, &[], &[&[Next], &[Next]])
 };
-/// A Next that may wait ∥ Receive.
+/// Scenario W8a: a Next on an empty queue races with a Receive.
 pub const W8A: Case = case("W8a", ONE, &[], &[&[Next], &[Receive(1)]]);
-/// A Next that may wait ∥ cancel.
+/// Scenario W8b: a Next on an empty queue races with the broadcaster's cancellation.
 pub const W8B: Case = case("W8b", ONE, &[], &[&[Next], &[Cancel]]);
-/// A Next that may wait ∥ its caller's signal.
+/// Scenario W8c: a Next on an empty queue races with its caller's cancellation signal.
 pub const W8C: Case = case("W8c", ONE, &[], &[&[Next], &[Signal(0)]]);
-/// A Next that may wait ∥ cancel, then a Next that closes.
+/// Scenario W8d: a Next on an empty queue races with a thread that cancels and then closes the queue by calling Next.
 pub const W8D: Case = case("W8d", ONE, &[], &[&[Next], &[Cancel, Next]]);
-/// Broadcast ∥ Receive ∥ cancel, Next on a full queue of one.
+/// Scenario W9: a Broadcast, a Receive, and a cancellation followed by a Next race on a full queue of capacity 1.
 pub const W9: Case = case(
     "W9",
     ONE,
@@ -109,7 +110,7 @@ pub const W9: Case = case(
     &[&[Broadcast(9)], &[Receive(2)], &[Cancel, Next]],
 );
 
-/// All scenarios.
+/// All concurrent scenarios of the broadcaster's specification.
 pub const ALL: [Case; 12] = [W1, W2, W3, W4, W5, W6, W7, W8A, W8B, W8C, W8D, W9];
 
 /// Returns all possible outcomes of `case`. If several select cases are ready, a step takes the first one in `order`,
@@ -176,7 +177,7 @@ impl Outcomes {
 }
 
 impl fmt::Display for Outcome {
-    /// Writes, for example, `a: queued | b: 1, 2 (1 missed) | dropped 1, rejected 0, pending [3]`.
+    /// Formats the outcome, such as `a: queued | b: 1, 2 (1 missed) | dropped 1, rejected 0, pending [3]`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (thread, calls) in ('a'..).zip(&self.calls) {
             let calls: Vec<_> = calls.iter().map(Returned::to_string).collect();

@@ -1,4 +1,4 @@
-//! Describes the violations of the broadcaster's properties by their values.
+//! Explains violations of the broadcaster's properties, with the offending values.
 
 use concord_systems::broadcast::{Call, CallId, Input, Output, StateLayout as _};
 
@@ -99,7 +99,7 @@ pub(super) fn closed_early(_: &Threads, process: &Process) -> String {
     )
 }
 
-/// Repeats the last step, because states keep no results.
+/// Explains a wrong count of dropped messages. Replays the last step, because states do not keep call results.
 pub(super) fn wrong_loss_count(_: &Threads, states: &[Process], actions: &[Action]) -> String {
     let (before, _) = last_step(states);
     let mut outputs = Vec::new();

@@ -13,46 +13,46 @@ use super::state::State;
 /// The history variables of a run.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub(super) struct History {
-    /// The fates of the messages, in order of occurrence.
+    /// The events that happened to messages (received, returned, dropped or rejected), in order.
     pub(super) events: Part<Vec<Event>>,
-    /// The facts about the last step.
+    /// The set of [`Fact`]s that hold for the last step.
     seen: Part<Seen>,
 }
 
-/// A fact about a step. The first six are violations.
+/// An observation about one step of the broadcaster, which properties test. The first six are violations.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fact {
-    /// A Next returned neither a message nor an error.
+    /// A `Next` call returned neither a message nor an error.
     Phantom,
-    /// A Receive ended before cancellation and close, and its message is neither queued nor taken.
+    /// A `Receive` call ended before cancellation and close, but its message is neither queued nor consumed.
     NewestLost,
-    /// A message was dropped while there was room.
+    /// A message was dropped although the queue had room.
     DroppedWithRoom,
     /// A message was appended to a closed queue.
     AppendedAfterClose,
-    /// A closed queue was opened.
+    /// A closed queue was reopened.
     Reopened,
-    /// A Next reported a wrong number of messages dropped since the previous returned message.
+    /// A `Next` call reported a wrong number of messages dropped since the previous returned message.
     Mistold,
-    /// A parked Next was woken by a message.
+    /// A blocked `Next` call was woken by a message.
     WokenByMessage,
-    /// A parked Next was woken by the cancellation.
+    /// A blocked `Next` call was woken by the broadcaster's cancellation.
     WokenByCancel,
-    /// A parked Next was woken by its caller.
+    /// A blocked `Next` call was woken by its caller's cancellation signal.
     WokenByCaller,
-    /// A Receive that had found the queue full appended its message without dropping one.
+    /// A `Receive` call that had found the queue full appended its message without dropping one.
     AppendRetried,
-    /// A Receive was rejected by the closed queue.
+    /// A `Receive` call rejected its message because the queue was closed.
     RejectedByClosed,
-    /// A Receive was rejected by the cancellation, before the queue was closed.
+    /// A `Receive` call rejected its message because the broadcaster was cancelled, before the queue was closed.
     RejectedByCancellation,
-    /// A Next returned a message after the cancellation.
+    /// A `Next` call returned a message after the broadcaster was cancelled.
     DeliveredAfterCancel,
-    /// A Next reported the cancellation while a message was pending.
+    /// A `Next` call reported the cancellation while a message was still queued.
     WithheldAfterCancel,
-    /// A Next reported dropped messages.
+    /// A `Next` call reported that messages were dropped.
     ToldOfLosses,
-    /// A Next closed a queue that was closed already.
+    /// A `Next` call closed a queue that was already closed.
     ClosedAgain,
 }
 

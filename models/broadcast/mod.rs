@@ -1,4 +1,7 @@
 //! Models of the broadcaster: threads that make concurrent calls on one instance.
+//!
+//! The calls have the names of the specification: `Receive` queues a message from the network, `Next` takes a message
+//! from the queue or waits for one, and `Broadcast` publishes a message.
 
 pub mod cases;
 mod causes;
@@ -34,18 +37,19 @@ pub const SYSTEM: System = System {
     not_expressible: &[
         NotExpressible {
             id: "B-4",
-            reason: "Both ways are allowed and break no property; that both occur is shown by \
-                     pending_delivered_after_cancel and pending_withheld_after_cancel.",
+            reason: "Delivering and withholding pending messages after cancellation are both \
+                allowed. The properties pending_delivered_after_cancel and \
+                pending_withheld_after_cancel show that both occur.",
         },
         NotExpressible {
             id: "B-6",
-            reason: "It happens one layer below, in the gossip service. Here the network calls \
-                     Receive whenever it likes.",
+            reason: "The defect is in the gossip service, one layer below. In the model, the \
+                network may call Receive at any time.",
         },
         NotExpressible {
             id: "B-H1",
-            reason: "It happens one layer above, in wrapping and subscribing. The broadcaster \
-                     passes messages on as they are and breaks no property.",
+            reason: "The defect is in the layer above, which wraps messages and subscribes. The \
+                broadcaster passes messages on unchanged and violates no property.",
         },
     ],
 };
@@ -74,7 +78,7 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 const ONE: NonZeroU64 = NonZeroU64::MIN;
 const TWO: NonZeroU64 = NonZeroU64::new(2).expect("two is not zero");
 
-/// A queue of capacity 1, with a consumer whose caller gives up.
+/// Returns the model with a queue of capacity 1, in which one consumer's caller cancels its call.
 fn capacity_one(budget: Budget) -> Threads {
     let mut threads = match budget {
         Budget::Quick => loops(ONE, &[1], [&[2], &[3]]),
@@ -85,7 +89,7 @@ fn capacity_one(budget: Budget) -> Threads {
     threads
 }
 
-/// A queue of capacity 2, the smallest in which a message can be dropped while there is room.
+/// Returns the model with a queue of capacity 2, the smallest in which a message can be dropped while there is room.
 fn capacity_two(budget: Budget) -> Threads {
     match budget {
         Budget::Quick => loops(TWO, &[1, 2], [&[3], &[4]]),
@@ -93,8 +97,8 @@ fn capacity_two(budget: Budget) -> Threads {
     }
 }
 
-/// Returns two consumers that loop as the store does, two senders, a publisher that repeats forever, and a thread that
-/// cancels.
+/// Returns a model with two consumers that call `Next` in a loop, two senders, a publisher that repeats forever, and a
+/// thread that cancels the broadcaster.
 fn loops(capacity: NonZeroU64, pending: &[u8], senders: [&[u8]; 2]) -> Threads {
     let sender = |name, messages: &[u8]| {
         let calls: Vec<_> = messages.iter().copied().map(Call::Receive).collect();

@@ -5,19 +5,19 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// A change in a message's fate. Messages are distinct.
+/// A record that a message reached a [`Fate`]. All messages of a run are distinct.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) struct Event {
     pub(super) message: u8,
     pub(super) fate: Fate,
 }
 
-/// A stage in a message's life.
+/// A stage that a message reaches in the broadcaster.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 pub(super) enum Fate {
-    /// The message's Receive took the mutex.
+    /// The `Receive` call that carries the message acquired the mutex.
     Held,
-    /// A Next returned the message.
+    /// A `Next` call returned the message to a consumer.
     Taken,
     /// The message was dropped because the queue was full.
     Dropped,
@@ -25,7 +25,7 @@ pub(super) enum Fate {
     Rejected,
 }
 
-/// The counts and the queue at a time when no Receive is in progress.
+/// The expected message counts and queue contents while no `Receive` call is in progress.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Account {
     pub(super) received: u64,
@@ -52,7 +52,7 @@ impl fmt::Display for Account {
     }
 }
 
-/// Returns the messages that met `fate`, in order.
+/// Returns the messages that reached the stage `fate`, in order.
 pub(super) fn all(events: &[Event], fate: Fate) -> Vec<u8> {
     let events = events.iter().filter(|event| event.fate == fate);
     events.map(|event| event.message).collect()

@@ -32,7 +32,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             .id("BRC-S1")
             .witness("rejected_by_closed"),
         Claim::always("bounded", bounded)
-            .stated("No more messages are pending than the capacity allows.")
+            .stated("The number of queued messages never exceeds the capacity.")
             .explains(causes::overfull)
             .id("BRC-S2")
             .witness("overflowed"),
@@ -40,8 +40,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !process.history.saw(Fact::NewestLost)
         })
         .stated(
-            "A Receive that ends before cancellation and close leaves its message queued or \
-             already taken.",
+            "If a Receive call ends before cancellation and close, its message is queued or \
+             already consumed.",
         )
         .explains_path(causes::newest_lost)
         .id("BRC-S3")
@@ -49,22 +49,25 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         Claim::always("fifo", |_, process| {
             oracle::in_order(&process.history.events)
         })
-        .stated("Messages come out in the order in which their Receives held the mutex, with gaps.")
+        .stated(
+            "Messages are returned in the order in which their Receive calls held the mutex. Gaps \
+             are allowed.",
+        )
         .explains(causes::wrong_output)
         .id("BRC-S4")
         .witness("several_returned"),
         Claim::always("exactly_once_out", |_, process| {
             oracle::once(&process.history.events)
         })
-        .stated("Each message is returned by at most one Next, and only what was received.")
+        .stated("Next returns only received messages, and each at most once.")
         .explains(causes::wrong_output)
         .id("BRC-S5")
         .witness("several_returned"),
         invariant!(
             "accounting",
             wrong_account,
-            "While no Receive is in progress, counts and queue are those of the messages \
-                 received, returned, dropped and rejected."
+            "While no Receive call is in progress, the counters and the queue match the history of \
+             received, returned, dropped and rejected messages."
         )
         .id("BRC-S6")
         .witness("every_fate"),
@@ -79,14 +82,14 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         Claim::always("close_final", |_, process| {
             !process.history.saw(Fact::AppendedAfterClose) && !process.history.saw(Fact::Reopened)
         })
-        .stated("A closed queue stays closed and takes no message.")
+        .stated("A closed queue stays closed and accepts no message.")
         .explains_path(causes::changed_after_close)
         .id("BRC-S8")
         .witness("rejected_by_closed"),
         Claim::always("no_phantom", |_, process| {
             !process.history.saw(Fact::Phantom)
         })
-        .stated("A Next returns a message or an error.")
+        .stated("Every Next call returns either a message or an error.")
         .explains_path(causes::phantom)
         .id("BRC-S9")
         .witness("called_after_close"),
@@ -94,7 +97,7 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             let channel = process.core.channel();
             !channel.is_closed() || channel.is_cancelled()
         })
-        .stated("The queue is closed only after the cancellation.")
+        .stated("The queue is closed only after the broadcaster is cancelled.")
         .explains(causes::closed_early)
         .id("BRC-S10")
         .witness("woken_by_cancel"),
@@ -102,8 +105,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             !process.history.saw(Fact::Mistold)
         })
         .stated(
-            "A Next that returns a message tells how many were dropped since one was returned \
-             before.",
+            "A Next call that returns a message reports how many messages were dropped since the \
+             previous returned message.",
         )
         .explains_path(causes::wrong_loss_count)
         .witness("told_of_losses"),
@@ -113,7 +116,9 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             |threads, process| !receive_holds(threads, process),
             weak(&["receive"]),
         )
-        .stated("A Receive that has the mutex ends by its own steps, whatever others do.")
+        .stated(
+            "A Receive call that holds the mutex eventually returns, regardless of other threads.",
+        )
         .explains(|threads, process| {
             causes::stuck(threads, process, |_, call| call.is_some_and(holds_mutex))
         })
@@ -125,7 +130,10 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             |_, process| !is_ready(process, CONSUMERS[0]),
             weak(&["next"]),
         )
-        .stated("A Next of the first consumer goes on once a case is ready.")
+        .stated(
+            "The first consumer's Next call eventually proceeds once one of its select cases is \
+             ready.",
+        )
         .explains(|threads, process| {
             causes::stuck(threads, process, |thread, _| thread == CONSUMERS[0])
         })
@@ -137,7 +145,10 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             |_, process| !is_ready(process, CONSUMERS[1]),
             weak(&["next"]),
         )
-        .stated("A Next of the second consumer goes on once a case is ready.")
+        .stated(
+            "The second consumer's Next call eventually proceeds once one of its select cases is \
+             ready.",
+        )
         .explains(|threads, process| {
             causes::stuck(threads, process, |thread, _| thread == CONSUMERS[1])
         })
@@ -151,8 +162,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             Fairness::default(),
         )
         .stated(
-            "While a publication goes on for ever, Receives end, Nexts with a ready case go on \
-             and those that close return.",
+            "A publication that blocks forever delays no other call: Receive calls return, Next \
+             calls with a ready select case proceed, and Next calls that close the queue return.",
         )
         .explains(|threads, process| {
             let stuck = causes::stuck(threads, process, |thread, call| {
@@ -169,8 +180,8 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
             weak(&["receive", "begin_next", "next"]),
         )
         .stated(
-            "After the cancellation every consumer that calls Next again and again learns of the \
-             end, whatever cases are chosen.",
+            "After cancellation, every consumer that keeps calling Next eventually learns that the \
+             broadcaster has ended, whichever select cases are chosen.",
         )
         .explains(|threads, process| {
             causes::stuck(threads, process, |thread, _| {
@@ -193,64 +204,68 @@ pub(super) fn properties(threads: &Threads) -> Vec<Stated<Threads>> {
         Claim::sometimes("told_of_losses", |_, process| {
             process.history.saw(Fact::ToldOfLosses)
         })
-        .stated("A Next told of dropped messages."),
-        Claim::sometimes("drained_before_removal", drained_before_removal)
-            .stated("The queue is empty before a Receive that found it full drops a message."),
+        .stated("A Next call reported dropped messages."),
+        Claim::sometimes("drained_before_removal", drained_before_removal).stated(
+            "The queue was emptied before a Receive call that found it full could drop a message.",
+        ),
         Claim::sometimes("append_retried", |_, process| {
             process.history.saw(Fact::AppendRetried)
         })
         .stated(
-            "A Receive that had found the queue full appended its message without dropping one.",
+            "A Receive call that had found the queue full appended its message without dropping \
+             one.",
         ),
         Claim::sometimes("receive_waited_for_mutex", receive_waits_for_mutex)
-            .stated("A Receive waits for the mutex."),
+            .stated("A Receive call waits for the mutex."),
         Claim::sometimes("next_waited_to_close", next_waits_to_close)
-            .stated("A Next waits for the mutex, in order to close."),
+            .stated("A Next call waits for the mutex in order to close the queue."),
         Claim::sometimes("two_nexts_closed", |_, process| {
             process.history.saw(Fact::ClosedAgain)
         })
-        .stated("Two Nexts closed the queue."),
+        .stated("Two Next calls closed the queue."),
         Claim::sometimes("called_after_close", called_after_close)
-            .stated("A Next is about to choose on a closed queue without messages."),
+            .stated("A Next call is about to select on a closed, empty queue."),
         Claim::sometimes("rejected_by_closed", |_, process| {
             process.history.saw(Fact::RejectedByClosed)
         })
-        .stated("A Receive was rejected because the queue was closed."),
+        .stated("A Receive call rejected its message because the queue was closed."),
         Claim::sometimes("rejected_by_cancellation", |_, process| {
             process.history.saw(Fact::RejectedByCancellation)
         })
-        .stated("A Receive was rejected before the queue was closed."),
+        .stated(
+            "A Receive call rejected its message after cancellation, before the queue was closed.",
+        ),
         Claim::sometimes("woken_by_message", |_, process| {
             process.history.saw(Fact::WokenByMessage)
         })
-        .stated("A message woke a Next."),
+        .stated("A message woke a blocked Next call."),
         Claim::sometimes("woken_by_cancel", |_, process| {
             process.history.saw(Fact::WokenByCancel)
         })
-        .stated("The cancellation woke a Next."),
+        .stated("The broadcaster's cancellation woke a blocked Next call."),
         Claim::sometimes("woken_by_caller", |_, process| {
             process.history.saw(Fact::WokenByCaller)
         })
-        .stated("Its caller woke a Next.")
+        .stated("A caller's cancellation signal woke its blocked Next call.")
         .when(threads.has_signals()),
         Claim::sometimes("caller_gave_up", |_, process| {
             let gave_up = |end| matches!(end, Some(End::Stopped(Stop::Caller(_))));
             consumers(process).any(gave_up)
         })
-        .stated("A Next returned because its caller gave up.")
+        .stated("A Next call returned because its caller cancelled it.")
         .when(threads.has_signals()),
         Claim::sometimes("stuck_publication_outlived", |_, process| {
             publishes_for_ever(process) && process.threads.iter().all(|thread| thread.end.is_some())
         })
-        .stated("Every thread has ended but one, whose publication never ends."),
+        .stated("One thread's publication blocks forever, and all other threads have ended."),
         Claim::sometimes("pending_delivered_after_cancel", |_, process| {
             process.history.saw(Fact::DeliveredAfterCancel)
         })
-        .stated("A message was returned after the cancellation."),
+        .stated("A message was returned after the broadcaster was cancelled."),
         Claim::sometimes("pending_withheld_after_cancel", |_, process| {
             process.history.saw(Fact::WithheldAfterCancel)
         })
-        .stated("A Next told of the cancellation while a message was pending."),
+        .stated("A Next call reported the cancellation while a message was still queued."),
     ]
 }
 

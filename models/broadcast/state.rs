@@ -23,7 +23,7 @@ pub(super) struct State {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Calls {
     slots: Vec<Part<Option<Call<u8>>>>,
-    /// The number of leading slots that can hold a Next. Waking reads no other slots.
+    /// The number of leading threads that can call `Next`. Waking consumers reads only their calls.
     consumers: usize,
 }
 

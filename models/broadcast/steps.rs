@@ -1,7 +1,7 @@
 //! Compares two threads on one broadcaster with the table of atomic steps in spec section 3.
 //!
 //! Unlike the other models, this one also tries the steps that must change nothing: blocked calls, impossible choices
-//! and stray inputs. It compares the shell's fused Receive with the single steps in every state.
+//! and stray inputs. In every state, it also checks that a `Receive` run as one fused step equals its single steps.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -71,7 +71,7 @@ pub(super) struct Steps {
 /// The reference broadcaster, with a queue of capacity 1. Each thread sends its own number.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Reference {
-    /// The next step of each thread. The last thread makes only whole Receive calls.
+    /// The next step of each thread. The last thread runs each `Receive` call without interruption.
     threads: [Label; THREADS as usize + 1],
     queue: VecDeque<u8>,
     cancelled: bool,
@@ -211,7 +211,7 @@ impl Reference {
 }
 
 impl Steps {
-    /// Applies an action to both sides, and returns the actual and the expected output.
+    /// Applies an action to the broadcaster and the reference, and returns the actual and the expected output.
     fn apply(&mut self, call: CallId, action: Action) -> (Vec<Output<u8>>, Option<Output<u8>>) {
         let message = call as u8;
         let input = match action {
@@ -232,7 +232,8 @@ impl Steps {
         (outputs, self.reference.step(call, action))
     }
 
-    /// Finishes a Receive on a copy, fused and by single steps.
+    /// Checks on copies of the state that finishing a `Receive` call in one fused step equals finishing it step by
+    /// step.
     fn compare_fused(&self, call: CallId) -> Comparison {
         let (mut channel, mut removed) = (self.core.channel().clone(), None);
         let mut reference = self.reference.clone();
@@ -286,8 +287,9 @@ impl Pair for Steps {
     type Action = (CallId, Action);
 
     const NAME: &str = "broadcast/steps";
-    const STATEMENT: &str = "Every input has exactly the effect and the output of its atomic step in section 3, and a \
-        fused Receive equals its single steps.";
+    const STATEMENT: &str = "Every input has exactly the effect and output of its atomic step in \
+        section 3 of the specification, and a Receive call run as one fused step equals its single \
+        steps.";
     const WITNESS: (&str, &str) = (
         "rejected_after_close",
         "The queue is closed and a message was rejected.",

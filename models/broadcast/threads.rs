@@ -29,7 +29,7 @@ pub struct Threads {
     pub pending: Vec<u8>,
     /// Whether the parent context is cancelled initially, after the pending messages were received.
     pub cancelled: bool,
-    /// The times at which publications may end.
+    /// The rule for when a `Broadcast` call's publication may complete.
     pub publications: Publications,
     /// The order of preference among ready select cases. If none of them is listed, each one is explored.
     pub order: Vec<Choice>,
@@ -46,8 +46,8 @@ pub struct Program {
     pub name: &'static str,
     /// The calls, in order.
     pub calls: Vec<Call>,
-    /// Whether the thread repeats its calls, as the store's loop does. It then ends only when a Next reports that the
-    /// broadcaster has ended or that the caller gave up.
+    /// Whether the thread repeats its calls in a loop. It then ends only when `Next` reports that the broadcaster has
+    /// ended or that the caller cancelled.
     pub repeats: bool,
 }
 
@@ -62,11 +62,11 @@ pub enum Call {
     Broadcast(u8),
     /// Cancels the parent context (step X of the spec).
     Cancel,
-    /// Sets the signal of the thread with this index.
+    /// Sets the cancellation signal of the thread with this index, which interrupts that thread's `Next` call.
     Signal(u8),
 }
 
-/// The times at which publications may end.
+/// The rule for when a `Broadcast` call's publication to the network may complete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Publications {
     /// A publication ends at any time, or never.
@@ -100,7 +100,7 @@ pub struct Thread {
     /// The index of the thread's current or next call.
     at: u8,
     pub(super) end: Option<End>,
-    /// The reason for which the thread's caller gave up, once its signal is set.
+    /// The reason for which the thread's caller cancelled, once its signal is set.
     signal: Option<Reason>,
     /// The results of the thread's calls, if [`Threads::keeps_returns`] is set.
     pub(super) returns: Vec<Returned>,
@@ -123,9 +123,9 @@ pub enum End {
 pub enum Action {
     /// The thread begins its next call. A cancellation or a signal completes in this step.
     Begin(u8),
-    /// The thread's Receive takes this step, with this select case.
+    /// The thread's `Receive` call takes the given atomic step, choosing the given select case.
     Receive(u8, ReceiveStep, Option<Choice>),
-    /// The thread's Next takes this step, with this select case.
+    /// The thread's `Next` call takes the given atomic step, choosing the given select case.
     Next(u8, NextStep, Option<Choice>),
     /// The thread's Broadcast takes its next step.
     Broadcast(u8),
@@ -135,7 +135,7 @@ pub enum Action {
     Stuck(u8),
 }
 
-/// The call that receives the initial messages. It ends before any thread starts.
+/// The id of the `Receive` calls that queue the initial messages before any thread starts.
 const SETUP: CallId = 0;
 
 impl Threads {
@@ -149,7 +149,7 @@ impl Threads {
         calls.get(usize::from(state.at)).copied()
     }
 
-    /// Returns whether some thread sets a signal.
+    /// Returns whether any thread sets a cancellation signal.
     pub(super) fn has_signals(&self) -> bool {
         let mut calls = self.programs.iter().flat_map(|program| &program.calls);
         calls.any(|call| matches!(call, Call::Signal(_)))

@@ -1,4 +1,4 @@
-//! The variants of the broadcaster. Each removes a remedy or replaces a step.
+//! The broadcaster's variants (seeded bugs). Each removes a fix or replaces a step.
 
 use std::num::NonZeroU64;
 
@@ -32,8 +32,8 @@ pub(super) fn variants(capacity: NonZeroU64) -> Vec<Variant> {
                 &["B-3"],
                 &["drop_only_when_full"],
                 Present,
-                "A Receive that found the queue full drops the oldest message, even if there is \
-                 room by then.",
+                "A Receive call that found the queue full drops the oldest message, even if there \
+                 is room by then.",
                 |threads| threads.strategies.overflow = Overflow::Oldest,
             ),
         ]
@@ -53,7 +53,7 @@ fn upstream(ids: &'static [&'static str], violates: &'static [&'static str]) -> 
         ids,
         violates,
         Present,
-        "The broadcaster as upstream has it, with no remedy.",
+        "The broadcaster with all upstream defects.",
         |threads| threads.strategies = Strategies::UPSTREAM,
     )
 }
@@ -66,7 +66,7 @@ fn common() -> Vec<Variant> {
             &["B-1"],
             &["no_phantom", "shutdown_ends"],
             Present,
-            "A Next on a closed queue without messages may return neither a message nor an error.",
+            "A Next call on a closed, empty queue may return neither a message nor an error.",
             |threads| threads.strategies.drained = Drained::NoMessage,
         ),
         Variant::upstream(
@@ -74,7 +74,8 @@ fn common() -> Vec<Variant> {
             &["B-2"],
             &["shutdown_ends"],
             Present,
-            "Every Next after the cancellation tells of it, and the store's loop calls again.",
+            "After cancellation, Next always reports the cancellation instead of the end of the \
+             stream, so the store's loop retries forever.",
             |threads| threads.strategies.shutdown = Shutdown::Cancelled,
         ),
         Variant::upstream(
@@ -90,7 +91,7 @@ fn common() -> Vec<Variant> {
             &["B-H2"],
             &["newest_kept"],
             Fixed,
-            "A full queue discards the new message.",
+            "A full queue discards the new message instead of the oldest.",
             |threads| threads.strategies.overflow = Overflow::Newest,
         ),
         Variant::upstream(
@@ -98,8 +99,8 @@ fn common() -> Vec<Variant> {
             &["B-H3"],
             &["no_panic"],
             Fixed,
-            "Every Next that learns of the cancellation closes the queue, without the mutex and \
-             unseen by Receive.",
+            "Every Next call that observes the cancellation closes the queue without the mutex, \
+             and Receive does not check for the close.",
             |threads| threads.strategies.close = Close::Bare,
         ),
         Variant::upstream(
@@ -107,7 +108,8 @@ fn common() -> Vec<Variant> {
             &["B-H4"],
             &["receive_returns"],
             Fixed,
-            "A Receive that found the queue full waits under the mutex for a message to drop.",
+            "A Receive call that found the queue full blocks, holding the mutex, until there is a \
+             message to drop.",
             |threads| threads.strategies.overflow = Overflow::OldestBlocking,
         ),
         Variant::upstream(
@@ -115,7 +117,8 @@ fn common() -> Vec<Variant> {
             &["B-H5"],
             &["no_panic"],
             Fixed,
-            "The queue is closed once, without the mutex and unseen by Receive.",
+            "The queue is closed only once, but without the mutex, and Receive does not check for \
+             the close.",
             |threads| threads.strategies.close = Close::Once,
         ),
         Variant::upstream(
@@ -123,20 +126,20 @@ fn common() -> Vec<Variant> {
             &["B-H6"],
             &["publication_delays_nobody"],
             Fixed,
-            "A Broadcast holds the mutex while it publishes.",
+            "A Broadcast call holds the mutex while it publishes.",
             |threads| threads.strategies.publication = Publication::Locked,
         ),
         Variant::mutant(
             "removal_unlocked",
             &["bounded", "fifo"],
-            "A Receive that found the queue full gives the mutex up before it drops the oldest \
-             message.",
+            "A Receive call that found the queue full releases the mutex before it drops the \
+             oldest message.",
             |threads| threads.strategies.overflow = Overflow::OldestUnlocked,
         ),
         Variant::mutant(
             "taken_stays",
             &["exactly_once_out"],
-            "A message that is returned stays pending.",
+            "A message stays in the queue after Next returns it.",
             |threads| threads.strategies.mutation = Mutation::TakenStays,
         ),
         Variant::mutant(
@@ -148,31 +151,34 @@ fn common() -> Vec<Variant> {
         Variant::mutant(
             "close_unlocked",
             &["no_panic"],
-            "The queue is closed once and seen by Receive, but without the mutex.",
+            "The queue is closed only once and Receive checks for the close, but closing does not \
+             take the mutex.",
             |threads| threads.strategies.close = Close::Unlocked,
         ),
         Variant::mutant(
             "close_repeated",
             &["no_panic"],
-            "The queue is closed under the mutex, as often as a Next learns of the cancellation.",
+            "Every Next call that observes the cancellation closes the queue under the mutex, even \
+             if it is already closed.",
             |threads| threads.strategies.close = Close::Repeated,
         ),
         Variant::mutant(
             "reopened",
             &["close_final"],
-            "A Next that closed the queue leaves it open.",
+            "The queue is open again after a Next call closed it.",
             |threads| threads.strategies.mutation = Mutation::Reopened,
         ),
         Variant::mutant(
             "parked_closes",
             &["close_needs_cancel"],
-            "A Next that finds no case closes the queue.",
+            "A Next call that finds no select case ready closes the queue.",
             |threads| threads.strategies.mutation = Mutation::ParkedCloses,
         ),
         Variant::mutant(
             "wait_unchecked",
             &["consumer_wakes", "other_consumer_wakes"],
-            "Between finding no case and waiting, a Next can be told of one in vain.",
+            "A Next call misses a wakeup that arrives after it found no select case ready and \
+             before it blocks.",
             |threads| threads.strategies.waiting = Waiting::Unchecked,
         ),
         Variant::mutant(
@@ -183,7 +189,7 @@ fn common() -> Vec<Variant> {
                 "other_consumer_wakes",
                 "shutdown_ends",
             ],
-            "The correct broadcaster, with threads that need never be scheduled.",
+            "The correct broadcaster without fairness: a thread may never be scheduled.",
             |threads| threads.fair = false,
         ),
     ]

@@ -20,22 +20,22 @@ type Keys = Text<u32>;
 type Returned = (CallId, Result<Option<u64>, Failure>);
 
 const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
-/// The number of increments by another node.
+/// The number of increments that the other node contributes to the counter.
 const FOREIGN: u64 = 1;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     Bump(Direction),
-    /// A driver hands over its total of increments.
+    /// The driver reports its running total of increments to the counter.
     Count(u64),
-    /// A caller rewrites the other node's entry.
+    /// A caller overwrites the other node's entry with a raw put.
     RawPut,
     Flush,
     Read(QueryEnd),
     /// The disk stores all blocks of the write in progress, or fails.
     Stored(bool),
-    /// The oldest publication succeeds or fails.
+    /// The oldest pending announcement to the peers succeeds (`true`) or fails.
     Published(bool),
     Close,
 }
@@ -44,7 +44,7 @@ pub(super) enum Action {
 pub(super) struct Calls {
     core: State<Keys>,
     key: DataKey,
-    /// The full keys of the own two sub-counters and of the other node's.
+    /// The store keys of this node's two sub-counters and of the other node's sub-counter.
     full: [Arc<str>; 3],
     reference: Reference,
 }
@@ -60,9 +60,9 @@ struct Write {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Reference {
-    /// `None` unless commits are grouped.
+    /// The point at which a grouped commit is acknowledged, or `None` if commits are not grouped.
     grouped: Option<Acknowledged>,
-    /// The totals that a resumed process has yet to read from its entries.
+    /// For each of the two totals, whether a resumed process still has to read it from the store.
     unread: [bool; 2],
     durable: [u64; 2],
     unflushed: [u64; 2],
@@ -285,7 +285,7 @@ impl Calls {
         Ok(())
     }
 
-    /// Compares the records that a driver must supply for a write.
+    /// Compares the stored records that the core asks its driver for with those that the write needs.
     fn observe_lookups(&self, input: &Input<Keys>) -> Comparison {
         if let Input::Bump { direction, .. } | Input::Count { direction, .. } = input {
             let own = &self.full[*direction as usize];
@@ -310,8 +310,9 @@ impl Pair for Calls {
     type Action = Action;
 
     const NAME: &str = "counter/calls";
-    const STATEMENT: &str = "Every call returns at the step and with the result that a queue of writes predicts, and \
-        the totals are stored under the keys of CTR-3 in the format of CTR-6.";
+    const STATEMENT: &str = "Every call returns in the same step and with the same result as in a \
+        reference queue of writes. Totals are stored under the keys of CTR-3, in the format of \
+        CTR-6.";
     const WITNESS: (&str, &str) = ("flush_waits", "A flush waits behind another write.");
     const VARIANT: (&str, &str) = (
         "flush_writes_difference",

@@ -1,4 +1,4 @@
-//! Describes the violations that the history records only as flags, from the path that led to them.
+//! Explains counter violations. The state records only a flag, so the values are recomputed from the counterexample.
 
 use concord_systems::counter::{Small, SmallAddress, SmallKey, State};
 use concord_systems::merkle::Block;
@@ -13,7 +13,7 @@ use super::protocol::{self, Counter, bumps_text, higher_write};
 
 type Actions = [Action<Counter>];
 
-/// Names a sub-counter as steps do, and spells the name out.
+/// Returns a sub-counter's short name, as used in step descriptions, followed by its spelled-out meaning.
 pub(super) fn sub_counter(key: &SmallKey) -> String {
     let (node, bumps) = (letter(key.node), bumps_text(key.direction, key.key));
     format!(
@@ -47,7 +47,7 @@ fn own_block<'a>(
     })
 }
 
-/// The cause if no disk shows the offending write.
+/// Returns the fallback explanation for a violating write that is on no disk.
 fn unstored_write() -> String {
     "the last write was lost in the crash before it reached the disk".to_owned()
 }
@@ -125,7 +125,7 @@ pub(super) fn second_writer(_: &Cluster, states: &[GlobalState], _: &Actions) ->
     cause.unwrap_or_default()
 }
 
-/// The write may precede its acknowledgement by several steps.
+/// Explains an acknowledged update that did not raise the sum by one. Its write may be several steps earlier.
 pub(super) fn sum_not_raised(cluster: &Cluster, states: &[GlobalState], _: &Actions) -> String {
     let cause = states.windows(2).rev().find_map(|step| {
         let (node, machine, block) = own_block(cluster, last_step(step))?;

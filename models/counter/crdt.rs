@@ -1,4 +1,4 @@
-//! The state-transfer core as a replicated data type: any increments and decrements, in any order.
+//! Checks the counter's state-transfer core as a CRDT, under any order of increments and decrements.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl Node {
         }
     }
 
-    /// Starts a new process on the same table, under the same generation.
+    /// Restarts the node on its stored entries, keeping its generation.
     fn restart(self) -> Self {
         let mut config = self.core.config().clone();
         config.is_resumed = true;
@@ -60,7 +60,7 @@ impl Node {
         }
     }
 
-    /// Runs one transfer to a peer to its end.
+    /// Runs one complete state transfer from this node to `peer`.
     fn transfer(&mut self, peer: &mut Node) {
         let (name, connection) = (Arc::clone(&self.core.config().node), 0);
         self.core.start_sending(peer.index.into());
@@ -148,7 +148,7 @@ pub(super) fn model() -> Named {
         variant(
             "digest_of_keys",
             &["converges"],
-            "A range's digest covers only its keys, so a transfer skips newer totals.",
+            "The digest of a key range covers only the keys, so a transfer skips newer totals.",
             Bug::Core(Defect::DigestOfKeys),
         ),
         variant(

@@ -19,24 +19,24 @@ use super::{causes, oracle};
 /// The node, direction and key of a sub-counter that the node's current incarnation writes.
 type OwnKey = (u8, Direction, u8);
 
-/// The bumps that clients made under grouped commits, and the totals promised to be durable. Covers only each node's
-/// current incarnation.
+/// History variables for grouped commits: the counter updates that clients made, and the totals that must be durable.
+/// Covers only each node's current incarnation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct Promises {
-    /// The number of bumps that each sub-counter accepted.
+    /// The number of increments or decrements that each sub-counter accepted.
     counted: SortedMap<OwnKey, u64>,
     /// Totals that must survive a crash.
     durable: SortedMap<OwnKey, u64>,
     /// For each call in progress, the totals that must survive a crash once it returns.
     asked: SortedMap<CallId, Vec<(OwnKey, u64)>>,
-    /// A total that must survive was not on the disk after a crash.
+    /// Whether a crash lost a total that was promised to be durable.
     broken: bool,
-    /// An incarnation wrote a total that does not exceed all its earlier totals.
+    /// Whether an incarnation wrote a total that does not exceed all its earlier totals.
     total_fell: bool,
 }
 
 impl Promises {
-    /// Returns the number of bumps that the node's current incarnation accepted for a sub-counter.
+    /// Returns the number of updates that the node's current incarnation accepted for a sub-counter.
     pub(super) fn counted(&self, own: OwnKey) -> u64 {
         self.counted.get(&own).copied().unwrap_or(0)
     }
@@ -131,7 +131,7 @@ impl Promises {
         })
     }
 
-    /// Returns the totals as counterexamples display them.
+    /// Returns the accepted and the durable totals as counterexamples display them.
     pub(super) fn displayed(&self) -> Value {
         readable::parts([
             ("counted", totals(&self.counted)),
@@ -154,7 +154,7 @@ pub(super) fn own_text((node, direction, key): OwnKey) -> String {
     format!("{}'s {}", letter(node), bumps_text(direction, key))
 }
 
-/// Returns totals under the names of their sub-counters.
+/// Returns `totals` for display, keyed by the names of their sub-counters.
 pub(super) fn totals(totals: &SortedMap<OwnKey, u64>) -> Value {
     readable::parts(
         totals
@@ -168,8 +168,8 @@ pub(super) fn flush_token(node: u8) -> CallId {
     CallId::MAX - CallId::from(node)
 }
 
-/// Returns the enabled ticks of a node with grouped commits: flushing the counted bumps, unless the timer already
-/// requested a flush, and storing a block.
+/// Returns the enabled timer steps of a node with grouped commits: flushing the pending updates, unless the timer
+/// already requested a flush, and storing a block.
 pub(super) fn ticks(machine: &State<Small>) -> impl Iterator<Item = Timer> {
     let [now, next] = machine.flush_callers();
     let token = flush_token(*machine.node());
@@ -193,57 +193,54 @@ pub(super) fn stored(disk: &Disk<Small>, generation: u8, (node, direction, key):
 
 type Claim = crate::checker::Claim<Cluster>;
 
-/// Returns the properties of grouped commits, which replace the properties of single bumps.
+/// Returns the properties of grouped commits, which replace those that assume one write per update.
 pub(super) fn properties(acknowledged: Acknowledged) -> Vec<Stated<Cluster>> {
     vec![
         invariant!(
             "in_doubt_unflushed",
             total_out_of_range,
-            "The own sub-counter on the own replica is at least what calls that returned were \
-                 promised, and at most what was counted."
+            "A node's own sub-counter is at least the total that returned calls promised to be \
+             durable, and at most the number of accepted updates."
         )
         .id("CTR-S6")
         .witness("counted_during_flush"),
         Claim::always("flushed_totals_rise", |_, state| {
             !state.ghost().promises.total_fell
         })
-        .stated(
-            "Every total that one life writes to a sub-counter is above all that it wrote there \
-             before.",
-        )
+        .stated("The totals that one incarnation writes to a sub-counter strictly increase.")
         .explains_path(causes::flushed_total_fell)
         .witness("flushed_two_keys"),
         Claim::always("acknowledged_survives", |_, state| {
             !state.ghost().promises.broken
         })
         .stated(
-            "What was counted before a call that waits for a flush, its own bump included, \
-             survives a crash once the call has returned.",
+            "Once a call that waits for a flush has returned, its own update and all earlier \
+             updates on its node survive a crash.",
         )
         .explains_path(causes::promise_broken)
         .witness("crashed_between_count_and_flush"),
         invariant!(
             "announced_is_durable",
             undurable_announcement,
-            "Every block of an announcement in flight is durable at its announcer: stored, \
-                 and processed if it wrote it. Assumes that no disk is lost."
+            "Every block in an in-flight announcement is durable on the announcing node: it is \
+             stored, and also processed if that node wrote it. Assumes that no disk is lost."
         )
         .witness("crashed_within_flush"),
         invariant!(
             "live_value_is_current",
             wrong_live_value,
-            "The live value is that of a read in which the own sub-counters are the bumps \
-                 counted in this life."
+            "A node's live value equals a read of its store that also includes the unflushed \
+             updates of its current incarnation."
         )
         .witness("counted_during_flush"),
         Claim::sometimes("flushed_two_keys", flushed_two_keys)
             .stated("One block of a flush is stored and the next is not."),
         Claim::sometimes("counted_during_flush", counted_during_flush)
-            .stated("Something was counted that the flush under way does not write."),
+            .stated("An update was accepted during a flush that does not include it."),
         Claim::sometimes("crashed_between_count_and_flush", crashed_unflushed)
-            .stated("A crash lost something that was counted."),
+            .stated("A crash lost an update that was accepted but not flushed."),
         Claim::sometimes("crashed_within_flush", crashed_within_flush)
-            .stated("A crash left a block of a flush that did not become durable."),
+            .stated("A crash interrupted a flush and left a block stored but not merged."),
         Claim::sometimes("two_callers_shared_one_flush", two_callers_shared_one_flush)
             .stated("Two clients wait for the same flush.")
             .when(acknowledged != Acknowledged::Counted),

@@ -1,5 +1,8 @@
-//! Models of the counter: clusters of replicas, state transfer, reads within one process, and comparisons with
-//! references.
+//! Models of the replicated counter: clusters of replicas, state transfer, reads within one process, and comparisons
+//! with reference implementations.
+//!
+//! A *bump* is one increment or decrement. Each node adds its bumps to its own *sub-counters*, one per key, direction
+//! and generation, and a read sums all sub-counters.
 
 mod calls;
 mod causes;
@@ -38,23 +41,23 @@ pub const SYSTEM: System = System {
     not_expressible: &[
         NotExpressible {
             id: "C-10",
-            reason: "The flag that a user likes is the caller's. The counter's part, a bump that \
-                     failed and left nothing behind, is allowed by CTR-S6.",
+            reason: "The defect is in the caller, which records who likes a tweet. CTR-S6 allows \
+                the counter's part in it: a failed update that has no effect.",
         },
         NotExpressible {
             id: "C-11",
-            reason: "Who liked is remembered by the caller, not by the counter, which stays \
-                     correct.",
+            reason: "The defect is in the caller, which records who likes a tweet. The counter \
+                stays correct.",
         },
         NotExpressible {
             id: "C-13",
-            reason: "A started process that is left running. The core takes its generation as an \
-                     argument and starts nothing.",
+            reason: "The defect leaks a started store. The core takes its generation as an \
+                argument and starts nothing.",
         },
         NotExpressible {
             id: "C-H2",
-            reason: "It breaks no invariant: a local write is visible before it returns, so the \
-                     total read back is the total remembered.",
+            reason: "The defect violates no invariant: a local write is visible before it returns, \
+                so the total read from the store equals the total in memory.",
         },
     ],
 };
@@ -142,7 +145,7 @@ fn recovery(budget: Budget) -> Cluster {
     cluster(Commit::EachBump, bounds)
 }
 
-/// A cluster in which a restarted node keeps the generation of its store.
+/// Returns a cluster in which a restarted node keeps the generation recorded in its store.
 fn restarts(budget: Budget) -> Cluster {
     let mut restarts = recovery(budget);
     restarts.protocol.generations = Generations::OfStore;
@@ -174,13 +177,13 @@ fn publication(budget: Budget) -> Cluster {
     cluster(Commit::EachBump, bounds)
 }
 
-/// A cluster in which each bump returns once it is flushed, so clients share flushes.
+/// Returns a cluster with grouped commits: each update returns once it is flushed, and clients share flushes.
 fn grouped(budget: Budget) -> Cluster {
     let bounds = committed_later(budget, &[(0, &[UP, UP]), (0, &[Call::Decrement(1)])], 0);
     cluster(Commit::Grouped(Acknowledged::Flushed), bounds)
 }
 
-/// A cluster in which bumps return at once. A timer or a client's call flushes them.
+/// Returns a cluster with deferred commits: updates return at once, and a timer or a client's call flushes them.
 fn deferred(budget: Budget) -> Cluster {
     let calls = [UP, Call::Decrement(1), Call::Flush, UP];
     let bounds = committed_later(budget, &[(0, &calls)], 1);

@@ -16,7 +16,7 @@ use super::grouped::{self, own_text, owns, stored};
 use super::oracle;
 use super::protocol::{Call, Counter, bumps_text, read_text};
 
-/// The counter on a cluster.
+/// The cluster model instantiated with the counter protocol.
 pub(super) type Cluster = cluster::Cluster<Counter>;
 type Claim = crate::checker::Claim<Cluster>;
 type Explainer = fn(&Cluster, &GlobalState) -> String;
@@ -26,13 +26,15 @@ pub(super) type GlobalState = cluster::State<Counter>;
 pub(super) const KEYS: [u8; 2] = [0, 1];
 pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Incr, Direction::Decr];
 
-/// Timers fire, a message that is sent infinitely often arrives, and answerable fetches are answered.
+/// The fairness assumptions: timers fire, a message that is sent infinitely often arrives, and a fetch that can be
+/// answered is answered.
 const FAIR: Fairness = Fairness {
     weak: &["start", "publish", "answer", "give_up", "heal"],
     strong: &["deliver", "reannounce", "repair"],
 };
 
-/// The fairness of grouped commits: in addition, bumps are flushed and flushed blocks reach the disk.
+/// The fairness assumptions for grouped commits: those of [`FAIR`], updates are flushed, and flushed blocks reach the
+/// disk.
 const FAIR_GROUPED: Fairness = Fairness {
     weak: &[
         "start", "publish", "answer", "give_up", "heal", "flush", "store",
@@ -60,23 +62,24 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     };
     let awaits = cluster.bounds.publications == Publications::Awaited;
     let returns_late = awaits || contract == Commit::Grouped(Acknowledged::Flushed);
-    let mut properties = vec![
+    let mut properties =
+        vec![
         merkle::merge_function().id("CTR-S1"),
         Claim::always("own_heights_rise", |_, state| !state.ghost().height_fell)
-            .stated("The heights of one generation's successive writes strictly increase.")
+            .stated("The block heights of one generation's successive writes strictly increase.")
             .explains_path(causes::height_fell)
             .id("CTR-S2")
             .witness("concurrent_heads"),
         Claim::always("sub_counter_monotone", |_, state| !state.ghost().total_fell)
             .stated(
-                "With fresh generations and no foreign writer a sub-counter never decreases on \
-                 any replica, its own total loss apart.",
+                "A sub-counter never decreases on any replica, unless that replica loses its data. \
+                 Assumes fresh generations, and that no node writes another node's sub-counter.",
             )
             .explains_path(causes::sub_counter_fell)
             .id("CTR-S3")
             .witness("converged_after_every_fault"),
         Claim::always("single_writer", |_, state| !state.ghost().two_writers)
-            .stated("No full key is ever written by two process lives.")
+            .stated("No sub-counter is written by two incarnations.")
             .explains_path(causes::second_writer)
             .id("CTR-S4")
             .witness("converged_after_every_fault")
@@ -84,29 +87,31 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         invariant!(
             "acknowledged_kept",
             lost_bump,
-            "The own sub-counter holds every bump that was acknowledged since its store \
-                 began. Assumes that no store is restored from a backup."
+            "A node's own sub-counter includes every update acknowledged since its store was \
+             created. Assumes that no store is restored from a backup."
         )
         .id("CTR-S6")
         .witness("converged_after_every_fault")
         .when(cluster.protocol.is_compact()),
         Claim::always("sums_never_fall", |_, state| !state.ghost().sum_fell)
-            .stated("The sum of a counter never falls on any replica, its own total loss apart.")
+            .stated("A counter's sum of increments or decrements never decreases on any replica, \
+                unless that replica loses its data.")
             .explains_path(causes::sum_fell)
             .witness("converged_after_every_fault")
             .when(cluster.protocol.is_compact()),
         invariant!(
             "no_invention",
             invented_bump,
-            "A sum on any replica is at most the number of bumps that clients attempted."
+            "No replica's sum of increments or decrements exceeds the number that clients \
+             attempted."
         )
         .id("CTR-S5")
         .witness("converged_after_every_fault"),
         invariant!(
             "in_doubt_one",
             total_out_of_range,
-            "The own sub-counter on the own replica is at least this generation's \
-                 acknowledged bumps and exceeds them by at most the calls in progress."
+            "A node's own sub-counter is at least the number of updates acknowledged in this \
+             generation, and exceeds it by at most the number of calls in progress."
         )
         .id("CTR-S6")
         .witness("rest_after_work")
@@ -115,8 +120,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             !state.ghost().acknowledged_unraised
         })
         .stated(
-            "An acknowledged bump raised its sum on the own replica by exactly one over the sum \
-             just before it was written.",
+            "The write of each acknowledged update raised the sum on its node by exactly one.",
         )
         .explains_path(causes::sum_not_raised)
         .id("CTR-S7")
@@ -125,8 +129,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         invariant!(
             "read_is_difference",
             wrong_read,
-            "A read is the difference of two sums over exactly the entries under its \
-                 prefixes, clamped at zero."
+            "A read returns the sum of the counter's increment entries minus the sum of its \
+             decrement entries, clamped at zero."
         )
         .id("CTR-S8")
         .witness("rest_after_work"),
@@ -140,25 +144,25 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         invariant!(
             "heads_are_tips",
             inner_head,
-            "As long as every fetch succeeds and no node stops or is partitioned, no head is \
-                 a parent of a processed block, except during a walk."
+            "No head is a parent of a processed block, except during a DAG walk. Assumes that \
+             every fetch succeeds and that no node stops or is partitioned."
         )
         .id("CTR-S16")
         .witness("concurrent_heads"),
         invariant!(
             "processed_closed",
             unmarked_hole,
-            "Every parent of a processed block is processed, or dirty is set, or a walk is \
-                 running."
+            "Every parent of a processed block is processed, unless the dirty flag is set or a DAG \
+             walk is running."
         )
         .id("CTR-S13")
         .witness(hole),
         invariant!(
             "loss_is_harmless",
             unrecovered_total,
-            "Once a replica that lost its data has processed the blocks that a running peer \
-                 had merged at the time of the loss, each of its sub-counters is at least as \
-                 large as on that peer then."
+            "Once a replica that lost its data has processed the blocks that a running peer had \
+             merged at the time of the loss, each of its sub-counters is at least the peer's value \
+             at that time."
         )
         .id("CTR-S14")
         .witness("loss_healed_by_peer")
@@ -166,8 +170,8 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         invariant!(
             "bounded_keys",
             unexpected_key,
-            "A replica has exactly one entry for each sub-counter of which it merged a write, \
-                 and no other; sub-counters belong to generations that were drawn."
+            "A replica has exactly one entry for each sub-counter whose write it merged, and no \
+             other entries. Every sub-counter belongs to a generation that a node has used."
         )
         .id("CTR-S15")
         .witness("rest_after_work"),
@@ -175,15 +179,15 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         invariant!(
             "own_publication_only",
             blocked_writer,
-            "No bump waits for the publication of another."
+            "No update waits for another update to be announced."
         )
         .id("CTR-L4")
         .witness("rest_after_work")
         .when(awaits),
         leads_to("convergence", |_, _| true, Counter::converged)
             .stated(
-                "Eventually all replicas run, have equal entries and equal reads. Assumes that \
-                 every stopped node restarts and every partition heals.",
+                "Eventually all replicas are running and have equal entries and equal reads. \
+                 Assumes that every stopped node restarts and every partition heals.",
             )
             .explains(merkle::divergence)
             .id("CTR-L1")
@@ -198,7 +202,7 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
             .witness("loss_healed_by_peer")
             .when(loses_data),
         leads_to("bump_returns", Cluster::some_client_waits, all_returned)
-            .stated("Every bump returns, unless its node stops.")
+            .stated("Every increment or decrement eventually returns, unless its node stops.")
             .explains(unreturned_calls)
             .id("CTR-L4")
             .witness("rest_after_work")
@@ -207,10 +211,11 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
         merkle::rest_after_work(),
         merkle::converged_after_every_fault(),
         Claim::sometimes("loss_healed_by_peer", loss_healed)
-            .stated("A replica that lost its data holds again all that its peer held.")
+            .stated("A replica that lost its data has recovered everything that its peer held.")
             .when(loses_data),
         Claim::sometimes("hole_known", hole_known)
-            .stated("Some replica has processed a block with an unprocessed parent, and knows it.")
+            .stated("A replica has processed a block with an unprocessed parent, and has set its \
+                dirty flag.")
             .when(crashes),
     ];
     if let Commit::Grouped(acknowledged) = contract {
@@ -235,12 +240,13 @@ pub(super) fn properties(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties.extend(crashes_reached(
         cluster,
         CRASHED,
-        "A crash struck at this write with work in flight.",
+        "A node crashed at this write while work was in progress.",
     ));
     properties
 }
 
-/// One property per node, because two nodes that alternately fetch an unavailable block are not stalled.
+/// The name, trigger, goal and explanation of the liveness property "every fetch ends", for each node. It is per node,
+/// because two nodes that alternately fetch an unavailable block are not stalled.
 const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] = [
     (
         "no_stall_at_a",
@@ -262,7 +268,7 @@ const NO_STALL: [(&str, Predicate<Cluster>, Predicate<Cluster>, Explainer); 3] =
     ),
 ];
 
-/// One `sometimes` property per crash point.
+/// The `sometimes` properties that show that each crash point is reached.
 const CRASHED: &[Crashed<Counter>] = crashed!(
     "after_", "block", "merge", "mark", "head", "dirty", "attach"
 );
@@ -367,7 +373,8 @@ fn inner_head(cluster: &Cluster, state: &GlobalState) -> Option<String> {
     })
 }
 
-/// Checks only the lower bound, because a bump that a crash interrupted may or may not be stored.
+/// Describes an acknowledged update that is missing from its node's sub-counter. There is no upper bound, because an
+/// update that a crash interrupted may or may not be stored.
 fn lost_bump(_: &Cluster, state: &GlobalState) -> Option<String> {
     state.ghost().acknowledged.iter().find_map(|(own, bumps)| {
         let machine = state.machine(usize::from(own.0))?;

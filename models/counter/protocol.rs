@@ -24,9 +24,9 @@ use super::properties::KEYS;
 pub struct Counter {
     /// The strategies that every replica uses.
     pub strategies: Strategies,
-    /// The commit mode that clients are promised. It selects the properties.
+    /// The commit mode that is promised to clients, which determines the properties to check.
     pub contract: Commit,
-    /// The source of each incarnation's generation.
+    /// The rule that assigns a generation to each incarnation.
     pub generations: Generations,
     /// Whether the core's sync requests reach the disk.
     pub syncs: bool,
@@ -34,7 +34,7 @@ pub struct Counter {
     pub fair: bool,
 }
 
-/// The source of an incarnation's generation.
+/// The rule that assigns a generation (the id that separates a node's sub-counters) to each incarnation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Generations {
     /// Each incarnation has a new generation (spec CTR-5).
@@ -53,11 +53,11 @@ pub enum Call {
     Increment(u8),
     /// Decrements the counter with this key.
     Decrement(u8),
-    /// Increments the counter with this key, while reading back the node's own total fails.
+    /// Increments the counter with this key, with an injected failure when the node reads back its own total.
     IncrementUnreadable(u8),
-    /// Makes all counted bumps durable.
+    /// Makes all accepted increments and decrements durable.
     Flush,
-    /// Forges this total for node a's increments of this key in generation 0.
+    /// Writes a forged total (second field) to node a's generation-0 increment sub-counter of a key (first field).
     Forge(u8, u64),
 }
 
@@ -66,7 +66,7 @@ pub enum Call {
 #[serde(transparent)]
 pub struct Announcement(pub Vec<SmallAddress>);
 
-/// A peer's answer to a fetch.
+/// A peer's answer to a request for a block.
 #[derive(Clone, Debug)]
 pub enum Served {
     Block(Arc<Block<Small>>),
@@ -78,11 +78,11 @@ pub enum Served {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
-    /// Announces the heads that no peer has announced.
+    /// Announces again the DAG heads that no peer has announced.
     Reannounce,
-    /// Starts a repair, because the dirty flag is set.
+    /// Starts fetching missing blocks, because the store's dirty flag is set.
     Repair,
-    /// Flushes the counted bumps.
+    /// Flushes the pending increments and decrements.
     Flush,
     /// Stores a block on the disk. With grouped commits, other steps may come first.
     Store,
@@ -91,43 +91,43 @@ pub enum Timer {
 /// The history variables of the counter's properties.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 pub struct History {
-    /// The number of acknowledged bumps of each node's current incarnation, by node, direction and key.
+    /// The number of acknowledged updates of each node's current incarnation, by node, direction and key.
     pub acknowledged: SortedMap<(u8, Direction, u8), u64>,
     /// Calls in progress whose local write did not raise the sum by one.
     unraised: SortedSet<CallId>,
     /// The node and incarnation that last wrote each key.
     pub(super) writers: SortedMap<SmallKey, (u8, u8)>,
-    /// The contents of each peer at the time that a node lost its data.
+    /// The data that nodes must recover: each peer's contents at the time that a node lost its disk.
     pub owed: Vec<Owed>,
-    /// A generation wrote a block that is not higher than its previous block.
+    /// Whether a generation wrote a block whose height does not exceed that of its previous block.
     pub height_fell: bool,
-    /// A sub-counter fell on some replica.
+    /// Whether a sub-counter decreased on some replica.
     pub total_fell: bool,
-    /// A counter's sum fell on some replica. Tracked only if sub-counters are reused or folded.
+    /// Whether a counter's sum decreased on some replica. Tracked only if restarts reuse or combine sub-counters.
     pub sum_fell: bool,
-    /// Two incarnations wrote the same key.
+    /// Whether two incarnations wrote the same key.
     pub two_writers: bool,
-    /// A bump was acknowledged that had not raised the sum by one.
+    /// Whether an update was acknowledged although it did not raise the sum by one.
     pub acknowledged_unraised: bool,
     /// The history variables of grouped commits.
     pub promises: Promises,
 }
 
-/// The contents of a peer at the time that a node lost its data (spec CTR-S14).
+/// A peer's contents at the time that a node lost its data, which that node must recover (spec CTR-S14).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Owed {
     /// The node that lost its data.
     pub loser: u8,
     /// Blocks that the peer had merged.
     pub processed: SortedSet<SmallAddress>,
-    /// Sub-counters on the peer.
+    /// The total of each sub-counter on the peer.
     pub totals: Vec<(SmallKey, u64)>,
 }
 
 type Effects = Vec<Effect<Counter>>;
 
 impl Counter {
-    /// Returns whether incarnations reuse or fold sub-counters, so that restarts add no entries.
+    /// Returns whether a restarted node reuses or combines its sub-counters, so that restarts add no entries.
     pub(super) fn is_compact(&self) -> bool {
         let is_folded = matches!(self.strategies.total, TotalSource::Folded(_));
         is_folded || self.generations == Generations::OfStore
@@ -274,7 +274,8 @@ impl Protocol for Counter {
         self.drive(machine, input, effects);
     }
 
-    /// A node runs one exchange at a time (spec 5.4). Other announcements wait in the network.
+    /// Returns whether the node can receive an announcement. It runs one block exchange at a time (spec 5.4), so other
+    /// announcements wait in the network.
     fn ready(&self, machine: &State<Small>, _: &Announcement) -> bool {
         !machine.store().is_exchanging()
     }
@@ -577,7 +578,7 @@ impl History {
         }
     }
 
-    /// Records whether a sub-counter or a sum fell on this node.
+    /// Records whether a sub-counter or a sum decreased on the acting node.
     fn note_entries(&mut self, protocol: &Counter, seen: &Seen<'_, Counter>) {
         let before = seen
             .before
@@ -603,7 +604,7 @@ impl History {
             .is_some();
     }
 
-    /// Records which bumps raised the sum and which were acknowledged. A publication may end in the step that begins
+    /// Records which updates raised the sum and which were acknowledged. A publication may end in the step that begins
     /// it.
     fn note_calls(&mut self, node: u8, seen: &Seen<'_, Counter>) {
         let (Some(before), Some(after)) = (seen.before, seen.after) else {
@@ -696,7 +697,7 @@ pub(super) fn read_text(read: Result<u64, Failure>) -> String {
     )
 }
 
-/// Names the bumps of one direction of a counter, such as `increments of k0`.
+/// Names a counter's increments or decrements, such as `increments of k0`.
 pub(super) fn bumps_text(direction: Direction, key: u8) -> String {
     match direction {
         Direction::Incr => format!("increments of k{key}"),

@@ -1,4 +1,5 @@
-//! Models reads that interleave with bumps in one process. Keys are text, and each query is a separate step.
+//! Models counter reads that interleave with updates in one process. Keys are text, and each store query is a separate
+//! step.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use crate::{merkle, readable};
 /// The keys of three distinct counters. The last two are paths below the first, and `a` is also the node's name.
 const KEYS: [&str; 3] = ["/LIKES/t1", "/LIKES/t1/x", "/LIKES/t1/a"];
 
-/// The model of one replica whose callers bump and read.
+/// The model of one counter replica whose callers increment, decrement and read.
 #[derive(Debug)]
 pub(super) struct Reads {
     strategies: Strategies,
@@ -49,24 +50,24 @@ struct Reading {
     key: u8,
     values: Vec<u64>,
     cut: bool,
-    /// Whether a bump occurred during the read.
+    /// Whether an increment or decrement occurred during the read.
     interleaved: bool,
 }
 
 /// The history variables: the kinds of read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
-    /// A read returned a value that the counter never had during it.
+    /// Whether a read returned a value that the counter never had during that read.
     torn: bool,
-    /// A read did not return the difference of the sums, and no other key was ever bumped.
+    /// Whether a read did not return increments minus decrements, although no other key was updated.
     wrong: bool,
-    /// A read returned a wrong value after closing cut its query short.
+    /// Whether a read returned a wrong value because closing the store truncated its query.
     truncated: bool,
-    /// A read without concurrent bumps was wrong, and other keys had been bumped before.
+    /// Whether a read without concurrent updates was wrong after other keys had been updated.
     leaked: bool,
-    /// A read succeeded although a bump occurred during it.
+    /// Whether a read succeeded although an update occurred during it.
     interleaved: bool,
-    /// A read was refused because the store was closed.
+    /// Whether a read was refused because the store was closed.
     refused: bool,
 }
 
@@ -74,11 +75,11 @@ struct Flags {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// A caller bumps a key.
+    /// A caller increments or decrements the counter with this index in [`KEYS`].
     Bump(Direction, u8),
-    /// A caller begins to read a key.
+    /// A caller begins to read the counter with this index in [`KEYS`].
     Read(u8),
-    /// The next query of the read runs.
+    /// The read in progress runs its next store query, which ends as given.
     Query(QueryEnd),
     /// The store is closed.
     Close,
@@ -346,16 +347,16 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     vec![
         Claim::always("read_is_difference", |_, process| !process.flags.wrong)
             .stated(
-                "A read that nothing disturbs returns the clamped difference of two sums, each \
-                 over exactly the entries under its prefix.",
+                "A read without concurrent activity returns the sum of the counter's increment \
+                 entries minus the sum of its decrement entries, clamped at zero.",
             )
             .explains_path(wrong_read)
             .id("CTR-S8")
             .witness("deficit"),
         Claim::always("atomic_read", |_, process| !process.flags.torn)
             .stated(
-                "A read returns a value that the clamped difference had at some instant between \
-                 call and return.",
+                "A read returns a value that the counter had at some instant between its call and \
+                 its return.",
             )
             .explains_path(wrong_read)
             .id("CTR-S9")
@@ -363,17 +364,17 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
         Claim::always("no_silent_truncation", |_, process| {
             !process.flags.truncated
         })
-        .stated("A read returns the full sums or an error.")
+        .stated("A read returns either a value computed from complete sums or an error.")
         .explains_path(wrong_read)
         .id("CTR-S10")
         .witness("read_refused"),
         Claim::always("key_isolation", |_, process| !process.flags.leaked)
-            .stated("Bumps of one data key never change the read of a different data key.")
+            .stated("Updates of one key never change the result of reading another key.")
             .explains_path(wrong_read)
             .id("CTR-S11")
             .witness("deficit"),
         Claim::sometimes("read_among_bumps", |_, process| process.flags.interleaved)
-            .stated("A read returned although a bump came between."),
+            .stated("A read returned a value although an update occurred during it."),
         Claim::sometimes("read_refused", |_, process| process.flags.refused)
             .stated("A read was refused because the store was closed."),
         Claim::sometimes("deficit", |_, process| {
@@ -383,7 +384,7 @@ pub(super) fn properties(_: &Reads) -> Vec<Stated<Reads>> {
     ]
 }
 
-/// Repeats the query that ended the read, and describes its result.
+/// Explains a wrong read by replaying the query that ended it.
 fn wrong_read(_: &Reads, states: &[Process], actions: &[Action]) -> String {
     let (process, _) = last_step(states);
     let (Some(reading), Some(&Action::Query(end))) = (&process.reading, actions.last()) else {
@@ -443,7 +444,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["C-3", "C-6", "C-8"],
             &["atomic_read", "no_silent_truncation", "key_isolation"],
             Present,
-            "The counter as upstream has it, with no remedy.",
+            "The counter with all upstream defects.",
             |model| model.strategies = UPSTREAM,
         ),
         Variant::upstream(
@@ -451,7 +452,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["C-3"],
             &["atomic_read"],
             Present,
-            "The two sums of a read come from two snapshots.",
+            "A read takes the increments and the decrements from different snapshots.",
             |model| model.strategies.snapshot = UPSTREAM.snapshot,
         ),
         Variant::upstream(
@@ -459,7 +460,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["C-6"],
             &["key_isolation"],
             Present,
-            "A read sums every entry below its prefix, those of other counters included.",
+            "A read sums every entry under its key prefix, including entries of other counters.",
             |model| model.strategies.isolation = UPSTREAM.isolation,
         ),
         Variant::upstream(
@@ -467,7 +468,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["C-8"],
             &["no_silent_truncation"],
             Present,
-            "A query that closing cuts short counts as complete.",
+            "A query that is truncated by closing the store is treated as complete.",
             |model| model.strategies.closed_reads = UPSTREAM.closed_reads,
         ),
         Variant::upstream(
@@ -475,13 +476,13 @@ pub(super) fn variants() -> Vec<Variant> {
             &["C-H6"],
             &["read_is_difference"],
             Fixed,
-            "A key without entries is an error.",
+            "Reading a key without entries returns an error.",
             |model| model.strategies.empty_read = EmptyRead::Error,
         ),
         Variant::mutant(
             "difference_wraps",
             &["read_is_difference"],
-            "A read below zero wraps to a huge number.",
+            "A negative value wraps around to a huge number instead of being clamped at zero.",
             |model| model.strategies.difference = Difference::Wrapping,
         ),
     ]

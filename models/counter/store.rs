@@ -1,6 +1,6 @@
 //! Compares one replica of the Merkle store with a reference that states spec CTR-16 to CTR-20 over sets of blocks.
 //!
-//! The replica runs twice: with its whole image, and with a working image that it releases after every step.
+//! The replica runs twice: once with all blocks in memory, and once releasing unneeded blocks after every step.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::convert::Infallible;
@@ -18,7 +18,7 @@ use serde_json::Value;
 use crate::lockstep::{Comparison, Pair, compare};
 use crate::readable;
 
-/// Identifiers under which the address of a block is its index in the DAG.
+/// The store's identifier types for this model, in which a block's address is its index in the DAG.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
 struct Indexed;
 
@@ -77,7 +77,7 @@ struct Reference {
 }
 
 impl Reference {
-    /// Merges a block and its ancestors. Returns whether the unavailable block is missing among them.
+    /// Merges a block and its ancestors. Returns whether they include the `unavailable` block.
     fn walk(&mut self, block: usize, unavailable: Option<usize>) -> bool {
         self.processed.insert(block);
         let mut is_missing = false;
@@ -178,7 +178,7 @@ impl Reference {
     }
 }
 
-/// A bare store for [`driver::exchange`].
+/// A Merkle store without a counter on top, wrapped so that [`driver::exchange`] can drive it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Driven(Store<Indexed>);
 
@@ -221,7 +221,7 @@ fn find(disk: &Disk<Indexed>, lookups: &Lookups<Indexed>) -> Records<Indexed> {
     }
 }
 
-/// Applies a write, which must change the disk and leave it safe to crash.
+/// Applies a write, and checks that it changes the disk and leaves it consistent if the node crashes now.
 fn persist(disk: &mut Disk<Indexed>, write: &Write<Indexed>) -> Comparison {
     let before = disk.clone();
     disk.apply(write);
@@ -361,14 +361,17 @@ impl Pair for Replica {
     type Action = Action;
 
     const NAME: &str = "counter/store";
-    const STATEMENT: &str = "Entries, heads, the dirty flag and all results follow from CTR-16 to CTR-20, with a \
-        whole image and with a released one. Every write is needed, is safe against a crash, and is synced before any \
-        other output.";
+    const STATEMENT: &str = "Entries, heads, the dirty flag and all results match CTR-16 to \
+        CTR-20, whether or not blocks are released from memory. Every write changes the disk, is \
+        crash-safe, and is synced before any other output.";
     const WITNESS: (&str, &str) = (
         "blocks_released",
         "The replica merged every remote block and keeps only its head in memory.",
     );
-    const VARIANT: (&str, &str) = ("heads_accumulate", "A walk keeps the heads that it meets.");
+    const VARIANT: (&str, &str) = (
+        "heads_accumulate",
+        "A DAG walk keeps the old heads that it reaches instead of replacing them.",
+    );
     const SETUPS: &[&str] = &["empty"];
     const KINDS: &[&str] = &["announce", "repair", "put", "reannounce", "restart"];
     const STEPS: u8 = 3;

@@ -1,4 +1,4 @@
-//! Three nodes that write concurrently, so that a block can reach a node by two paths.
+//! The counter model in which three nodes write concurrently, so that a block can reach a node by two paths.
 
 use concord_systems::counter::Commit;
 

@@ -1,4 +1,4 @@
-//! The variants of the counter. Each removes a remedy, replaces a step, or allows another fault.
+//! The counter's variants (seeded bugs). Each removes a fix, replaces a step, or allows another fault.
 
 use concord_systems::counter::{
     Acknowledged, Commit, Difference, FlushedTotal, Fold, Lock, PublishFailure, Strategies,
@@ -30,7 +30,7 @@ fn common() -> Vec<Variant> {
             &["C-12"],
             &["sub_counter_monotone", "no_invention"],
             Present,
-            "A peer writes under another node's sub-counter and is believed.",
+            "A peer writes to another node's sub-counter, and replicas accept the write.",
             |cluster| {
                 let forge = Call::Forge(0, 5);
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[UP, UP]), (1, &[forge])]);
@@ -41,7 +41,8 @@ fn common() -> Vec<Variant> {
             &["C-H1"],
             &["sub_counter_monotone", "ack_raises"],
             Fixed,
-            "The own total is read back at every bump, and a failed read is taken for zero.",
+            "Every update reads the node's own total from the store, and treats a failed read as \
+             zero.",
             |cluster| {
                 cluster.protocol.strategies.total = TotalSource::ReadBack;
                 let calls = [UP, UP, Call::IncrementUnreadable(0)];
@@ -53,7 +54,7 @@ fn common() -> Vec<Variant> {
             &["C-H4"],
             &["bounded_keys"],
             Fixed,
-            "Every bump is an entry of its own.",
+            "Every update creates a separate entry.",
             |cluster| cluster.protocol.strategies.total = TotalSource::Events,
         ),
         generation_reused(),
@@ -61,19 +62,19 @@ fn common() -> Vec<Variant> {
         Variant::mutant(
             "written_heads_stay",
             &["heads_are_tips"],
-            "A write leaves the heads on which it stands in place.",
+            "A local write does not remove its parents from the heads.",
             |cluster| cluster.protocol.strategies.store.local_write = LocalWrite::BesideHeads,
         ),
         Variant::mutant(
             "walked_heads_stay",
             &["heads_are_tips"],
-            "An announced block leaves the heads in place that are its ancestors.",
+            "Merging an announced block does not remove its ancestors from the heads.",
             |cluster| cluster.protocol.strategies.store.walk_root = WalkRoot::BesideHeads,
         ),
         Variant::mutant(
             "height_above_lowest",
             &["own_heights_rise"],
-            "A write stands one above the lowest head instead of the highest.",
+            "A new block's height is one above the lowest head instead of the highest.",
             |cluster| {
                 cluster.protocol.strategies.store.height = Height::AboveLowest;
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[UP; 3]), (1, &[UP])]);
@@ -82,7 +83,7 @@ fn common() -> Vec<Variant> {
         Variant::mutant(
             "acknowledged_unsynced",
             &["sub_counter_monotone"],
-            "Bumps are acknowledged and announced before they are synced.",
+            "Updates are acknowledged and announced before they are synced to disk.",
             leave_unsynced,
         ),
         difference_wraps(),
@@ -104,7 +105,7 @@ fn upstream(ids: &'static [&'static str], violates: &'static [&'static str]) -> 
         ids,
         violates,
         Present,
-        "The counter as upstream has it, with no remedy.",
+        "The counter with all upstream defects.",
         |cluster| cluster.protocol.strategies = Strategies::UPSTREAM,
     )
 }
@@ -113,7 +114,8 @@ fn unfair(violates: &'static [&'static str]) -> Variant {
     Variant::mutant(
         "unfair",
         violates,
-        "The correct counter on a network and with timers that owe nothing.",
+        "The correct counter without fairness: messages may never arrive and timers may never \
+         fire.",
         |cluster| cluster.protocol.fair = false,
     )
 }
@@ -124,7 +126,7 @@ fn publish_failure_forgets(set_workload: fn(&mut Cluster)) -> Variant {
         &["C-1"],
         &["ack_raises"],
         Present,
-        "A bump that could not be announced is forgotten, and the next one writes the same \
+        "An update whose announcement fails is forgotten, so the next update writes the same \
          total.",
         move |cluster| {
             set_workload(cluster);
@@ -139,7 +141,7 @@ fn latest_arrival_wins(set_workload: fn(&mut Cluster)) -> Variant {
     Variant::mutant(
         "latest_arrival_wins",
         &["merge_function", "agreement_at_rest"],
-        "Of two writes to one key the one that arrives last wins.",
+        "Of two writes to one key, the one that arrives last wins.",
         move |cluster| {
             set_workload(cluster);
             cluster.protocol.strategies.store.merge = Merge::LatestWins;
@@ -153,8 +155,8 @@ fn orphan_after_crash() -> Variant {
         &["C-2"],
         &["heads_cover"],
         Present,
-        "Entry, mark and head are written one after the other: a crash after the entry leaves a \
-         unit that no peer ever sees.",
+        "The entry, the processed mark and the head are written separately, so a crash after the \
+         entry leaves an update that no peer ever sees.",
         |cluster| {
             cluster.protocol.strategies.store.local_write = LocalWrite::Stepwise;
             allow_crash(cluster);
@@ -168,7 +170,7 @@ fn walk_unmarked() -> Variant {
         &["C-5"],
         &["processed_closed"],
         Present,
-        "A crash in the middle of a walk leaves no flag behind.",
+        "A crash during a DAG walk does not leave the dirty flag set.",
         |cluster| {
             cluster.protocol.strategies.store.interruption = Interruption::Unmarked;
             allow_crash(cluster);
@@ -180,7 +182,7 @@ fn generation_reused() -> Variant {
     Variant::mutant(
         "generation_reused",
         &["sub_counter_monotone", "single_writer", "in_doubt_one"],
-        "A restarted process goes on under the generation of its former life.",
+        "A restarted process reuses the generation of its previous incarnation.",
         |cluster| {
             cluster.protocol.generations = Generations::Reused;
             allow_crash(cluster);
@@ -203,7 +205,7 @@ fn difference_wraps() -> Variant {
     Variant::mutant(
         "difference_wraps",
         &["read_is_difference"],
-        "A read below zero wraps to a huge number.",
+        "A negative value wraps around to a huge number instead of being clamped at zero.",
         |cluster| {
             cluster.protocol.strategies.difference = Difference::Wrapping;
             cluster.bounds.clients = ClientProgram::of(&[(0, &[DOWN])]);
@@ -211,7 +213,7 @@ fn difference_wraps() -> Variant {
     )
 }
 
-/// Variants of `counter/replicated`.
+/// Returns the variants of `counter/replicated`.
 pub(super) fn replicated() -> Vec<Variant> {
     with_common(vec![
         upstream(&["C-2"], &["heads_cover", "convergence"]),
@@ -221,14 +223,14 @@ pub(super) fn replicated() -> Vec<Variant> {
             &["C-H5"],
             &["convergence"],
             Fixed,
-            "The block exchange is never told of the peers, so no fetch is answered.",
+            "The block exchange is never informed of connected peers, so no fetch is answered.",
             |cluster| cluster.bounds.exchange = false,
         ),
         unfair(&["convergence", "no_stall_at_a", "no_stall_at_b"]),
     ])
 }
 
-/// Variants of `counter/three_writers`.
+/// Returns the variants of `counter/three_writers`.
 pub(super) fn three_writers() -> Vec<Variant> {
     // These two need a sub-counter that is written twice.
     let twice =
@@ -245,7 +247,7 @@ pub(super) fn three_writers() -> Vec<Variant> {
     ])
 }
 
-/// Variants of `counter/recovery`.
+/// Returns the variants of `counter/recovery`.
 pub(super) fn recovery() -> Vec<Variant> {
     with_common(vec![
         upstream(
@@ -257,8 +259,8 @@ pub(super) fn recovery() -> Vec<Variant> {
             &["C-H3"],
             &["loss_is_harmless", "sub_counter_monotone"],
             Fixed,
-            "One key per node, its total seeded once from the store: after a total loss the node \
-             counts on from nothing over what its peers remember.",
+            "Each node has one key, whose total it loads once from the store. After losing its \
+             data, the node counts from zero and overwrites the total that its peers hold.",
             |cluster| {
                 cluster.protocol.strategies.total = TotalSource::Seeded;
                 cluster.protocol.generations = Generations::Reused;
@@ -270,14 +272,14 @@ pub(super) fn recovery() -> Vec<Variant> {
             &["C-14"],
             &["no_stall_at_b", "recovery"],
             Present,
-            "A replica without heads waits for an announced block without limit.",
+            "A replica without heads fetches an announced block with no timeout.",
             |cluster| cluster.protocol.strategies.store.first_fetch = FirstFetch::Endless,
         ),
         unfair(&["convergence", "recovery", "no_stall_at_a", "no_stall_at_b"]),
     ])
 }
 
-/// Variants of `counter/fetches`.
+/// Returns the variants of `counter/fetches`.
 pub(super) fn fetches() -> Vec<Variant> {
     with_common(vec![
         upstream(
@@ -289,8 +291,8 @@ pub(super) fn fetches() -> Vec<Variant> {
             &["C-4"],
             &["heads_cover", "processed_closed"],
             Present,
-            "A block whose ancestor is missing becomes no head, so repair does not find it and \
-             clears the flag.",
+            "A block with a missing ancestor does not become a head, so repair misses it and \
+             clears the dirty flag.",
             |cluster| cluster.protocol.strategies.store.walk_root = WalkRoot::OnContact,
         ),
         walk_unmarked().violating(&["processed_closed", "convergence"]),
@@ -299,14 +301,14 @@ pub(super) fn fetches() -> Vec<Variant> {
             &["C-15"],
             &["processed_closed", "convergence"],
             Present,
-            "A parent that arrives unreadable stays reserved and is not asked for again.",
+            "A parent block that cannot be decoded stays reserved and is never fetched again.",
             |cluster| cluster.protocol.strategies.store.unreadable = Unreadable::Reserved,
         ),
         unfair(&["convergence", "no_stall_at_b"]),
     ])
 }
 
-/// Variants of `counter/publication`.
+/// Returns the variants of `counter/publication`.
 pub(super) fn publication() -> Vec<Variant> {
     with_common(vec![
         upstream(&["C-1", "C-9"], &["ack_raises", "own_publication_only"]),
@@ -315,7 +317,7 @@ pub(super) fn publication() -> Vec<Variant> {
             &["C-9"],
             &["own_publication_only"],
             Present,
-            "The mutex is held while a bump is announced, so every other bump waits for the \
+            "The mutex is held while an update is announced, so every other update waits for the \
              network.",
             |cluster| cluster.protocol.strategies.lock = Lock::AcrossPublication,
         ),
@@ -330,8 +332,8 @@ fn with_grouped(mut variants: Vec<Variant>) -> Vec<Variant> {
         Variant::mutant(
             "stale_total_flushed",
             &["acknowledged_survives", "in_doubt_unflushed"],
-            "A flush writes the totals that the flush before it should have written, and calls \
-             return.",
+            "A flush writes the totals from the time of the previous flush, but still acknowledges \
+             the waiting calls.",
             |cluster| cluster.protocol.strategies.flushed = FlushedTotal::Stale,
         ),
         Variant::mutant(
@@ -341,7 +343,7 @@ fn with_grouped(mut variants: Vec<Variant>) -> Vec<Variant> {
                 "in_doubt_unflushed",
                 "flushed_totals_rise",
             ],
-            "A flush writes what was counted since the flush before it.",
+            "A flush writes the change since the previous flush instead of the total.",
             |cluster| cluster.protocol.strategies.flushed = FlushedTotal::Difference,
         ),
         generation_reused().violating(&[
@@ -356,7 +358,7 @@ fn with_grouped(mut variants: Vec<Variant>) -> Vec<Variant> {
                 "acknowledged_survives",
                 "announced_is_durable",
             ],
-            "Flushes end and are announced before they are synced.",
+            "Flushes complete and are announced before they are synced to disk.",
             leave_unsynced,
         ),
         difference_wraps().violating(&["read_is_difference", "live_value_is_current"]),
@@ -366,32 +368,31 @@ fn with_grouped(mut variants: Vec<Variant>) -> Vec<Variant> {
     variants
 }
 
-/// Variants of `counter/grouped`.
+/// Returns the variants of `counter/grouped`.
 pub(super) fn grouped() -> Vec<Variant> {
     with_grouped(vec![
         Variant::mutant(
             "acknowledged_when_counted",
             &["acknowledged_survives"],
-            "The call of a bump returns when it is counted, before any flush.",
+            "An update is acknowledged as soon as it is counted in memory, before any flush.",
             |cluster| cluster.protocol.strategies.commit = Commit::Grouped(Acknowledged::Counted),
         ),
         Variant::mutant(
             "acknowledged_by_any_flush",
             &["acknowledged_survives"],
-            "The call of a bump returns with the flush under way, which began before the bump and \
-             does not write it.",
+            "An update is acknowledged by a flush that began before it and does not include it.",
             |cluster| cluster.protocol.strategies.commit = Commit::Grouped(Acknowledged::AnyFlush),
         ),
         unfair(&["convergence", "bump_returns", "no_stall_at_b"]),
     ])
 }
 
-/// Variants of `counter/deferred`.
+/// Returns the variants of `counter/deferred`.
 pub(super) fn deferred() -> Vec<Variant> {
     with_grouped(vec![unfair(&["convergence", "no_stall_at_b"])])
 }
 
-/// Variants of `counter/restarts`: alternative rules that also keep storage from growing with restarts.
+/// Returns the variants of `counter/restarts`, which are wrong ways to keep storage from growing with restarts.
 pub(super) fn restarts() -> Vec<Variant> {
     let folded = |name, violates, statement, fold| {
         Variant::mutant(name, violates, statement, move |cluster| {
@@ -404,7 +405,7 @@ pub(super) fn restarts() -> Vec<Variant> {
         Variant::mutant(
             "generation_outlives_store",
             &["loss_is_harmless", "sub_counter_monotone"],
-            "A node goes on with its generation also after its store was lost, and counts on from nothing.",
+            "A node keeps its generation after losing its store, and counts from zero again.",
             |cluster| {
                 cluster.protocol.generations = Generations::Reused;
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[UP; 5])]);
@@ -417,7 +418,7 @@ pub(super) fn restarts() -> Vec<Variant> {
                 "acknowledged_kept",
                 "sums_never_fall",
             ],
-            "A restarted node goes on with the generation of its store, and its totals begin at zero.",
+            "A restarted node keeps the generation of its store, but restarts its totals at zero.",
             |cluster| {
                 cluster.protocol.strategies.total = TotalSource::Remembered;
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[UP; 3])]);
@@ -426,14 +427,15 @@ pub(super) fn restarts() -> Vec<Variant> {
         folded(
             "folded_seen_twice",
             &["no_invention"],
-            "A restarted node adds up its earlier sub-counters in a new one and sets them to zero: a peer may see the \
-             sum before the zeros.",
+            "A restarted node moves its earlier sub-counters into a new one and zeroes them. A \
+             peer may see the new total before the zeros.",
             Fold::RaisedLast,
         ),
         folded(
             "folded_seen_late",
             &["sums_never_fall"],
-            "The same, and a peer may see the zeros before the sum.",
+            "A restarted node moves its earlier sub-counters into a new one and zeroes them. A \
+             peer may see the zeros before the new total.",
             Fold::RaisedFirst,
         ),
         unfair(&["convergence", "recovery", "no_stall_at_a", "no_stall_at_b"]),

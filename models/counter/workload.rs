@@ -22,13 +22,13 @@ pub struct Shape {
 /// An event in a cluster. A node that crashes restarts at once with a new generation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Operation {
-    /// A node increments or decrements.
+    /// A node increments or decrements a counter.
     Bump {
         node: u8,
-        /// Whether the bump is an increment or a decrement.
+        /// Whether the counter is incremented or decremented.
         direction: Direction,
         key: u8,
-        /// The fault that strikes the bump, if any.
+        /// The fault injected into this update, if any.
         fault: Option<BumpFault>,
     },
     /// A node reads a counter.
@@ -37,14 +37,14 @@ pub enum Operation {
     Exchange {
         node: u8,
         source: u8,
-        /// The faults that strike the exchange.
+        /// The faults injected into the block exchange.
         trouble: Trouble,
     },
     /// A node repairs its store by fetching blocks from `source`.
     Repair {
         node: u8,
         source: u8,
-        /// The faults that strike the repair.
+        /// The faults injected into the repair.
         trouble: Trouble,
     },
     /// A node crashes.
@@ -53,18 +53,18 @@ pub enum Operation {
     LoseData { node: u8 },
 }
 
-/// A fault that strikes a bump.
+/// A fault injected into an increment or decrement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BumpFault {
-    /// The block cannot be stored.
+    /// The update's block cannot be stored.
     Write,
-    /// The announcement fails.
+    /// Announcing the update to the peers fails.
     Publish,
-    /// The node crashes once the block is stored.
+    /// The node crashes right after it stores the update's block.
     CrashAfterBlock,
 }
 
-/// The faults that strike an exchange. The default has none.
+/// The faults injected into a block exchange or a repair. The default has none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Trouble {
     /// A bit mask of unavailable blocks: the nth written block cannot be fetched if bit n modulo 64 is set.
@@ -149,7 +149,7 @@ fn trouble(rng: &mut ChaCha8Rng, shape: Shape) -> Trouble {
     trouble
 }
 
-/// Returns a trace of `steps` bumps, reads and complete exchanges without faults, for `concord replay`. The expected
+/// Returns a trace of `steps` updates, reads and complete exchanges without faults, for `concord replay`. The expected
 /// results are computed independently of the counter.
 pub fn trace(seed: u64, nodes: u8, keys: u8, steps: usize) -> String {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -217,7 +217,7 @@ fn line(text: &mut String, op: &str, args: &str, returns: &str) {
 #[derive(Default)]
 struct Counted {
     blocks: BTreeSet<usize>,
-    /// Increments and decrements by key.
+    /// The total increments and total decrements of each key.
     sums: Vec<(u64, u64)>,
 }
 

@@ -28,7 +28,7 @@ pub(super) struct Retry(usize);
 
 pub(super) struct Causal {
     replicas: Vec<State>,
-    /// Senders and peers for which a [`Retry`] is pending.
+    /// The (sender, peer) pairs for which a [`Retry`] timer is pending.
     retries: BTreeSet<(usize, usize)>,
     /// Interned bulk messages. Thousands are in flight, each with a clock of the whole group.
     bulks: BTreeSet<Bytes>,
@@ -98,7 +98,7 @@ impl Driver for Causal {
     type Packet = Packet;
     type Timer = Retry;
 
-    /// Recovering from a lost disk needs a new incarnation, which a protocol outside this core provides.
+    /// False: recovering from a lost disk needs a new incarnation, which a protocol outside this core provides.
     const SURVIVES_DISK_LOSS: bool = false;
 
     fn new(strategies: Strategies, replicas: usize, _: &mut ChaCha8Rng) -> Self {

@@ -17,7 +17,7 @@ use super::engine::Driver;
 use super::network::Network;
 use super::topology::neighbours;
 
-/// Block addresses are numbers. Traffic and storage count each as a SHA-256 hash.
+/// The store's identifier types. Block addresses are numbers, but traffic and storage count each as a SHA-256 hash.
 type Ids = Text<u32>;
 const ADDRESS_BYTES: usize = 32;
 const HEIGHT_BYTES: usize = size_of::<u64>();

@@ -1,4 +1,4 @@
-//! The schedule of operations and faults, the event loop and the verdict.
+//! The large-scale simulation's schedule of operations and faults, its event loop and its verdict.
 
 use std::ops::RangeInclusive;
 

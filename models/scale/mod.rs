@@ -31,7 +31,7 @@ pub fn simulate(
     Ok(run(core, scenario, &mut should_stop))
 }
 
-/// Not generic, so that callers do not compile the drivers again.
+/// Runs a scenario for [`simulate`]. It is not generic, so that callers do not compile the drivers again.
 fn run(core: Core, scenario: &Scenario, should_stop: &mut dyn FnMut(u64) -> bool) -> Outcome {
     match core {
         Core::Counter(how) => engine::run::<counter::Counter>(how, scenario, should_stop),

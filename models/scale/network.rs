@@ -30,7 +30,7 @@ pub(super) enum Event<D: Driver> {
     Start(usize),
     Split,
     Heal,
-    /// Compares the replicas with the oracle.
+    /// Checks convergence by comparing every replica with the oracle.
     Judge,
 }
 
@@ -113,7 +113,7 @@ impl<D: Driver> Network<D> {
         self.hosts[to].is_up && self.hosts[from].side == self.hosts[to].side
     }
 
-    /// Returns whether a due packet arrives, and counts it if it is lost or cut off.
+    /// Returns whether a packet that is due reaches its receiver. Counts it if it is lost or blocked by a partition.
     pub(super) fn delivers(&mut self, from: usize, to: usize) -> bool {
         if !self.reaches(from, to) {
             self.faults.packets_cut += u64::from(self.hosts[to].is_up);

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// The results of one run. Unless the run was stopped, the core and the scenario determine them.
+/// The results of one simulation run. They depend only on the system and the scenario, unless the run was stopped.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 pub struct Outcome {
     #[serde(flatten)]
@@ -34,7 +34,7 @@ pub struct Traffic {
     pub bytes: u64,
 }
 
-/// The number of faults of each kind that struck.
+/// The number of faults of each kind that occurred during a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Faults {
     pub crashes: u64,

@@ -141,7 +141,7 @@ impl Pullsync {
         is_placed
     }
 
-    /// Performs an output. Returns the stream and the input for its other end, if the output sends anything.
+    /// Executes one output of a node's core. If it sends a message, returns the stream and the input for the receiver.
     fn carry_out(
         &mut self,
         at: usize,

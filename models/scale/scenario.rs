@@ -17,7 +17,7 @@ pub enum Core {
 }
 
 impl Core {
-    /// Each core without defects.
+    /// Every system that can be simulated, with its correct strategies.
     pub const CORRECT: [Self; 3] = [
         Self::Counter(counter::Strategies::CORRECT),
         Self::Causal(causal::Strategies::CORRECT),

@@ -31,12 +31,12 @@ const IDS: [u8; 6] = [TWEET, NESTED, 0, 0x11, 0x81, EMPTY];
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
     Call(Op<u8>),
-    /// A caller overwrites the own entry of the tweet's likes.
+    /// A caller overwrites this node's entry for the tweet's likes with the given value.
     Put(u64),
     Query {
         fails: bool,
     },
-    /// The put in progress ends.
+    /// The store write in progress completes, or fails with the given error.
     Finish(Option<Failure>),
 }
 
@@ -59,7 +59,7 @@ struct Reference {
     /// The key layout, or `None` if the node runs without a store.
     layout: Option<Layout>,
     done: Vec<Done<u8>>,
-    /// The counters that a call has changed.
+    /// The counters that any call has changed so far.
     touched: SortedSet<Counter>,
     entries: SortedMap<Counter, u64>,
     /// The queued puts. The first one holds the write lock.
@@ -127,7 +127,7 @@ impl Reference {
         }
     }
 
-    /// Commits a call, and returns its result unless it waits for a put.
+    /// Commits a call in the reference, and returns its result unless it must wait for a store write.
     fn begin(&mut self, call: CallId, op: Op<u8>) -> Option<Outcome> {
         if let Some(failure) = refusal(&op) {
             return Some(Err(failure));
@@ -265,9 +265,9 @@ impl Pair for Calls {
     type Action = Action;
 
     const NAME: &str = "stats/calls";
-    const STATEMENT: &str = "Every call and query returns in turn, with the error or the count that follows from the \
-        history, and every change is synced in the step that makes it.";
-    const WITNESS: (&str, &str) = ("calls_wait", "A call and a query wait for a put.");
+    const STATEMENT: &str = "Calls and queries return in order, each with the error or count that \
+        follows from the history. Every change is synced in the step that makes it.";
+    const WITNESS: (&str, &str) = ("calls_wait", "A call and a query wait for a store write.");
     const VARIANT: (&str, &str) = (
         "repeats_raise_counts",
         "A repeated retweet or reply is counted again.",

@@ -1,4 +1,5 @@
-//! Describes the violations that the history records only as flags, from the path that led to them.
+//! Explains violations of the statistics' properties. The state records only a flag, so the values are recomputed from
+//! the counterexample.
 
 use concord_systems::stats::{Op, Returns, Small, State};
 
@@ -15,7 +16,7 @@ use super::protocol::{Stats, counter_of};
 
 type Actions = [Action<Stats>];
 
-/// A like or unlike that returned a count.
+/// A like or unlike call that returned a count.
 struct Reply<'a> {
     token: u32,
     /// The call and its node, as text.
@@ -25,7 +26,7 @@ struct Reply<'a> {
     count: u64,
 }
 
-/// Repeats the last step of a path, because states keep no replies. Returns the replies that carry a count.
+/// Returns the replies with a count from the last step of a path. Replays that step, because states keep no replies.
 fn last_replies<'a>(
     cluster: &'a Cluster,
     states: &[GlobalState],

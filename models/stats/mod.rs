@@ -1,6 +1,6 @@
 //! Models of the tweet statistics: clusters in both key layouts, and the repositories of one node.
 //!
-//! With all remedies, the properties hold as long as no node loses its data. This design has no remedy for that fault:
+//! With all fixes, the properties hold as long as no node loses its data. This design cannot tolerate that fault:
 //! `stats/documented@total_loss` allows it on the unchanged core (defect T-3). The counter survives the same workload.
 
 mod calls;
@@ -35,18 +35,18 @@ pub const SYSTEM: System = System {
     not_expressible: &[
         NotExpressible {
             id: "T-11",
-            reason: "The process aborts. The core answers a parent that is present and empty as \
-                     one that is absent.",
+            reason: "The defect aborts the process on a reply whose parent id is present but \
+                empty. The core treats an empty parent id as absent.",
         },
         NotExpressible {
             id: "T-16",
-            reason: "Opening the store always fails, before there is a node to model. The core \
-                     takes an open store as given.",
+            reason: "The defect makes opening the store fail, before there is a node to model. The \
+                core assumes an open store.",
         },
         NotExpressible {
             id: "T-21",
-            reason: "A handle that is empty and does not look absent, on which the process \
-                     aborts. A node of the core has a store or has none.",
+            reason: "The defect aborts the process on an empty store handle that looks valid. In \
+                the core, a node either has a store or has none.",
         },
     ],
 };
@@ -68,7 +68,7 @@ fn replay(source: &mut dyn Source) -> std::io::Result<Replayed> {
 
 /// The id of the tweet that most workloads use.
 const TWEET: u8 = 1;
-/// The id of a tweet whose key is a path below the likes of [`TWEET`].
+/// The id of a second tweet whose keys are nested under the key prefix for the likes of [`TWEET`].
 const NESTED: u8 = 0x21;
 
 fn correct(layout: Layout) -> Stats {
@@ -101,7 +101,7 @@ fn unlike(tweet: u8, user: u8) -> Call {
     Call::Sound(Op::Unlike { tweet, user })
 }
 
-/// The documented layout, with two clients on node a and one on node b.
+/// Returns the model of the documented key layout, with two clients on node a and one on node b.
 fn documented(budget: Budget) -> Check<Cluster> {
     let second: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 1)],
@@ -112,7 +112,7 @@ fn documented(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster(Layout::Documented, bounds)).documented(properties::documented)
 }
 
-/// The shipped layout, with a client on node a that may take back another client's like.
+/// Returns the model of the key layout that upstream shipped. A client on node a may undo another client's like.
 fn shipped(budget: Budget) -> Check<Cluster> {
     let first: &[Call] = match budget {
         Budget::Quick => &[like(TWEET, 0)],
@@ -124,7 +124,8 @@ fn shipped(budget: Budget) -> Check<Cluster> {
     Check::declared(cluster(Layout::Shipped, bounds)).documented(properties::shipped)
 }
 
-/// On node a, a put fails, a like is repeated and reads fail. Node b likes a tweet with a nested id.
+/// Returns the model with failures: on node a, a store write fails, a like is repeated and reads fail. Node b likes a
+/// tweet with a nested id.
 fn failures(budget: Budget) -> Check<Cluster> {
     let op = |user| Op::Like { tweet: TWEET, user };
     let mut bounds = pair(&[

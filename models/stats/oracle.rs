@@ -16,7 +16,7 @@ pub struct Done<I> {
 
 /// The likes, retweets, replies and views that remain after a node's history.
 struct Remaining<'a, I> {
-    /// The pairs of tweet and user.
+    /// The current likes, as (tweet, user) pairs.
     likes: BTreeSet<(&'a I, &'a I)>,
     /// The retweeted tweet, by user and stored id.
     retweets: BTreeMap<(&'a I, &'a I), &'a I>,
@@ -111,7 +111,7 @@ pub(super) fn counter<'a, I: Ord>(history: &'a [Done<I>], op: &'a Op<I>) -> Opti
     }
 }
 
-/// Returns whether any operation took something back from a counter.
+/// Returns whether any operation undid a contribution to the counter, as an unlike or a deletion does.
 pub(super) fn took_back<I: Ord>(history: &[Done<I>], stat: Stat, tweet: &I) -> bool {
     history.iter().enumerate().any(|(index, done)| {
         let takes_back = match done.op {

@@ -16,7 +16,7 @@ use super::display::{count_text, counter_text};
 use super::protocol::{Stats, counter_of, is_current};
 use super::{NESTED, TWEET, causes, oracle};
 
-/// The statistics on a cluster.
+/// The cluster model instantiated with the tweet statistics protocol.
 pub(super) type Cluster = cluster::Cluster<Stats>;
 type Claim = crate::checker::Claim<Cluster>;
 pub(super) type GlobalState = cluster::State<Stats>;
@@ -24,18 +24,19 @@ pub(super) type GlobalState = cluster::State<Stats>;
 /// Counters that workloads use.
 const COUNTERS: [(Stat, u8); 2] = [(Stat::Likes, TWEET), (Stat::Likes, NESTED)];
 
-/// Timers fire, puts run, a message that is sent infinitely often arrives, and answerable fetches are answered.
+/// The fairness assumptions: timers fire, store writes run, a message that is sent infinitely often arrives, and a
+/// fetch that can be answered is answered.
 const FAIR: Fairness = Fairness {
     weak: &["start", "flush", "publish", "answer", "give_up", "heal"],
     strong: &["deliver", "reannounce", "repair"],
 };
 
-/// Returns the properties of the documented layout.
+/// Returns the properties of the model with the documented key layout.
 pub(super) fn documented(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties(cluster, true)
 }
 
-/// Returns the properties of the shipped layout, which concern entries but not reads.
+/// Returns the properties of the model with upstream's shipped key layout. They cover entries but not reads.
 pub(super) fn shipped(cluster: &Cluster) -> Vec<Stated<Cluster>> {
     properties(cluster, false)
 }
@@ -66,28 +67,29 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         invariant!(
             "per_user_once",
             excess_likes,
-            "The local like count of a tweet is at most the number of users who like it \
-                 there, and the own entry at most the number of those who ever did."
+            "A node's local like count of a tweet is at most the number of its users who like the \
+             tweet, and its replicated entry is at most the number who ever did."
         )
         .id("STA-S1")
         .witness("calls_queue"),
         invariant!(
             "own_entry_current",
             stale_own_entry,
-            "With no call in progress the own entry equals the local counter, unless the \
-                 latest put failed or was cut short. Assumes that no node loses its data."
+            "While no call is in progress, a node's replicated entry equals its local counter, \
+             unless the latest store write failed or was interrupted. Assumes that no node loses \
+             its data."
         )
         .id("STA-S2")
         .witness("calls_queue"),
         Claim::always("one_writer", |_, state| !state.ghost().two_writers)
-            .stated("Each key is written by one node only.")
+            .stated("Each key is written by only one node.")
             .explains_path(causes::second_writer)
             .id("STA-S3")
             .witness("concurrent_heads"),
         Claim::always("read_your_writes", |_, state| !state.ghost().unraised)
             .stated(
-                "A successful like by a new user raised the sum on its node by exactly one, \
-                 unless the latest put before it failed. Assumes that no node loses its data.",
+                "A successful like by a new user raises the sum on its node by exactly one, unless \
+                 the preceding store write failed. Assumes that no node loses its data.",
             )
             .explains_path(causes::sum_not_raised)
             .id("STA-S4")
@@ -96,9 +98,9 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         invariant!(
             "sum_of_nodes",
             wrong_settled_sum,
-            "Once all nodes are synchronised, no call is in progress and no put is \
-                 outstanding, every sum is the number of distinct pairs of node and user that \
-                 like the tweet. Assumes that no node loses its data."
+            "Once all nodes are synchronized and no call or store write is pending, every sum \
+             equals the number of distinct (node, user) pairs that like the tweet. Assumes that no \
+             node loses its data."
         )
         .id("STA-S5")
         .witness("rest_after_work")
@@ -107,9 +109,9 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
             !state.ghost().entry_fell
         })
         .stated(
-            "No entry falls on any replica, even across a crash, unless something counted in it \
-             was taken back. Assumes that no node loses its data: after a total loss, entries do \
-             fall (T-3).",
+            "No entry decreases on any replica, even across a crash, unless a counted operation \
+             was undone. Assumes that no node loses its data, after which entries do decrease \
+             (T-3).",
         )
         .explains_path(causes::entry_fell)
         .id("STA-S6")
@@ -126,7 +128,7 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         invariant!(
             "key_isolation",
             foreign_entry,
-            "A sum takes in the entries of its own tweet and statistic, and no other."
+            "A sum includes exactly the entries of its own tweet and statistic."
         )
         .id("STA-S10")
         .witness("rest_after_work")
@@ -134,50 +136,53 @@ fn properties(cluster: &Cluster, is_documented: bool) -> Vec<Stated<Cluster>> {
         merkle::agreement_at_rest().id("STA-L1"),
         leads_to("convergence", |_, _| true, Stats::converged)
             .stated(
-                "Eventually all replicas run and have equal entries. Assumes that every stopped \
-                 node restarts.",
+                "Eventually all replicas are running and have equal entries. Assumes that every \
+                 stopped node restarts.",
             )
             .explains(merkle::divergence)
             .id("STA-L1")
             .witness("converged_after_every_fault"),
         Claim::always("heal", |_, state| !state.ghost().unhealed)
             .stated(
-                "After a failed put the next successful one of the same tweet and statistic makes \
-                 the own entry equal the local counter.",
+                "After a failed store write, the next successful write for the same tweet and \
+                 statistic makes the node's replicated entry equal its local counter.",
             )
             .explains_path(causes::not_healed)
             .id("STA-L2")
             .witness("healed_after_failed_put"),
         Claim::always("count_is_sum", |_, state| !state.ghost().other_count)
-            .stated("The count that a like or unlike returns is the sum at that time.")
+            .stated(
+                "A like or unlike returns the current sum of all nodes' entries on its replica.",
+            )
             .explains_path(causes::wrong_count)
             .witness("rest_after_work")
             .when(is_documented),
         leads_to("call_returns", Cluster::some_client_waits, all_returned)
-            .stated("Every call returns, unless its node stops.")
+            .stated("Every call eventually returns, unless its node stops.")
             .explains(unreturned_calls)
             .witness("calls_queue"),
         merkle::concurrent_heads(),
         Claim::sometimes("calls_queue", calls_queue)
-            .stated("Two calls of one node are in progress."),
+            .stated("Two calls are in progress on one node."),
         merkle::rest_after_work(),
         merkle::converged_after_every_fault(),
         Claim::sometimes("healed_after_failed_put", |_, state| state.ghost().healed).stated(
-            "A put failed, and the next one of its counter brought the own entry up to date.",
+            "A store write failed, and the next write for that counter brought the node's \
+             replicated entry up to date.",
         ),
         Claim::sometimes("taken_back", taken_back)
-            .stated("A like was taken back.")
+            .stated("A like was undone.")
             .when(takes_back),
     ];
     properties.extend(crashes_reached(
         cluster,
         CRASHED,
-        "A crash struck at this write with work in flight.",
+        "A node crashed at this write while work was in progress.",
     ));
     properties
 }
 
-/// One `sometimes` property per crash point.
+/// The `sometimes` properties that show that each crash point is reached.
 const CRASHED: &[Crashed<Stats>] = crashed!(
     "after_", "commit", "block", "merge", "mark", "head", "dirty", "attach"
 );

@@ -22,11 +22,11 @@ use super::{NESTED, TWEET};
 /// The tweet statistics as a [`Protocol`] of the cluster model. Every node has a store.
 #[derive(Clone, Copy, Debug)]
 pub struct Stats {
-    /// The order of the parts of a key.
+    /// The key layout: the order of the node, tweet and statistic in an entry's key.
     pub layout: Layout,
     /// The strategies that every node uses.
     pub strategies: Strategies,
-    /// The names under which nodes write their entries.
+    /// Whether nodes write their entries under their own names or under one shared name.
     pub identities: Identities,
     /// Whether nodes receive announcements.
     pub subscribed: bool,
@@ -47,11 +47,11 @@ pub enum Identities {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Call {
-    /// A call without faults.
+    /// A user's operation with no injected fault.
     Sound(Op<u8>),
-    /// A call whose put fails and stores nothing.
+    /// A user's operation whose write to the replicated store fails and stores nothing.
     Unwritable(Op<u8>),
-    /// A call whose store queries fail.
+    /// A user's operation whose queries of the replicated store fail.
     Unreadable(Op<u8>),
 }
 
@@ -64,11 +64,11 @@ pub struct Announcement(pub Vec<u64>);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tick {
-    /// The put of a committed call goes to the store.
+    /// Writes the counter of this locally committed call to the replicated store.
     Flush(CallId),
-    /// Announces the heads that no peer has announced.
+    /// Announces again the DAG heads that no peer has announced.
     Reannounce,
-    /// Starts a repair, because the dirty flag is set.
+    /// Starts fetching missing blocks, because the store's dirty flag is set.
     Repair,
 }
 
@@ -79,21 +79,21 @@ pub struct History {
     pub done: SortedMap<u8, Vec<Done<u8>>>,
     /// The calls in progress, grouped by node, oldest first.
     open: Vec<Open>,
-    /// The counters, with their nodes, whose last put failed or never ran.
+    /// The (node, statistic, tweet) counters whose last store write failed or never ran.
     pub failed: SortedSet<(u8, Stat, u8)>,
     /// The node that last wrote each key.
     pub(super) writers: SortedMap<SmallKey, u8>,
-    /// A put after a failed one made the own entry equal to the local counter.
+    /// Whether a store write after a failed one made the node's entry equal to its local counter.
     pub healed: bool,
-    /// A put after a failed one left the own entry different from the local counter.
+    /// Whether a store write after a failed one left the node's entry different from its local counter.
     pub unhealed: bool,
-    /// A key was written by two nodes.
+    /// Whether two nodes wrote the same key.
     pub two_writers: bool,
-    /// An entry fell although nothing was taken back from its counter.
+    /// Whether an entry decreased although no operation on its counter was undone.
     pub entry_fell: bool,
-    /// A like by a new user succeeded and had not raised the sum by one.
+    /// Whether a like by a new user succeeded without raising the sum by one.
     pub unraised: bool,
-    /// A call returned a count that differs from the sum of the entries.
+    /// Whether a call returned a count that differs from the sum of the entries.
     pub other_count: bool,
 }
 
@@ -118,7 +118,7 @@ type Effects = Vec<Effect<Stats>>;
 /// The maximum number of users in a workload.
 const MAX_USERS: usize = 3;
 
-/// The bit of a call id that makes the call's put fail.
+/// The flag in a call id that makes the call's store write fail.
 const UNWRITABLE: CallId = 1 << 31;
 
 impl Call {
@@ -227,13 +227,14 @@ impl Protocol for Stats {
         Self::drive(machine, input, false, effects);
     }
 
-    /// A node runs one exchange at a time. Other announcements wait in the network.
+    /// Returns whether the node can receive an announcement. It runs one block exchange at a time, so other
+    /// announcements wait in the network.
     fn ready(&self, machine: &State<Small>, _: &Announcement) -> bool {
         let exchanging = machine.store().is_some_and(merkle::Store::is_exchanging);
         self.subscribed && !exchanging
     }
 
-    /// Each round has its own users, so that its likes count.
+    /// Returns `call` with a different user for each round, so that repeated likes are counted.
     fn repeated_call(&self, call: &Call, round: usize) -> Call {
         let mut call = call.clone();
         let (Call::Sound(op) | Call::Unwritable(op) | Call::Unreadable(op)) = &mut call;
@@ -336,7 +337,7 @@ impl Protocol for Stats {
         readable::parts([("local", changing(&disk.local)), ("store", store)])
     }
 
-    /// Omits the node's name, which never changes.
+    /// Returns a node's volatile state for display, without the node's name, which never changes.
     fn readable_memory(&self, machine: &State<Small>) -> Value {
         readable::without(changing(machine), &["node"])
     }
@@ -541,14 +542,14 @@ impl History {
         }
     }
 
-    /// Records whether an entry fell on this node although nothing was taken back from its counter.
+    /// Records whether an entry decreased on the acting node although no operation on its counter was undone.
     fn note_entries(&mut self, seen: &Seen<'_, Stats>) {
         let before = &seen.before.map_or(seen.disk_before, State::disk).store;
         let after = &seen.after.map_or(seen.disk, State::disk).store;
         self.entry_fell |= fallen_entries(before, after).any(|(key, ..)| !self.took_back(key));
     }
 
-    /// Returns whether a user at the key's node took something back from the key's counter.
+    /// Returns whether a user at the key's node undid an operation on the key's counter.
     pub(super) fn took_back(&self, key: &SmallKey) -> bool {
         let (stat, id) = counter_of(key);
         oracle::took_back(self.done_at(key.node), stat, &id)
@@ -580,7 +581,7 @@ impl History {
         }
     }
 
-    /// Records the writer of the block that this node wrote in this step, and whether the put healed a failed one.
+    /// Records the writer of the block that this node wrote in this step, and whether the write repaired a failed one.
     fn note_put(&mut self, node: u8, seen: &Seen<'_, Stats>) {
         let Some(block) = own_write(seen) else {
             return;

@@ -37,7 +37,7 @@ const PARENT: &str = "p";
 /// Ids that resemble [`TWEET`]: one has it as a prefix, and one looks like a path below its likes.
 const NEIGHBOURS: [&str; 2] = ["t10", "t1/likes/x"];
 
-/// The counters that are read.
+/// The (statistic, tweet id) counters that callers read.
 const COUNTERS: [(Stat, &str); 5] = [
     (Stat::Likes, TWEET),
     (Stat::Retweets, TWEET),
@@ -75,19 +75,19 @@ pub(super) struct Node {
 /// The history variables: the kinds of call and read result that have occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize)]
 struct Flags {
-    /// A call that added one had not raised the count by one.
+    /// Whether a call that adds one to a counter failed to raise the count by exactly one.
     unraised: bool,
-    /// A count was wrong, and users acted only on the tweet and its replies.
+    /// Whether a count was wrong although users acted only on the tweet and its replies.
     miscounted: bool,
-    /// A count was wrong, and a user liked one of the [`NEIGHBOURS`].
+    /// Whether a count was wrong after a user liked one of the [`NEIGHBOURS`].
     leaked: bool,
-    /// A failed read returned a number other than the local counter.
+    /// Whether a read whose store query failed returned a number other than the local counter.
     hidden: bool,
-    /// A like succeeded and returned a count that omits a like.
+    /// Whether a successful like returned a count that omits a like.
     left_out: bool,
-    /// A failed read fell back to the local counter.
+    /// Whether a read whose store query failed fell back to the local counter.
     fell_back: bool,
-    /// A like was repeated after its put had failed.
+    /// Whether a like was repeated after its store write had failed.
     retried: bool,
 }
 
@@ -95,7 +95,7 @@ struct Flags {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// The node starts, with its store or without.
+    /// The node starts, with or without its replicated store.
     Start(Crdt),
     /// The node stops between calls.
     Stop,
@@ -105,7 +105,7 @@ pub(super) enum Action {
     Read(u8, Fault),
 }
 
-/// Whether a node runs with its store.
+/// Whether a node runs with its replicated store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Crdt {
@@ -113,12 +113,12 @@ pub(super) enum Crdt {
     Without,
 }
 
-/// The fault that strikes a call.
+/// The store failure injected into a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Fault {
     None,
-    /// The put fails and stores nothing.
+    /// The write to the replicated store fails and stores nothing.
     Write,
     Read,
 }
@@ -624,29 +624,29 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
         invariant!(
             "per_user_once",
             excess_likes,
-            "The local like count of a tweet is at most the number of users who like it, and \
-                 the own entry at most the number of those who ever did."
+            "A tweet's local like count is at most the number of users who like it, and the node's \
+             replicated entry is at most the number who ever did."
         )
         .id("STA-S1")
         .witness("like_retried"),
         Claim::always("read_your_writes", |_, node| !node.flags.unraised)
             .stated(
-                "A successful call that adds one raised its count by exactly one, unless an \
-                 earlier change is outstanding over an own entry.",
+                "A successful call that adds one raises its count by exactly one, unless the \
+                 node's replicated entry is stale.",
             )
             .explains_path(count_not_raised)
             .id("STA-S4")
             .witness("counted_across_lives"),
         Claim::always("sum_of_nodes", |_, node| !node.flags.miscounted)
             .stated(
-                "A count on the only node is the number of distinct likes, retweets, replies or \
-                 views that stand, unless a change is outstanding over an own entry.",
+                "On a single node, a count equals the number of distinct current likes, retweets, \
+                 replies or views, unless the node's replicated entry is stale.",
             )
             .explains_path(wrong_read)
             .id("STA-S5")
             .witness("counter_back_at_zero"),
         Claim::always("error_visible", |_, node| !node.flags.hidden)
-            .stated("A count whose store query fails is an error or the local counter.")
+            .stated("If its store query fails, a read returns an error or the local counter.")
             .explains_path(wrong_read)
             .id("STA-S7")
             .witness("count_fell_back"),
@@ -659,34 +659,35 @@ pub(super) fn properties(_: &Repositories) -> Vec<Stated<Repositories>> {
         .witness("counter_back_at_zero"),
         Claim::always("key_isolation", |_, node| !node.flags.leaked)
             .stated(
-                "Likes of another tweet, whatever its id looks like, change no count of this one.",
+                "Liking one tweet never changes a count of another, however similar their ids are.",
             )
             .explains_path(wrong_read)
             .id("STA-S10")
             .witness("neighbours_liked"),
         Claim::always("success_counts_own_like", |_, node| !node.flags.left_out)
             .stated(
-                "A like that succeeds, repeated or not, returns a count with every like in it \
-                 that stands on this node.",
+                "A successful like, even a repeated one, returns a count that includes every \
+                 current like on this node.",
             )
             .explains(like_left_out)
             .witness("like_retried"),
         invariant!(
             "likers_of_tweet",
             wrong_likers,
-            "The listed likers of a tweet are the users who like it."
+            "Listing a tweet's likers returns exactly the users who like it."
         )
         .witness("neighbours_liked"),
         Claim::sometimes("count_fell_back", |_, node| node.flags.fell_back)
-            .stated("A count whose store query failed was the local counter, and not 0."),
+            .stated("A read whose store query failed returned the local counter, which was not 0."),
         Claim::sometimes("like_retried", |_, node| node.flags.retried)
-            .stated("A like whose put had failed was repeated and succeeded."),
-        Claim::sometimes("counted_across_lives", counted_across_lives)
-            .stated("A node that was restarted with a store remembers what users did before."),
+            .stated("A like whose store write had failed was repeated and succeeded."),
+        Claim::sometimes("counted_across_lives", counted_across_lives).stated(
+            "A node that restarted with a store still counts operations from before the restart.",
+        ),
         Claim::sometimes("counter_back_at_zero", counter_back_at_zero)
-            .stated("A local counter is 0 again."),
+            .stated("A local counter has returned to 0."),
         Claim::sometimes("neighbours_liked", neighbours_liked)
-            .stated("Users liked the tweet and both its neighbours."),
+            .stated("Users liked a tweet and both tweets with similar ids."),
     ]
 }
 
@@ -714,7 +715,7 @@ pub(super) fn variants() -> Vec<Variant> {
                 "likers_of_tweet",
             ],
             Present,
-            "The repositories as upstream has them, retweets corrected, with no remedy.",
+            "The repositories with all upstream defects, except those in counting retweets.",
             |model| model.strategies = Strategies::UPSTREAM,
         ),
         Variant::upstream(
@@ -722,7 +723,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-2"],
             &["error_visible"],
             Fixed,
-            "A failing store read gives 0 without an error, and the fallback is never taken.",
+            "A failed store read returns 0 instead of an error, so the fallback to the local \
+             counter is never used.",
             |model| model.strategies.query_failure = QueryFailure::TakenForZero,
         ),
         Variant::upstream(
@@ -730,7 +732,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-5"],
             &["read_your_writes"],
             Present,
-            "A store that has no entries hides what was counted without it.",
+            "An empty store hides the counts from the time when the node ran without a store.",
             |model| model.strategies.history = History::Hidden,
         ),
         Variant::upstream(
@@ -738,7 +740,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-6"],
             &["sum_of_nodes"],
             Fixed,
-            "A retweet raises the local counter only if it exists, and nothing creates it.",
+            "A retweet raises the local counter only if that counter exists, but nothing creates \
+             it.",
             |model| model.strategies.retweets = RetweetCounter::OnlyIfExists,
         ),
         Variant::upstream(
@@ -746,7 +749,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-6"],
             &["sum_of_nodes"],
             Fixed,
-            "A retweet raises a counter that exists by two.",
+            "A retweet raises an existing counter by two.",
             |model| model.strategies.retweets = RetweetCounter::Twice,
         ),
         Variant::upstream(
@@ -754,7 +757,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-7"],
             &["sum_of_nodes"],
             Present,
-            "The same user's second retweet, and a reply id given twice, count again.",
+            "A user's repeated retweet, or a reply with a repeated id, is counted again.",
             |model| model.strategies.repeats = Repeats::Counted,
         ),
         Variant::upstream(
@@ -762,7 +765,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-9"],
             &["sum_of_nodes"],
             Fixed,
-            "A deleted reply lowers the counter of the parent that the caller names.",
+            "Deleting a reply lowers the counter of the parent that the caller names, instead of \
+             the stored parent.",
             |model| model.strategies.reply_parent = ReplyParent::Given,
         ),
         Variant::upstream(
@@ -770,8 +774,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-10"],
             &["sum_of_nodes"],
             Present,
-            "A retweet of an own tweet is stored under a prefixed id, and taking that back lowers \
-             nothing.",
+            "A user's retweet of their own tweet is stored under a prefixed id, so undoing it \
+             lowers no counter.",
             |model| model.strategies.own_retweet = OwnRetweet::Prefixed,
         ),
         Variant::upstream(
@@ -779,7 +783,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-12"],
             &["sum_of_nodes"],
             Present,
-            "Deleting a tweet takes the like back with tweet and user swapped, so that it stays.",
+            "Deleting a tweet calls unlike with the tweet and the user swapped, so the like \
+             remains.",
             |model| model.strategies.deletion = Deletion::Swapped,
         ),
         Variant::upstream(
@@ -787,8 +792,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-13"],
             &["success_counts_own_like"],
             Fixed,
-            "When the put of a like fails, repeating the like does nothing and reports a sum \
-             without it.",
+            "After a like's store write fails, repeating the like has no effect and returns a sum \
+             that omits it.",
             |model| model.strategies.put_failure = PutFailure::FailsCall,
         ),
         repeated_like_raises(|model: &mut Repositories| {
@@ -799,7 +804,8 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-17"],
             &["sum_of_nodes"],
             Fixed,
-            "Replies are counted under the root in the store and under the parent locally.",
+            "Replies are counted under the thread's root in the store, but under their parent \
+             locally.",
             |model| model.strategies.replies_under = RepliesUnder::Root,
         ),
         Variant::upstream(
@@ -807,7 +813,7 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-18"],
             &["key_isolation"],
             Present,
-            "A sum takes in every entry below its prefix, those of nested ids included.",
+            "A sum includes every entry under its key prefix, even entries of nested ids.",
             |model| model.strategies.isolation = Isolation::AnyDepth,
         ),
         Variant::upstream(
@@ -815,13 +821,15 @@ pub(super) fn variants() -> Vec<Variant> {
             &["T-19"],
             &["likers_of_tweet"],
             Present,
-            "Likers of a tweet are listed by string prefix, so that those of t10 like t1.",
+            "A tweet's likers are listed by string prefix, so users who like t10 are also listed \
+             for t1.",
             |model| model.strategies.listing = Listing::StringPrefix,
         ),
         Variant::mutant(
             "subtraction_wraps",
             &["local_never_negative"],
-            "Taking a reply from a parent that has none gives a huge number.",
+            "Deleting a reply from a parent with no replies wraps its counter around to a huge \
+             number.",
             |model| {
                 model.strategies.subtraction = Subtraction::Wraps;
                 model.strategies.reply_parent = ReplyParent::Given;

@@ -1,4 +1,5 @@
-//! The variants of the statistics on a cluster. Each removes a remedy, replaces a step, or allows another fault.
+//! The variants (seeded bugs) of the statistics on a cluster. Each removes a fix, replaces a step, or allows another
+//! fault.
 
 use concord_systems::merkle::{LocalWrite, Merge};
 use concord_systems::stats::{
@@ -25,7 +26,7 @@ pub(super) fn repeated_like_raises<M: 'static>(make: fn(&mut M)) -> VariantOf<M>
         &["T-14"],
         &["per_user_once"],
         Fixed,
-        "A like by a user who likes the tweet already raises the own entry.",
+        "A repeated like by the same user raises the node's replicated entry again.",
         make,
     )
 }
@@ -38,7 +39,8 @@ fn common() -> Vec<Variant> {
             &["T-4"],
             &["own_entry_current"],
             Fixed,
-            "Calls of one node overlap, so the put of the later commit may come first.",
+            "Calls on one node overlap, so their store writes may run in a different order than \
+             their commits.",
             |cluster| cluster.protocol.strategies.calls = Calls::Overlap,
         ),
         Variant::upstream(
@@ -46,8 +48,8 @@ fn common() -> Vec<Variant> {
             &["T-4"],
             &["own_entry_current", "heal"],
             Fixed,
-            "The new value is the own entry plus one, read without a lock, so that two likes \
-             write the same and nothing heals.",
+            "A like reads the node's entry without a lock and writes it back plus one, so two \
+             likes can write the same value and the lost one is never repaired.",
             |cluster| {
                 cluster.protocol.strategies.put_value = PutValue::ReadModifyWrite;
                 let unwritable = Call::Unwritable(Op::Like {
@@ -66,7 +68,8 @@ fn common() -> Vec<Variant> {
             &["T-15"],
             &["call_returns"],
             Fixed,
-            "A put takes the write lock and then asks for a sum, which waits for that lock.",
+            "A store write takes the write lock and then queries a sum, which deadlocks on that \
+             lock.",
             |cluster| cluster.protocol.strategies.put_value = PutValue::SumUnderLock,
         ),
         Variant::upstream(
@@ -74,7 +77,7 @@ fn common() -> Vec<Variant> {
             &["T-20"],
             &["convergence"],
             Fixed,
-            "Nobody takes announcements in, so nodes never exchange anything.",
+            "No node subscribes to announcements, so nodes never exchange data.",
             |cluster| cluster.protocol.subscribed = false,
         ),
         Variant::upstream(
@@ -82,8 +85,8 @@ fn common() -> Vec<Variant> {
             &["C-2"],
             &["agreement_at_rest", "convergence"],
             Present,
-            "Entry, mark and head are written one after the other: a crash after the entry leaves \
-             a value that no peer sees until the next action on the tweet.",
+            "The entry, the processed mark and the head are written separately, so a crash after \
+             the entry leaves a value that no peer sees until the next operation on the tweet.",
             |cluster| {
                 cluster.protocol.strategies.store.local_write = LocalWrite::Stepwise;
                 cluster.bounds.clients = ClientProgram::of(&[(0, &[like(TWEET, 0)])]);
@@ -94,7 +97,7 @@ fn common() -> Vec<Variant> {
             &["C-12"],
             &["one_writer"],
             Present,
-            "A peer writes under the name of another node and is believed.",
+            "A peer writes under another node's name, and replicas accept the write.",
             |cluster| {
                 cluster.protocol.identities = Identities::Shared;
                 cluster.bounds.clients =
@@ -104,13 +107,14 @@ fn common() -> Vec<Variant> {
         Variant::mutant(
             "latest_arrival_wins",
             &["merge_function", "agreement_at_rest"],
-            "Of two writes to one key the one that arrives last wins.",
+            "Of two writes to one key, the one that arrives last wins.",
             |cluster| cluster.protocol.strategies.store.merge = Merge::LatestWins,
         ),
         Variant::mutant(
             "subtraction_wraps",
             &["local_never_negative"],
-            "Taking a reply from a parent that has none gives a huge number.",
+            "Deleting a reply from a parent with no replies wraps its counter around to a huge \
+             number.",
             |cluster| {
                 cluster.protocol.strategies.subtraction = Subtraction::Wraps;
                 cluster.protocol.strategies.reply_parent = ReplyParent::Given;
@@ -129,7 +133,8 @@ fn common() -> Vec<Variant> {
         Variant::mutant(
             "unfair",
             &["convergence", "call_returns"],
-            "The correct statistics on a network and with timers that owe nothing.",
+            "The correct statistics without fairness: messages may never arrive and timers may \
+             never fire.",
             |cluster| cluster.protocol.fair = false,
         ),
     ]
@@ -145,20 +150,21 @@ fn upstream(
     })
 }
 
-/// Variants of `stats/documented`.
+/// Returns the variants of `stats/documented`.
 pub(super) fn documented() -> Vec<Variant> {
     let mut variants = vec![
         upstream(
             &["T-4", "T-8", "C-2"],
             &["own_entry_current", "count_is_sum", "agreement_at_rest"],
-            "The statistics as upstream has them, in the documented layout, with no remedy.",
+            "The statistics with all upstream defects, in the documented key layout.",
         ),
         Variant::upstream(
             "shipped_layout",
             &["T-1"],
             &["read_your_writes", "sum_of_nodes"],
             Fixed,
-            "Writes put the node first and reads look for the tweet first, so every count is 0.",
+            "Writes use keys that start with the node, but reads look for keys that start with the \
+             tweet, so every count is 0.",
             |cluster| cluster.protocol.layout = Layout::Shipped,
         ),
         Variant::upstream(
@@ -170,7 +176,8 @@ pub(super) fn documented() -> Vec<Variant> {
                 "read_your_writes",
             ],
             Fixed,
-            "A node that lost its data counts on from nothing over what its peers remember.",
+            "A node that lost its data counts from zero and overwrites the total that its peers \
+             hold.",
             |cluster| {
                 cluster.bounds.faults.data_losses = 1;
                 let likes = [0, 1, 2].map(|user| like(TWEET, user));
@@ -182,7 +189,7 @@ pub(super) fn documented() -> Vec<Variant> {
             &["T-8"],
             &["count_is_sum"],
             Present,
-            "A like that changes something returns the local counter.",
+            "A new like returns the local counter instead of the sum over all nodes.",
             |cluster| {
                 cluster.protocol.strategies.like_result = LikeResult::LocalCount;
                 cluster.bounds.clients =
@@ -194,7 +201,7 @@ pub(super) fn documented() -> Vec<Variant> {
             &["T-18"],
             &["key_isolation", "sum_of_nodes"],
             Present,
-            "A sum takes in every entry below its prefix, those of nested ids included.",
+            "A sum includes every entry under its key prefix, even entries of nested ids.",
             |cluster| {
                 cluster.protocol.strategies.isolation = Isolation::AnyDepth;
                 cluster.bounds.clients =
@@ -204,8 +211,8 @@ pub(super) fn documented() -> Vec<Variant> {
         Variant::mutant(
             "read_error_is_zero",
             &["own_entry_current", "no_loss_after_recovery"],
-            "The new value is the own entry plus one, and an entry that cannot be read counts as \
-             0 (section 6, item 3).",
+            "A like reads the node's entry and writes it back plus one, treating a failed read as \
+             0 (spec section 6, item 3).",
             |cluster| {
                 cluster.protocol.strategies.put_value = PutValue::ReadModifyWrite;
                 let unreadable = Call::Unreadable(Op::Like {
@@ -221,18 +228,18 @@ pub(super) fn documented() -> Vec<Variant> {
     variants
 }
 
-/// Variants of `stats/shipped`.
+/// Returns the variants of `stats/shipped`.
 pub(super) fn shipped() -> Vec<Variant> {
     let mut variants = vec![upstream(
         &["T-4", "C-2"],
         &["own_entry_current", "agreement_at_rest"],
-        "The statistics as upstream shipped them, with no remedy.",
+        "The statistics with all upstream defects, in the key layout that upstream shipped.",
     )];
     variants.extend(common());
     variants
 }
 
-/// Variants of `stats/failures`.
+/// Returns the variants of `stats/failures`.
 pub(super) fn failures() -> Vec<Variant> {
     let violations: &[(&str, &[&str])] = &[
         ("nested_ids", &["key_isolation", "sum_of_nodes"]),

@@ -1,4 +1,5 @@
-//! A node that replicates by blocks, as release ce9eec1 does. It is connected to node `a`.
+//! The block peer of the state-transfer models: a node that replicates by exchanging DAG blocks, as release ce9eec1
+//! does. It is connected to node `a`.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -22,13 +23,13 @@ pub(super) enum End {
     Old,
 }
 
-/// A step of the block protocol at one end.
+/// A step of the block exchange between node `a` and the block peer, at one end of their connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Exchange {
-    /// The heads of the other end arrive.
+    /// This end receives the other end's DAG heads.
     Announce,
-    /// The outstanding fetch ends.
+    /// This end's pending request for a block completes.
     Fetch,
     Repair,
 }
@@ -37,7 +38,7 @@ pub(super) enum Exchange {
 pub(super) struct BlockPeer {
     pub(super) core: State<Ids>,
     pub(super) is_connected: bool,
-    /// Whether the peer fetched a block of its own generation, which stops a node that resumes.
+    /// Whether the peer fetched a block of its own generation. A real node that resumes its generation then stops.
     pub(super) has_stopped: bool,
 }
 
@@ -57,7 +58,7 @@ impl BlockPeer {
         counters.map(|(_, entry)| decode(&entry.value)).sum()
     }
 
-    /// Adds an amount to the own sub-counter. A bump adds one, so this uses a raw write instead.
+    /// Adds `amount` to the peer's own sub-counter with a raw write, because an increment can only add one.
     pub(super) fn count(&mut self, key: u8, amount: u64) {
         let (direction, key) = counter(key);
         let key = Ids::full(direction, &key, self.core.node(), &self.core.generation());
@@ -75,7 +76,7 @@ impl BlockPeer {
         let Ok(()) = drive(&mut self.core, input, |block| Some(address(block)), answer);
     }
 
-    /// Returns the store at this end and the store at the other.
+    /// Returns the Merkle store at `end` of the connection, followed by the store at the opposite end.
     fn stores<'a>(&'a self, host: &'a Host, end: End) -> [&'a Store<Ids>; 2] {
         match end {
             End::New => [host.replica.blocks(), self.core.store()],

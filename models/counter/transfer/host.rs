@@ -57,7 +57,7 @@ pub(super) struct Host {
     node: u8,
     pub(super) disk: Disk,
     pub(super) backup: Option<Disk>,
-    /// The second copies of the tickets' secrets, which no backup contains.
+    /// The copies of the resume tickets' secrets that are kept outside the store, so that no backup contains them.
     secrets: SortedSet<[u8; 16]>,
     starts: u8,
     exports: u8,
@@ -104,7 +104,7 @@ impl Host {
         u64::from(self.node) << 8 | u64::from(starts)
     }
 
-    /// Replaces the process with a new one, which resumes if it may.
+    /// Starts a new process, which resumes the stored generation if that is allowed.
     pub(super) fn start(&mut self, model: &Transfer) {
         self.starts += 1;
         let is_kept = model.driver_bug == Some(DriverBug::SecretKept);
@@ -186,7 +186,7 @@ impl Host {
         self.replica.pruned();
     }
 
-    /// Writes at most `max_pages` pages of an export, and returns whether it ended.
+    /// Exports at most `max_pages` pages of entries as blocks, and returns whether the export is complete.
     pub(super) fn export(&mut self, max_pages: usize) -> bool {
         self.exports += 1;
         (0..max_pages).any(|_| {

@@ -24,7 +24,7 @@ use host::NAMES;
 use properties::properties;
 use transition::{Action, Cluster, LinkStep, NodeStep};
 
-/// A chain of nodes, its workload and its fault budgets.
+/// The state-transfer model: a chain of counter nodes with its workload and fault budgets.
 #[derive(Clone, Debug)]
 struct Transfer {
     /// The number of nodes with state transfer.
@@ -38,7 +38,7 @@ struct Transfer {
     /// The number of entries per page.
     page_len: u8,
     faults: Faults,
-    /// The number of nodes, from the first, that can stop.
+    /// The number of nodes that can stop. They are the first nodes of the chain.
     faulty_nodes: u8,
     is_fair: bool,
     defect: Option<Defect>,
@@ -80,7 +80,7 @@ pub(super) fn models() -> [Named; 4] {
     ]
 }
 
-/// Two nodes, whose transfers take several pages and are interrupted.
+/// Returns the model of two nodes whose transfers take several pages and can be interrupted.
 fn transfer(budget: Budget) -> Transfer {
     let mut model = Transfer::new(2, &[(0, 0), (0, 1)]);
     model.faults.crashes = 1;
@@ -92,7 +92,7 @@ fn transfer(budget: Budget) -> Transfer {
     model
 }
 
-/// Three writers, of which the outer two reach each other only through the middle one.
+/// Returns the model of three writers in a chain, in which the middle node relays between the outer two.
 fn relay(budget: Budget) -> Transfer {
     let mut model = Transfer::new(3, &[(0, 0), (1, 0), (2, 0)]);
     model.stored = 1;
@@ -103,7 +103,7 @@ fn relay(budget: Budget) -> Transfer {
     model
 }
 
-/// A node that resumes is restored from a backup.
+/// Returns the model in which a node that resumes its generation can be restored from a backup.
 fn backups(budget: Budget) -> Transfer {
     let mut model = Transfer::new(2, &[(0, 0), (0, 0)]);
     model.page_len = 3;
@@ -117,7 +117,7 @@ fn backups(budget: Budget) -> Transfer {
     model
 }
 
-/// A node that prunes, and a node that replicates by blocks.
+/// Returns the model of one node that prunes its blocks and one that replicates by blocks.
 fn mixed(budget: Budget) -> Transfer {
     let mut model = Transfer::new(1, &[(0, 0), (0, 1), (1, 0), (1, 0)]);
     model.has_block_peer = true;

@@ -23,8 +23,9 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
     vec![
         Claim::always("counted_exactly_once", |model, cluster: &Cluster| !cluster.has_lost && wrong_sum(model, cluster).is_none())
             .stated(
-                "Every sum, stored or read, consists of distinct acknowledged increments. An increment is stored when it \
-                 is acknowledged, and leaves a disk only if that disk is lost or restored.",
+                "Every stored or read sum consists of distinct acknowledged increments. An \
+                 increment is stored when it is acknowledged, and stays on a disk unless that disk \
+                 is lost or restored.",
             ).explains_path(miscount)
             .id("CTR-S17")
             .witness("converged_after_every_fault"),
@@ -32,13 +33,15 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             .id("CTR-S18")
             .witness("converged_after_every_fault")
             .when(!model.has_block_peer),
-        invariant!("complete_has_all", premature_completion, "A complete node has every increment that any node had stored before the first \
-                 connection. Assumes that no disk is lost or restored.")
+        invariant!("complete_has_all", premature_completion, "A node that reports itself complete \
+            has every increment that any node had stored before the first connection. Assumes that \
+            no disk is lost or restored.")
             .id("CTR-S19")
             .witness("converged_after_every_fault")
             .when(is_relay),
         Claim::always("block_peer_runs", |_, cluster: &Cluster| cluster.block_peer.as_ref().is_none_or(|peer| !peer.has_stopped))
-            .stated("The block peer never fetches a block of its own generation, which would stop it if it resumes.").explains(own_block_fetched)
+            .stated("The peer that replicates by blocks never fetches a block of its own \
+                generation, which would stop a node that resumes its generation.").explains(own_block_fetched)
             .id("CTR-S20")
             .witness("converged_after_every_fault")
             .when(model.has_block_peer),
@@ -53,12 +56,12 @@ pub(super) fn properties(model: &Transfer) -> Vec<Stated<Transfer>> {
             let is_done = cluster.acknowledged.count_ones() as usize == model.calls.len();
             is_done && cluster.remaining == Faults::default() && is_converged(cluster)
         })
-        .stated("All increments are made, every fault has struck, and the nodes agree."),
+        .stated("All increments are done, every budgeted fault has occurred, and the nodes agree."),
         Claim::sometimes("resumed", |_, cluster: &Cluster| {
             let mut replicas = cluster.hosts.iter().map(|host| &host.replica);
             replicas.any(|replica| replica.config().is_resumed && replica.has_counted())
         })
-        .stated("A node counts under the generation of an earlier process.")
+        .stated("A restarted node resumed the generation of an earlier process.")
         .when(model.faults.closes > 0),
     ]
 }

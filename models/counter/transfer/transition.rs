@@ -36,7 +36,7 @@ pub(super) struct Link {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Action {
-    /// Makes the increment with this index in the workload.
+    /// A node performs the workload's increment with this index.
     Increment {
         call: u8,
     },
@@ -59,7 +59,7 @@ pub(super) enum Action {
     DisconnectBlocks,
     /// The block peer loses its disk and restarts.
     LoseBlockPeer,
-    /// The entries that node `a` withholds from its log time out.
+    /// The timeout expires for the entries that node `a` withholds from its block log.
     Release,
     Prune,
     Heartbeat,
@@ -70,7 +70,7 @@ pub(super) enum Action {
 pub(super) enum LinkStep {
     Connect,
     Send,
-    /// The message arrives, and its reply returns.
+    /// The message is delivered, and its reply reaches the sender in the same step.
     Deliver,
     DeliverLate,
     Disconnect,
@@ -83,15 +83,16 @@ pub(super) enum NodeStep {
     Crash,
     Close,
     LoseData,
-    /// Copies the disk of the running process.
+    /// Backs up the disk while the process is running.
     Backup,
-    /// Closes, and copies the disk before the next start.
+    /// Shuts the process down gracefully, and backs up the disk before it restarts.
     CloseAndBackup,
     Restore,
 }
 
-/// The connection number of an open link, and of a late message.
+/// The connection id of an open link.
 const CURRENT: u64 = 0;
+/// The connection id of a late message.
 const EARLIER: u64 = 1;
 
 impl Model for Transfer {
@@ -299,7 +300,7 @@ impl Transfer {
 }
 
 impl Cluster {
-    /// Returns the sum on each disk, that of the block peer last.
+    /// Returns the counter's sum on each node's disk. The block peer comes last.
     pub(super) fn sums(&self) -> impl Iterator<Item = u64> {
         let hosts = self.hosts.iter().map(|host| host.disk.sum());
         hosts.chain(self.block_peer.as_ref().map(|peer| peer.sum()))

@@ -41,7 +41,7 @@ fn pair(model: &mut Transfer) {
 }
 
 fn unfair() -> Variant {
-    let statement = "The correct counter, on connections that may stall forever.";
+    let statement = "The correct counter without fairness: connections may stall forever.";
     Variant::mutant("unfair", CONVERGENCE, statement, |model| {
         model.is_fair = false;
         (model.stored, model.calls) = (0, vec![(0, 0)]);
@@ -82,7 +82,7 @@ pub(super) fn transfer() -> Vec<Variant> {
         bug(
             "digest_of_keys",
             CONVERGENCE,
-            "The digest of a range covers its keys but not their totals.",
+            "The digest of a key range covers the keys but not their totals.",
             Defect::DigestOfKeys,
             |model| {
                 pair(model);
@@ -92,21 +92,24 @@ pub(super) fn transfer() -> Vec<Variant> {
         bug(
             "overflow_dropped",
             CONVERGENCE,
-            "Changes that overflow a peer's queue are dropped without another pass.",
+            "Changes that overflow a peer's queue are dropped, and no new transfer pass is \
+             started.",
             Defect::OverflowDropped,
             three_increments,
         ),
         bug(
             "changes_during_pass_dropped",
             CONVERGENCE,
-            "Changes are not queued during a pass, even those in ranges that it has left behind.",
+            "Changes are not queued during a transfer pass, even in key ranges that the pass has \
+             already covered.",
             Defect::ChangesDuringPassDropped,
             three_increments,
         ),
         Variant::mutant(
             "echo_suppressed_by_name",
             CONVERGENCE,
-            "Entries are not sent back to a node of the same name, although it may have lost its disk since.",
+            "Entries are never sent back to the node that they came from, although it may have \
+             lost its disk since.",
             |model| {
                 pair(model);
                 model.faults.data_losses = 1;
@@ -124,21 +127,22 @@ pub(super) fn relay() -> Vec<Variant> {
         bug(
             "no_relay",
             CONVERGENCE,
-            "A node streams its own changes, but not those that it received.",
+            "A node streams its own changes but does not relay those that it received.",
             Defect::NoRelay,
             |model| model.calls.truncate(1),
         ),
         bug(
             "complete_during_pass",
             COMPLETE,
-            "A sender reports its depth before its pass has ended.",
+            "A sender reports its completeness depth before its transfer pass has ended.",
             Defect::CompleteDuringPass,
             |model| (model.calls, model.stored, model.page_len) = (vec![(0, 0), (0, 1)], 2, 1),
         ),
         bug(
             "complete_by_neighbors",
             COMPLETE,
-            "A node is complete once it has the entries of its direct peers, which may still be catching up.",
+            "A node reports itself complete once it has the entries of its direct peers, which may \
+             still be catching up.",
             Defect::CompleteByNeighbors,
             |model| model.calls.truncate(1),
         ),
@@ -152,27 +156,30 @@ pub(super) fn backups() -> Vec<Variant> {
         bug(
             "resume_unproved",
             COUNTED,
-            "A node always continues the generation that its store names.",
+            "A node always resumes the generation recorded in its store, even if the store is a \
+             restored backup.",
             Defect::ResumeUnproved,
             |model| model.faults.closes = 0,
         ),
         bug(
             "resume_after_close",
             COUNTED,
-            "A node continues the generation of a store that was closed gracefully, which a copy of it also was.",
+            "A node resumes the generation of any store that was closed gracefully, including a \
+             restored copy.",
             Defect::ResumeAfterClose,
             |_| {},
         ),
         Variant::mutant(
             "ticket_reusable",
             COUNTED,
-            "Resuming checks the secret of the ticket but does not destroy it.",
+            "A resuming node checks the secret of its resume ticket but does not destroy it, so \
+             the ticket can be reused.",
             |model| model.driver_bug = Some(DriverBug::SecretKept),
         ),
         bug(
             "resume_from_zero",
             COUNTED,
-            "A node that resumes starts its totals at zero.",
+            "A node that resumes its generation restarts its totals at zero.",
             Defect::ResumeFromZero,
             |model| model.faults.restores = 0,
         ),
@@ -193,14 +200,16 @@ pub(super) fn mixed() -> Vec<Variant> {
         bug(
             "late_block_overwrites",
             COUNTED,
-            "A block replaces the stored entry, even if it is older and only arrives again because its mark was pruned.",
+            "An old block that arrives again after its processed mark was pruned overwrites a \
+             newer entry.",
             Defect::LateBlockOverwrites,
             |model| bound(model, &[(0, 0), (0, 0), (1, 0)], 0, 1),
         ),
         bug(
             "head_below_parents",
             COUNTED,
-            "The block of a relayed entry becomes the head although it is lower than its parents.",
+            "The block of a relayed entry becomes the head although its height is below that of \
+             its parents.",
             Defect::HeadBelowParents,
             |model| {
                 model.nodes = 2;
@@ -210,14 +219,15 @@ pub(super) fn mixed() -> Vec<Variant> {
         bug(
             "heads_before_export_ends",
             CONVERGENCE,
-            "Each page of an export writes a head, so after a crash a part of the entries passes for all of them.",
+            "Each page of an export writes a head, so after a crash a partial export looks \
+             complete.",
             Defect::HeadsBeforeExportEnds,
             |model| (model.calls, model.stored) = (vec![(0, 0), (0, 1)], 2),
         ),
         bug(
             "export_repeats_blocks",
             CONVERGENCE,
-            "Two exports of the same entries consist of the same blocks.",
+            "Two exports of the same entries produce identical blocks.",
             Defect::ExportRepeatsBlocks,
             |model| bound(model, &[(0, 0), (0, 1), (0, 0)], 0, 2),
         ),
@@ -231,21 +241,23 @@ pub(super) fn mixed() -> Vec<Variant> {
         bug(
             "repair_stops_at_hole",
             CONVERGENCE,
-            "A node's repair ends at a block that it pruned itself, and never reaches other missing blocks.",
+            "A node's repair stops at a block that the node itself pruned, and never reaches other \
+             missing blocks.",
             Defect::RepairStopsAtHole,
             |model| bound(model, &[(0, 0), (1, 0), (1, 1), (1, 1)], 3, 2),
         ),
         bug(
             "nothing_withheld",
             &["block_peer_runs"],
-            "An export makes new blocks for the entries of the block peer itself.",
+            "An export creates new blocks even for entries that the receiving block peer wrote \
+             itself.",
             Defect::NothingWithheld,
             |model| bound(model, &[(1, 0)], 1, 1),
         ),
         bug(
             "withheld_forgotten",
             CONVERGENCE,
-            "A restarted node keeps a log that lacks the entries that it withheld.",
+            "A restarted node keeps using a block log that lacks the entries that it withheld.",
             Defect::WithheldForgotten,
             |model| {
                 bound(model, &[(1, 0)], 1, 0);
