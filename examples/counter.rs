@@ -1,5 +1,5 @@
-//! A PN-counter on the cluster model, with the properties that `concord check --node` checks. It is the baseline for the same
-//! node in another language.
+//! Checks a PN-counter on the cluster model, with the same properties as `concord check --node`. Use it as a baseline
+//! for a node written in another language.
 //!
 //! `cargo run --release --example counter check` checks three nodes with a crash, a loss and a duplicate.
 
@@ -47,7 +47,7 @@ impl Replica for Counter {
     }
 }
 
-/// Returns the value, if all nodes run and agree on it.
+/// Returns the counter's value if all nodes are running and agree on it.
 fn agreed(state: &State<Replicas<Counter>>) -> Option<i8> {
     let value = |node| {
         Some(
@@ -62,7 +62,7 @@ fn agreed(state: &State<Replicas<Counter>>) -> Option<i8> {
     value(0).filter(|first| (1..state.hosts.len()).all(|node| value(node) == Some(*first)))
 }
 
-/// Returns the check of at most three nodes, each with its calls.
+/// Returns the check of a cluster of up to three nodes. `calls` has one list of increments and decrements per node.
 pub(crate) fn check(calls: &[&[i8]]) -> Check<Cluster<Replicas<Counter>>> {
     let expected = calls.concat().iter().sum();
     let cluster = replicas(ClusterBounds {

@@ -1,6 +1,7 @@
-//! A protocol on the cluster model, with crashes and lost messages, and the command over it.
+//! A gossip protocol on the cluster model, with crashes and lost messages, wrapped in concord's command line.
 //!
-//! `cargo run --example gossip check` checks it and its variant; `list`, `explore`, `graph` and `rerun` are there, too.
+//! `cargo run --example gossip check` checks the protocol and its buggy variant. The subcommands `list`, `explore`,
+//! `graph` and `rerun` also work.
 
 use std::process::ExitCode;
 
@@ -10,8 +11,8 @@ use concord::models::cluster::{
 };
 use serde::Serialize;
 
-/// Keeps the highest number that it hears of. It announces that again and again, or only once: this is the
-/// variant.
+/// A replica that keeps the highest number it has seen. With `REPEATS` it announces that number periodically. Without,
+/// it announces it only once, which is the bug.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 struct Highest<const REPEATS: bool>(u8);
 
@@ -38,7 +39,7 @@ impl<const REPEATS: bool> Replica for Highest<REPEATS> {
     }
 }
 
-/// Two nodes, with a client each.
+/// Returns the check that two nodes, each with one client, eventually agree.
 fn check<const REPEATS: bool>() -> Check<Cluster<Replicas<Highest<REPEATS>>>> {
     let cluster = replicas(ClusterBounds {
         clients: ClientProgram::of(&[(0, &[1]), (1, &[2])]),

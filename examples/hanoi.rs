@@ -1,4 +1,4 @@
-//! A state space as a graph of `petgraph`: how far is it between any two positions of a puzzle?
+//! Exports the state space of the Towers of Hanoi as a `petgraph` graph, to compute distances between positions.
 
 use concord::Check;
 use concord::petgraph::algo::dijkstra;
@@ -8,9 +8,9 @@ use concord::stateright::Model;
 struct Hanoi;
 
 impl Model for Hanoi {
-    /// The peg of each disc, the smallest first.
+    /// The peg of each disc, smallest disc first.
     type State = [u8; 3];
-    /// From one peg to another.
+    /// A move of the top disc, as (source peg, target peg).
     type Action = (u8, u8);
 
     fn init_states(&self) -> Vec<[u8; 3]> {

@@ -1,6 +1,6 @@
-//! An own model: two processes share Peterson's lock.
+//! Checks a model of your own: two processes that share Peterson's lock.
 //!
-//! `cargo run --example lock` prints what holds.
+//! `cargo run --example lock` prints the verdict of each property.
 
 use concord::Check;
 use concord::stateright::Model;
@@ -10,7 +10,7 @@ struct Peterson;
 #[derive(Clone, Debug, PartialEq, Hash)]
 struct Lock {
     at: [At; 2],
-    /// Which of them lets the other go first.
+    /// The process that yields if both want the lock.
     polite: usize,
 }
 

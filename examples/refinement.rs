@@ -1,4 +1,4 @@
-//! The replicated counter refines a textbook PN-counter, under crashes, loss and duplication.
+//! Checks that the replicated counter refines a textbook PN-counter under crashes, message loss and duplication.
 //!
 //! `cargo run --release --example refinement -- check`
 
@@ -58,7 +58,7 @@ impl Model for Textbook {
     }
 }
 
-/// Adds up the generations of each node.
+/// Returns a disk's totals as a textbook replica, by summing the generations of each node.
 fn vector(disk: &Disk<Small>) -> Vector {
     let mut vector = Vector::default();
     for (key, entry) in disk.entries.iter() {
@@ -67,7 +67,7 @@ fn vector(disk: &Disk<Small>) -> Vector {
     vector
 }
 
-/// The refinement mapping.
+/// The refinement mapping: returns the textbook replicas that correspond to a cluster state.
 fn replicas(cluster: &Cluster<Counter>, state: &State<Counter>) -> [Vector; 2] {
     let mut vectors = cluster.images(state).map(vector);
     std::array::from_fn(|_| vectors.next().unwrap_or_default())

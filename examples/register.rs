@@ -1,6 +1,6 @@
-//! An actor system of stateright: is a register of one server linearizable, and one of two?
+//! Checks a stateright actor system: whether a register is linearizable with one server, and with two.
 //!
-//! `cargo run --example register` prints the shortest history that is not.
+//! `cargo run --example register` prints the shortest history that is not linearizable.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,7 @@ use concord::stateright::semantics::LinearizabilityTester;
 use concord::stateright::semantics::register::Register;
 use concord::{Check, Checked};
 
-/// Keeps a value, and tells no other server.
+/// A server that stores a value without replicating it.
 #[derive(Clone, Debug)]
 struct Server;
 
@@ -47,7 +47,7 @@ impl Actor for Server {
 
 type History = LinearizabilityTester<Id, Register<char>>;
 
-/// Two clients write once each, and then read.
+/// Checks a system in which two clients each write once and then read.
 fn checked(servers: usize) -> Checked<ActorModel<RegisterActor<Server>, (), History>> {
     let client = RegisterActor::Client {
         put_count: 1,

@@ -1,10 +1,10 @@
-//! A replicated set by its laws, and by every order in which its updates can arrive.
+//! Checks a replicated set against the merge laws, and under every delivery order of its updates.
 
 use std::collections::BTreeSet;
 
 use concord::models::laws::{Broken, delivered, delivery_keeps, every_order, merge_keeps, merges};
 
-/// What was removed once stays removed.
+/// A two-phase set: an item that was removed stays removed.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct TwoPhaseSet {
     added: BTreeSet<char>,
@@ -60,7 +60,7 @@ fn main() -> Result<(), Broken> {
         TwoPhaseSet::shows,
     )?;
 
-    // What replicas know after the first updates, and after the last ones.
+    // Build replicas that have seen only the first two updates, or only the last two.
     let known = |updates: &[Update]| {
         let mut set = start.clone();
         updates.iter().for_each(|update| set.apply(update));

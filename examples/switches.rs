@@ -1,4 +1,4 @@
-//! A plain stateright model with a parameter and a symmetry, and the command over it.
+//! A plain stateright model with a parameter and symmetry reduction, wrapped in concord's command line.
 //!
 //! `cargo run --example switches -- check --bound switches=5 --safety-only --symmetry`
 

@@ -1,4 +1,5 @@
-//! A space of any size, to try disks and checkpoints: each manager of two-phase commit makes it six times as large.
+//! Two-phase commit as a state space of adjustable size, for trying out disk-backed search and checkpoints. Each
+//! resource manager multiplies the number of states by six.
 //!
 //! `cargo run --release --example two_phase -- check --bound managers=10 --memory 1G --checkpoint run`
 

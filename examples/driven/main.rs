@@ -1,6 +1,7 @@
-//! Model-based testing: the schedules of a model drive real nodes of `causal`, on files and TLS.
+//! Model-based testing: schedules generated from a model drive real `causal` nodes, with real files and TLS.
 //!
-//! `cargo run --example driven` shows that the nodes follow every schedule, and by which one a faulty twin is caught.
+//! `cargo run --example driven` shows that the nodes follow every schedule, and prints the schedule that catches a node
+//! with a seeded bug.
 
 mod observed;
 mod pair;
@@ -19,7 +20,7 @@ const CASES: &str = "concord cases causal/framed_operations --cover pairs --boun
 #[derive(Clone, Copy)]
 enum Subject {
     Node,
-    /// The same node, but it reads only the first message of a transfer, and confirms all.
+    /// A node with a seeded bug: it reads only the first message of a transfer, but confirms all of them.
     Twin,
 }
 
@@ -32,10 +33,10 @@ impl Subject {
     }
 }
 
-/// Performs a schedule. If the nodes depart from the model: the steps up to there, and the difference.
+/// Runs a schedule. If the nodes diverge from the model, returns the steps so far and the difference.
 fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Option<String>> {
     let mut report = format!("schedule {}:", schedule.case);
-    // The model has one transfer in flight at most.
+    // The model has at most one transfer in flight.
     let mut sent = Bytes::new();
     for step in &schedule.steps {
         report += &format!("\n  {}", step.text);
@@ -65,7 +66,7 @@ fn drive(subject: Subject, pair: &mut Pair, schedule: &Schedule) -> Result<Optio
     Ok(None)
 }
 
-/// The report on the first schedule that the subject fails. Each gets new nodes.
+/// Runs each schedule on new nodes, and returns the report of the first one that fails.
 fn first_failure(subject: Subject, schedules: &[Schedule]) -> Result<Option<String>> {
     for schedule in schedules {
         let mut pair = Pair::start()?;

@@ -1,4 +1,4 @@
-//! What a node shows, and what the model expects it to show.
+//! Extracts comparable views from a real node and from the model's state.
 
 use anyhow::Result;
 use concord::systems::causal::trace::live::Look;

@@ -1,4 +1,4 @@
-//! Two real nodes that reach each other only through the driver, which so decides when anything arrives.
+//! Two real nodes that communicate only through the test driver, so that it controls when each message arrives.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -39,9 +39,9 @@ pub(crate) struct Pair {
 struct Member {
     node: Node,
     identity: Identity,
-    /// Where the node believes its peer to be.
+    /// The driver's listener, which the node is configured to use as its peer's address.
     outbox: TcpListener,
-    /// The connection on which it waits for a confirmation.
+    /// The connection on which the node waits for a confirmation.
     waiting: Option<Incoming>,
 }
 
@@ -60,12 +60,12 @@ impl Pair {
     }
 
     pub(crate) fn submit(&self, at: usize, request: FramedRequest) -> Result<()> {
-        // The model has refused requests, too; the clock shows which it was.
+        // The model also has requests that are refused. Comparing the clocks afterwards shows whether this one was.
         let _answer = self.members[at].node.requests().submit(request)?;
         Ok(())
     }
 
-    /// Returns the node's next transfer. The node flushes only after its probe and greeting, which read as empty bulks.
+    /// Returns the node's next transfer. Skips its probe and greeting, which come first and look like empty transfers.
     pub(crate) fn flush(&mut self, from: usize) -> Result<Bytes> {
         let socket = until("a connection", || {
             match self.members[from].outbox.accept() {
@@ -85,7 +85,7 @@ impl Pair {
         }
     }
 
-    /// A transfer arrives, and is applied.
+    /// Delivers a transfer to a node, and waits until the node has applied it.
     pub(crate) fn deliver(&self, to: usize, bulk: &[u8]) -> Result<()> {
         let address = self.members[to].node.address().to_string();
         let sender = &self.members[1 - to].identity;
@@ -96,7 +96,7 @@ impl Pair {
         })
     }
 
-    /// A confirmation arrives. Its connection ends, so that the next transfer waits for [`Self::flush`].
+    /// Delivers a confirmation and closes its connection, so that the next transfer waits for [`Self::flush`].
     pub(crate) fn confirm(&mut self, to: usize) -> Result<()> {
         let before = self.look(to, Look::SendLog)?;
         self.members[to]
@@ -177,7 +177,7 @@ fn without_incarnations(bulk: &Bytes) -> Result<Bytes> {
     Ok(frames.into())
 }
 
-/// Waits for what a node does on a thread of its own.
+/// Polls `attempt` until it returns a value, to wait for work on a node's own threads.
 fn until<T>(what: &str, mut attempt: impl FnMut() -> Result<Option<T>>) -> Result<T> {
     let begun = Instant::now();
     loop {

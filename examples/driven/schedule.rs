@@ -1,4 +1,4 @@
-//! The schedules that `concord cases` prints.
+//! Parses the schedules that `concord cases` prints.
 
 use std::ffi::OsString;
 use std::io;
@@ -21,14 +21,14 @@ pub(crate) struct Step {
     #[serde(flatten)]
     pub(crate) action: Action,
     pub(crate) text: String,
-    /// The state of the model.
+    /// The model's state after this step.
     pub(crate) after: Value,
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "kind", content = "args", rename_all = "snake_case")]
 pub(crate) enum Action {
-    /// Each client has the node of its number.
+    /// A client submits a call to the node with the same index.
     Submit {
         client: usize,
         call: Call,
@@ -42,7 +42,7 @@ pub(crate) enum Action {
     },
 }
 
-/// Runs `command` within this process.
+/// Runs a `concord cases` command in this process, and returns its schedules.
 pub(crate) fn schedules(command: &str) -> Result<Vec<Schedule>> {
     let mut output = Vec::new();
     let mut console = Console {

@@ -1,8 +1,8 @@
-//! A model of the replicated register in `register.py`, and the command that judges its logs.
+//! A model of the replicated register in `register.py`, and a command that validates that program's logs against it.
 
 struct Register;
 
-/// Time, writer and value: the greatest write wins.
+/// A write as (time, writer, value). The greatest write wins.
 type Write = (u32, usize, u8);
 
 #[derive(Clone, Debug, PartialEq)]
@@ -12,7 +12,7 @@ enum Action {
 }
 
 impl concord::stateright::Model for Register {
-    /// What each node holds, and all that was ever sent.
+    /// The write that each node holds, and every write that was ever sent.
     type State = ([Write; 3], std::collections::BTreeSet<Write>);
     type Action = Action;
 

@@ -1,6 +1,6 @@
 """A last-writer-wins register in three processes, each with a log: register.py DIRECTORY [--bug]
 
-With --bug, node 1 lets the last arrival win in its third round.
+With --bug, node 1 keeps the write that arrived last in its third round, instead of the newest.
 """
 
 import json

@@ -1,4 +1,4 @@
-//! The logs that `register.py` writes without its bug and with it.
+//! Validates the logs that `register.py` writes with and without its bug.
 
 use concord::{Check, Log, Mapping};
 

@@ -9,11 +9,11 @@ pub(crate) struct Ring;
 #[derive(Clone, Copy, Debug, Hash, PartialEq)]
 struct Node {
     is_active: bool,
-    /// Whether it has received a message since it last passed the token.
+    /// Whether the node has received a message since it last passed the token.
     is_black: bool,
     /// Messages sent minus messages received.
     balance: i32,
-    /// Messages on their way to it.
+    /// The number of messages in flight to the node.
     inbox: u32,
 }
 

@@ -1,4 +1,4 @@
-//! Models for traces that other projects publish, and the command that validates such traces unconverted.
+//! Models for traces that other projects publish, and a command that validates those traces in their original format.
 
 mod ewd998;
 mod river;
@@ -8,7 +8,7 @@ mod two_phase;
 
 use concord::stateright::Model;
 
-/// Allows every step, so that a log conforms exactly if it can be read and its lines can be ordered.
+/// A model that allows every step. A log conforms to it if the log can be parsed and its lines can be ordered.
 struct Anything;
 
 impl Model for Anything {

@@ -1,4 +1,5 @@
-//! Two missionaries and two cannibals cross a river. The fields have the names of an ITF trace, so it needs no mapping.
+//! Two missionaries and two cannibals cross a river. The field names match those of the ITF trace, so no mapping is
+//! needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

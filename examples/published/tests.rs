@@ -1,4 +1,4 @@
-//! Each model with its mapping accepts a short trace, and refuses it after a small change.
+//! Checks that each model, with its mapping, accepts a short trace and rejects a slightly changed one.
 
 use concord::conformance::{Conformance, Specification};
 use concord::{Check, Log, Mapping};

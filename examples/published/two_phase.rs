@@ -1,4 +1,4 @@
-//! Two-phase commit, for traces that log any of: the event, its arguments, and updates of the TLA+ variables.
+//! A model of two-phase commit for traces that log events, their arguments, updates of the TLA+ variables, or any mix.
 
 use concord::stateright::Model;
 use concord::{Check, LogLine};
@@ -12,13 +12,14 @@ pub(crate) struct TwoPhase {
 pub(crate) struct State {
     /// The state of each resource manager.
     managers: Vec<&'static str>,
-    /// The managers that have sent `Prepared`, and those that the coordinator has heard from, one bit each.
+    /// A bit mask of the managers that have sent `Prepared`.
     sent: u32,
+    /// A bit mask of the managers whose `Prepared` the coordinator has received.
     prepared: u32,
     decision: Option<&'static str>,
 }
 
-/// The variants have the names that the traces log.
+/// A step of the protocol. The variant names match the event names in the traces.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Action {
     RMPrepare(String),
