@@ -1,10 +1,10 @@
-//! The inbox of the broadcaster against channels that do as much: what arrives is counted when it is
-//! dropped or refused, the oldest gives way to the newest, and there is an end. Bare queues stand
-//! beside them as limits. Answers are compared before anything is timed.
+//! Benchmarks the broadcaster's inbox against channels with the same features: they count dropped and rejected
+//! messages, drop the oldest message when full, and can be closed. Bare queues give lower bounds. Results are compared
+//! before anything is timed.
 //!
-//! Not quite like for like: a peer does not tell apart the steps of the specification, its consumers
-//! wait for messages or the end and not for signals of their own, and no tasks can wait. With the
-//! queue without a lock a message can still be queued while the channel is closed.
+//! The baselines do slightly less: they do not separate the specification's atomic steps, their consumers have no
+//! cancellation signal, and async tasks cannot wait on them. The lock-free baseline can still queue a message while the
+//! channel closes.
 
 #[path = "common/mod.rs"]
 mod common;
@@ -35,7 +35,7 @@ use peers::{Channel, LockFree, Locked, ParkingLot, Std};
 
 type Criterion = criterion::Criterion<CpuTime>;
 
-/// As large as a `Vec`, and allocates nothing.
+/// A message that is as large as a `Vec` but does not allocate.
 type Message = [u64; 3];
 
 const CAPACITY: usize = 128;
@@ -107,7 +107,7 @@ fn main() {
     groups::run(benches);
 }
 
-/// Overflow by one, close, one refused, what remains, the end.
+/// Checks a channel's behavior: overflow by one message, close, rejection after close, draining, and end of stream.
 fn answers<C: Channel>() {
     let channel = C::of(CAPACITY);
     (0..=CAPACITY as u64).for_each(|number| channel.receive(message(number)));
@@ -122,7 +122,7 @@ fn answers<C: Channel>() {
     assert_eq!(channel.next(), None);
 }
 
-/// Messages come into a channel with room for them; that they are taken out again is not timed.
+/// Times sending to a channel that has room. Draining it is not timed.
 fn with_room(goals: &mut Goals) {
     const ROOM: usize = 4_096;
     fn filling(mut receive: impl FnMut(), mut empty: impl FnMut()) -> impl FnMut(u64) -> Duration {
@@ -181,7 +181,7 @@ fn with_room(goals: &mut Goals) {
     );
 }
 
-/// A message comes into a full channel, which stays full.
+/// Times sending to a channel that stays full.
 fn when_full(goals: &mut Goals) {
     fn into_full<C: Channel>() -> impl FnMut() {
         let channel = C::of(CAPACITY);
@@ -207,8 +207,8 @@ fn when_full(goals: &mut Goals) {
     );
 }
 
-/// One thread hands messages over as fast as it can while another takes what it gets, until the last,
-/// which is never dropped.
+/// Times one thread that sends as fast as it can while another receives, up to the last message, which is never
+/// dropped.
 fn beside_next(goals: &mut Goals) {
     const MESSAGES: u64 = 4_000;
     fn both<C: Channel>() -> impl Fn(usize) + Sync {
@@ -236,8 +236,8 @@ fn beside_next(goals: &mut Goals) {
     );
 }
 
-/// Two threads pass one message to and fro, each waiting for the other: mostly what it takes to wake
-/// a thread. As they do not run together, no sample is invalid.
+/// Times a ping-pong between two threads, which mostly measures waking a thread. The threads need not run
+/// simultaneously, so every sample is valid.
 fn hand_off(goals: &mut Goals) {
     const HANDS: u64 = 100;
     fn both<C: Channel>() -> impl Fn(usize) + Sync {

@@ -1,4 +1,4 @@
-//! Catalog: lookups, readers beside a writer, accesses, snapshots, saves and deltas.
+//! Benchmarks the catalog: lookups, reads concurrent with a writer, access counting, snapshots, saves and deltas.
 
 #[path = "catalog/accesses.rs"]
 mod accesses;

@@ -1,7 +1,6 @@
-//! Causal delivery and its clocks, against clocks of other crates. None of the crates delivers, so they
-//! take the place of ours under the scan of the whole log after each message, which is what the
-//! original does; the limit tests messages that come in order and never holds any back. Answers are
-//! compared before anything is timed.
+//! Benchmarks causal delivery and vector clocks against the clocks of other crates. Those crates do not implement
+//! delivery, so their clocks run under upstream's algorithm, which rescans the whole log after each message. The lower
+//! bound checks messages that arrive in order and never buffers any. Results are compared before anything is timed.
 
 #[allow(dead_code, reason = "nothing here runs on two threads")]
 #[path = "common/mod.rs"]
@@ -47,7 +46,7 @@ const LIMIT: &str = "limit: in order, nothing held back";
 const SIZES: [usize; 3] = [3, 10, 100];
 const ORDERS: [Order; 3] = [Order::Window(10), Order::Window(1_000), Order::Reversed];
 
-/// A message that stays where it is.
+/// A borrowed message with its index in send order.
 struct Borrowed<'a>(usize, &'a Message);
 
 impl AsRef<Message> for Borrowed<'_> {
@@ -56,7 +55,7 @@ impl AsRef<Message> for Borrowed<'_> {
     }
 }
 
-/// The places of the messages in the order of their delivery, each received alone.
+/// Receives the messages one at a time, and returns their send indices in delivery order.
 fn deliver(arrivals: &Arrivals) -> Vec<usize> {
     let mut pending = Pending::new(Scan::Restart, Duplicates::AtOrBelow, Dependencies::All);
     let mut clock = Clock::zero(arrivals.members);
@@ -78,7 +77,7 @@ fn deliver(arrivals: &Arrivals) -> Vec<usize> {
     delivered
 }
 
-/// The same messages as they were sent.
+/// Delivers the messages in send order, without buffering, and returns their indices.
 fn in_order(arrivals: &Arrivals) -> Vec<usize> {
     let mut clock = Clock::zero(arrivals.members);
     let mut delivered = Vec::with_capacity(arrivals.sent.len());
@@ -91,7 +90,7 @@ fn in_order(arrivals: &Arrivals) -> Vec<usize> {
     delivered
 }
 
-/// All ways to deliver a history.
+/// A history with the implementations that deliver it.
 struct Ways {
     name: String,
     arrivals: Arrivals,
@@ -162,7 +161,7 @@ fn deliveries(goals: &mut Goals, members: usize, order: Order) {
     record("V5", AtMost(if is_narrow { 5.0 } else { 9.0 }), LIMIT);
 }
 
-/// So many messages in reverse, all at once and in parts.
+/// Checks that delivery scales, by comparing one reversed history of 20,000 messages with twenty of 1,000.
 fn growth(goals: &mut Goals, members: usize) {
     const WHOLE: &str = "concord, 20 000 messages";
     const PARTS: &str = "concord, 20 times 1 000 messages";
@@ -185,7 +184,7 @@ fn growth(goals: &mut Goals, members: usize) {
 const CRDTS_CLOCK: &str = "crdts 7.3.2 VClock<u64>";
 const VCLOCK: &str = "vclock 0.4.4 VClock<u32, u32>";
 
-/// The same clock of each crate.
+/// One clock value in the representation of each crate.
 struct Clocks {
     ours: Clock,
     crdts: crdts::VClock<u64>,
@@ -207,7 +206,7 @@ impl Clocks {
         }
     }
 
-    /// One clock, a later one, and one concurrent to both; they differ in one of the last entries.
+    /// Returns a clock, a later one, and one concurrent with both. They differ in one of the last entries.
     fn three(members: usize) -> [Self; 3] {
         let entries: Vec<u64> = (1..=members as u64).collect();
         let [mut later, mut other] = [entries.clone(), entries.clone()];
@@ -243,12 +242,12 @@ fn comparisons(goals: &mut Goals, members: usize) {
     record_clocks(goals, "three comparisons", members, &group);
 }
 
-/// Merges of a concurrent clock, of which nothing is news but the first time.
+/// Times merging a concurrent clock. Only the first merge changes anything.
 fn merges(goals: &mut Goals, members: usize) {
     let [_, mut later, other] = Clocks::three(members);
     let mut rounds = Rounds::default();
     rounds.add(CONCORD, || later.ours.merge(black_box(&other.ours)));
-    // It consumes the other, so whoever keeps that pays for a copy.
+    // This merge consumes its argument, so a caller that keeps the clock pays for a copy.
     rounds.add(CRDTS_CLOCK, || {
         later.crdts.merge(black_box(&other.crdts).clone());
     });
@@ -294,7 +293,7 @@ fn delivered(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The own entry of a clock, one more each time.
+/// Times incrementing a node's own entry of a clock.
 fn incremented(criterion: &mut Criterion) {
     let mut group = group(criterion, "causal/increment");
     for members in SIZES {
@@ -320,7 +319,7 @@ fn incremented(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Messages that put a mail of 1 KiB into a mailbox, with stamps of so many entries.
+/// Times the codec on messages that append a 1 KiB mail to a mailbox, for several clock sizes.
 fn coded(criterion: &mut Criterion) {
     let mut group = group(criterion, "causal/codec");
     group.throughput(Throughput::Elements(1));

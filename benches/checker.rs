@@ -1,4 +1,4 @@
-//! The checker's public API against the faster of stateright's BFS and DFS, and against Spin.
+//! Benchmarks the checker's public API against the faster of stateright's BFS and DFS, and against Spin.
 //!
 //! Concord runs with its default safeguards. It and stateright use mimalloc, as the command does, and check the same
 //! safety properties; Spin checks none. After `cargo bench --bench checker --`:

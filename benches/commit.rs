@@ -1,7 +1,7 @@
-//! What the file of a counter costs as it has more keys: to open it, to commit, and to read a key for the first time.
+//! Benchmarks a counter's file as its number of keys grows: opening it, committing, and the first read of a key.
 //!
-//! Times are those on the wall, since a commit waits for the disk, and means, since some commits merge more than
-//! others. Each file is opened by a process of its own, whose peak of memory is then that of opening it.
+//! Times are wall-clock times, because a commit waits for the disk, and means, because some commits merge more than
+//! others. Each file is opened in a separate process, so that the peak memory is that of opening it.
 
 #[path = "common/mod.rs"]
 #[allow(dead_code, reason = "each bench takes what it needs")]
@@ -25,12 +25,12 @@ use common::Goals;
 
 type Counter = SharedCounter<Database<MerkleTables<Ids>>, Offline>;
 
-/// Before the file that this program is to measure, and the number of its keys.
+/// The flag that makes this program measure one file. The path and the number of keys follow it.
 const FILE: &str = "--file";
 
 const COMMITS: u32 = 100;
 
-/// Keys of a large commit, drawn from all.
+/// The number of keys in a large commit, drawn from all keys.
 const CHANGED: usize = 1_000;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -89,7 +89,7 @@ fn cost_of_new_file(keys: usize) -> Cost {
     serde_json::from_slice(&child.expect("the program starts").stdout).expect("it says the cost")
 }
 
-/// Of a file in which each of so many keys was counted once.
+/// Measures a file in which each of `keys` keys was incremented once.
 fn cost(file: &Path, keys: usize) -> Cost {
     let start = Instant::now();
     let counter = open(file);
@@ -122,7 +122,7 @@ fn open(file: &Path) -> Counter {
     SharedCounter::open(file, "a", Offline, Durability::OnDemand).expect("the file is ours")
 }
 
-/// Counts these keys, and times their commit.
+/// Increments `keys`, and returns the time of their commit.
 fn commit(counter: &Counter, keys: impl Iterator<Item = usize>) -> Duration {
     let mut writer = counter.writer();
     keys.for_each(|key| writer.increment(&name(key)).expect("it does not wait"));

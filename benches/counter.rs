@@ -1,7 +1,6 @@
-//! The counter and the store under it against counters of other crates and against what the original
-//! does, in that order of likeness: none of the peers has keys, generations, or a record of writes
-//! that replicas can fetch from each other, so each of them does less. Answers are compared before
-//! anything is timed.
+//! Benchmarks the counter and its Merkle store against counters of other crates and against upstream's algorithm. The
+//! baselines do less: none has keys, generations, or a log of writes that replicas can fetch from each other. Results
+//! are compared before anything is timed.
 //!
 //! The groups here time the block core, `State`, which `Counter` and `concord replay` run. The bench `node` times the
 //! path that nodes run.
@@ -54,13 +53,13 @@ fn open(disk: Disk<Ids>, strategies: Strategies) -> Counter {
     State::open("n".into(), generation(0), disk, strategies)
 }
 
-/// Increments once and carries out what the counter asks for; blocks are numbered.
+/// Increments once and executes the counter's outputs. Block addresses are sequence numbers.
 fn increment(counter: &mut Counter, key: &DataKey, outputs: &mut Vec<Output<Ids>>) {
     let address = counter.store().disk().blocks.len() as u32;
     write(counter, key, address, outputs);
 }
 
-/// Likewise, with the number of the block.
+/// Increments once, and stores the resulting block under `address`.
 fn write(counter: &mut Counter, key: &DataKey, address: u32, outputs: &mut Vec<Output<Ids>>) {
     let input = Input::Bump {
         call: address,
@@ -86,11 +85,11 @@ fn data_keys() -> Vec<DataKey> {
     keys.collect()
 }
 
-/// What the original does under its mutex: format the key, raise the total, encode it.
+/// Upstream's work under its mutex: formatting the key, raising the total, and encoding it.
 #[derive(Default)]
 struct Formatted {
     totals: Mutex<HashMap<String, u64>>,
-    /// The original's store, as a byte map.
+    /// Upstream's store, as a byte map.
     records: BTreeMap<Vec<u8>, Vec<u8>>,
     blocks: u64,
 }
@@ -110,7 +109,7 @@ impl Formatted {
         self.records.insert(full.into_bytes(), value.to_vec());
     }
 
-    /// The records of section 5.6: value, priority, element, block, processed mark and head.
+    /// Writes the records of spec 5.6: value, priority, element, block, processed mark and head.
     fn put_all(&mut self, key: &str) {
         let (full, value) = self.increment(key);
         let old = format!("/h/{:052}", self.blocks);
@@ -137,8 +136,8 @@ impl Formatted {
     }
 }
 
-/// A thousand increments of keys that were incremented before. The counter and the last peer write a
-/// block and its records for each; the crates count one number for one actor, without keys.
+/// Times a thousand increments of existing keys. The counter and the last baseline write a block and its records for
+/// each. The other crates increment one number for one actor, without keys.
 fn increments(criterion: &mut Criterion) {
     const INCREMENTS: usize = 1_000;
     let keys = data_keys();
@@ -217,8 +216,8 @@ fn increments(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The aggregated read of one counter among entries of others. The crates hold one counter and
-/// nothing else, so they sum without looking at a key.
+/// Times reading one counter among the entries of others. The other crates hold a single counter, so they sum without
+/// comparing keys.
 fn reads(criterion: &mut Criterion) {
     let mut group = group(criterion, "counter/blocks/read");
     for sub_counters in [10_u64, 1_000, 100_000] {
@@ -260,7 +259,7 @@ fn reads(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The original's read: the sums of both directions, entry by entry.
+/// Reads a counter as upstream does, by summing both directions entry by entry.
 fn sum_by_prefix(tree: &BTreeMap<String, u64>, key: &DataKey) -> u64 {
     let sum = |namespace: &str| -> u64 {
         let prefix = format!("/STATS/{namespace}{}/", key.as_str());
@@ -271,7 +270,7 @@ fn sum_by_prefix(tree: &BTreeMap<String, u64>, key: &DataKey) -> u64 {
     sum("incr").saturating_sub(sum("decr"))
 }
 
-/// A write into the store alone, against a plain ordered map without replicas.
+/// Times a write to the store alone, against an unreplicated ordered map.
 fn puts(criterion: &mut Criterion) {
     const PUTS: u32 = 1_000;
     let keys: Vec<Arc<str>> = (0..PUTS).map(|key| format!("/k/{key}").into()).collect();
@@ -306,7 +305,7 @@ fn puts(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Takes over what `from` has: hears of its heads and fetches every block it does not know.
+/// Merges `from` into `into`, by announcing its heads and fetching every unknown block.
 fn merge(into: &mut Counter, from: &Counter) {
     let theirs = from.store().disk();
     let heads = theirs.heads.keys().copied().collect();
@@ -320,8 +319,8 @@ fn merge(into: &mut Counter, from: &Counter) {
     assert!(done.is_some_and(|done| !done.dirty));
 }
 
-/// A new replica fetches and merges every block ever made, from its peer's memory: a chain, and a
-/// DAG in which each of 10 nodes hears of the others after every 10 writes.
+/// Times a new replica that fetches and merges all blocks from its peer's memory. The blocks form either a chain, or a
+/// DAG in which each of 10 nodes merges the others after every 10 writes.
 fn walks(criterion: &mut Criterion) {
     let mut group = group(criterion, "store/walk");
     for blocks in [100_u32, 1_000, 10_000] {
@@ -361,7 +360,7 @@ fn walks(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// A replica that holds so many blocks of ten writers.
+/// Returns a replica that holds `blocks` blocks from ten writers.
 fn dag(blocks: u32) -> Counter {
     let keys = data_keys();
     let mut outputs = Vec::new();
@@ -374,7 +373,7 @@ fn dag(blocks: u32) -> Counter {
     let mut next = 0;
     while next < blocks {
         for (at, node) in nodes.iter_mut().enumerate() {
-            // Addresses are numbers here, so no two nodes may give out the same one.
+            // Addresses are sequence numbers here, so they must be unique across nodes.
             write(node, &keys[(next as usize + at) % 100], next, &mut outputs);
             next += 1;
         }
@@ -392,9 +391,9 @@ fn dag(blocks: u32) -> Counter {
     nodes.swap_remove(0)
 }
 
-/// Two replicas with the same sub-counters. With "all" the other has a newer total of every one: the
-/// crates compare states, the store fetches and merges one block for each. With "nothing" the other
-/// has nothing new: the store looks at the heads only, the crates compare everything all the same.
+/// Times merging two replicas with the same sub-counters. In the case "all", every total of the other replica is newer:
+/// the crates compare states, and the store fetches and merges one block per total. In the case "nothing", none is
+/// newer: the store compares only heads, and the crates still compare everything.
 fn merges(criterion: &mut Criterion) {
     const KEYS: u32 = 1_000;
     let keys: Vec<DataKey> = (0..KEYS)
@@ -444,7 +443,7 @@ fn merges(criterion: &mut Criterion) {
             b.iter_batched_ref(|| ours.clone(), |ours| merge(ours, other), batch);
         });
         group.bench_function(id(CRDTS), |b| {
-            // Its merge takes the other by value; the copy is not timed.
+            // This merge takes its argument by value. The copy is not timed.
             b.iter_batched(
                 || (crdts.clone(), other_crdts.clone()),
                 |(mut ours, theirs)| {
@@ -461,7 +460,7 @@ fn merges(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Steps of a trace in memory, against only reading its lines twice as replay does.
+/// Times replaying an in-memory trace, against only parsing its lines twice as replay does.
 fn replays(criterion: &mut Criterion) {
     const STEPS: usize = 10_000;
     let trace = trace(1, 3, 100, STEPS);
@@ -473,7 +472,7 @@ fn replays(criterion: &mut Criterion) {
     let run = || replay(Cursor::new(&trace)).expect("memory can be read");
     let replayed = run();
     assert_eq!(replayed.outcome, Outcome::Conforms);
-    // Of the lines, one is the header.
+    // One line is the header.
     assert_eq!(2 * (replayed.steps as usize + 1), read());
 
     let mut group = group(criterion, "replay/steps");

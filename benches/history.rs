@@ -1,4 +1,4 @@
-//! The processor time of checking linearizability, beside `porcupine-rs` on the same generated histories.
+//! Benchmarks the CPU time of checking linearizability against `porcupine-rs`, on the same generated histories.
 //!
 //! concord's time includes converting JSON values and minimizing a violation. The baseline gets typed operations, without
 //! those that failed and without reads whose outcome is unknown.

@@ -1,4 +1,4 @@
-//! The counter on the path that nodes run: in memory against `crdts`, and as a process against Valkey.
+//! Benchmarks the counter code that nodes run: in memory against `crdts`, and as a process against Valkey.
 //!
 //! `crdts` does less: it has one counter, integers for actors, and no threads. Valkey does not replicate here, and
 //! neither does the node that it is compared with. Results are checked before or after they are timed.
@@ -160,7 +160,7 @@ fn crdts(total: u64) -> GCounter<u64> {
     counter
 }
 
-/// A node counts and reads through a `SharedCounter`. The first read of a key, which loads it, is not timed.
+/// Times increments and reads through a `SharedCounter`. The first read of a key, which loads it, is not timed.
 fn increments_and_reads(results: &mut Results<'_>) {
     let mut disk = Memory::default();
     for (key, version) in entries(1).iter() {
@@ -252,7 +252,7 @@ fn pipelines(server: &Server, key_count: usize, depth: usize) -> Vec<String> {
     keys.chunks(depth).map(|keys| server.encode(keys)).collect()
 }
 
-/// One client, with wall-clock time. Both servers sync before they respond.
+/// Measures the wall-clock time of one client's durable increments. Both servers sync before they respond.
 fn durable_increments(results: &mut Results<'_>) {
     const PIPELINES_PER_SAMPLE: usize = 100;
     for (operation, key_count, depth, goal) in [
@@ -310,7 +310,7 @@ fn durable_increments(results: &mut Results<'_>) {
     }
 }
 
-/// The store of a running node, and the time from starting a new node until it is complete.
+/// Measures the store of a running node, and the time that a new node takes to catch up.
 fn growth(results: &mut Results<'_>) {
     const KEYS: usize = 1_000;
     const DEPTH: usize = 100;

@@ -1,4 +1,4 @@
-//! Pullsync: interval sets, validation of chunks, exchanges.
+//! Benchmarks pullsync: interval sets, chunk validation and exchanges.
 
 #[path = "pullsync/chunks.rs"]
 mod chunks;

@@ -1,6 +1,6 @@
-//! What it costs to validate a log, by its length and by the number of states that the system can be in.
+//! Benchmarks log validation by the length of the log and by the number of states that the system can be in.
 //!
-//! Each log is validated by a process of its own, for its peak of memory. The peer only parses the same lines.
+//! Each log is validated in a separate process, to measure its peak memory. The baseline only parses the same lines.
 
 #[path = "common/memory.rs"]
 mod memory;
@@ -17,7 +17,7 @@ use concord::stateright::Model;
 use concord::{Check, Log};
 use serde_json::Value;
 
-/// A count that is logged, beside one of `width` secrets that never is.
+/// A model with a logged count and a hidden value, which is one of `width` and is never logged.
 struct Counter {
     width: u32,
     period: u32,
@@ -83,12 +83,12 @@ impl Model for Replicas {
     }
 }
 
-/// Returns the seconds that it takes to validate the logs of three nodes that nothing orders, the best of five runs.
+/// Returns the seconds to validate the mutually unordered logs of three nodes, as the best of five runs.
 fn three_nodes(increments: u64) -> Result<f64> {
     let (mut texts, mut values) = ([const { String::new() }; 3], [0; 3]);
     for total in 1..=increments {
         let node = (total * total / 7 % 3) as usize;
-        // A node hears of the others' increments only now and then.
+        // A node receives the others' increments only occasionally.
         values[node] = if total % 50 == 0 {
             total
         } else {

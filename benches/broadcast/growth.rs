@@ -1,4 +1,4 @@
-//! What a message costs as channels hold more.
+//! Measures the cost of a message as channels hold more messages.
 
 use std::hint::black_box;
 

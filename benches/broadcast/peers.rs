@@ -1,5 +1,5 @@
-//! Channels as one would write them: the oldest message gives way, what is dropped or refused is
-//! counted, and there is an end.
+//! Straightforward baseline channels that drop the oldest message when full, count dropped and rejected messages, and
+//! can be closed.
 
 use std::collections::VecDeque;
 use std::sync;
@@ -9,31 +9,31 @@ use crossbeam_queue::ArrayQueue;
 
 use super::Message;
 
-/// What is measured.
+/// The interface of a benchmarked channel.
 pub(crate) trait Channel: Send + Sync + 'static {
-    /// Keeps at most `capacity` messages.
+    /// Returns a channel that keeps at most `capacity` messages.
     fn of(capacity: usize) -> Self;
 
-    /// If there is no room, the oldest message is dropped; after the end, this one.
+    /// Queues a message, dropping the oldest one if the channel is full. Rejects the message if the channel is closed.
     fn receive(&self, message: Message);
 
     fn try_next(&self) -> Option<Message>;
 
-    /// Waits for a message; none after the end.
+    /// Waits for a message. Returns `None` once the channel is closed and empty.
     fn next(&self) -> Option<Message>;
 
     fn close(&self);
 
-    /// How many were received, returned, dropped, and came after the end.
+    /// Returns the numbers of received, returned, dropped and rejected messages.
     fn counts(&self) -> [u64; 4];
 }
 
-/// A lock and a variable of condition.
+/// A mutex with a condition variable.
 pub(crate) trait Monitor: Default + Send + Sync + 'static {
     /// Calls `visit` under the lock.
     fn visit<T>(&self, visit: impl FnOnce(&mut Inner) -> T) -> T;
 
-    /// Visits again and again until there is an answer, and waits in between.
+    /// Calls `visit` under the lock until it returns a value, and waits for a notification between calls.
     fn wait<T>(&self, visit: impl FnMut(&mut Inner) -> Option<T>) -> T;
 
     fn notify(&self);
@@ -42,7 +42,7 @@ pub(crate) trait Monitor: Default + Send + Sync + 'static {
 /// A queue behind a lock.
 pub(crate) struct Locked<M>(M);
 
-/// What the lock guards.
+/// The queue and counters that the lock guards.
 #[derive(Default)]
 pub(crate) struct Inner {
     pending: VecDeque<Message>,
@@ -52,7 +52,7 @@ pub(crate) struct Inner {
     returned: u64,
     dropped: u64,
     rejected: u64,
-    /// Nobody is notified if nobody waits.
+    /// The number of waiting consumers. Senders skip the notification if it is zero.
     waiting: usize,
 }
 
@@ -171,7 +171,7 @@ impl Monitor for ParkingLot {
     }
 }
 
-/// A queue without a lock; there is one only to wait.
+/// A lock-free queue. Its mutex is used only for waiting.
 pub(crate) struct LockFree {
     pending: ArrayQueue<Message>,
     closed: AtomicBool,
@@ -186,17 +186,17 @@ pub(crate) struct LockFree {
 
 impl LockFree {
     fn notify(&self) {
-        // Else the message could become visible only after nobody was found waiting.
+        // Without the fence, the message could become visible only after this thread found no waiter.
         fence(Ordering::SeqCst);
         if self.waiting.load(Ordering::SeqCst) > 0 {
-            // Whoever waits has either seen the change or waits already.
+            // Once the lock is acquired, each consumer has either seen the change or is already waiting.
             drop(self.lock.lock());
             self.changed.notify_all();
         }
     }
 
     fn answer(&self) -> Option<Option<Message>> {
-        // Closed first: what is there after that is the last.
+        // Read the flag first: if it is set and the queue is then empty, the stream has ended.
         let closed = self.closed.load(Ordering::SeqCst);
         match self.try_next() {
             None if !closed => None,

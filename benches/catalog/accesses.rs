@@ -1,7 +1,7 @@
-//! Recording accesses on two threads, to routes that were looked up before: every route in turn, or always the same.
-//! Each is counted exactly, which is checked when all is measured.
+//! Benchmarks recording accesses from two threads to routes that were already looked up: either every route in turn, or
+//! a single route. The counts are checked for exactness afterwards.
 //!
-//! Peers only count: nothing there notices that a route is hot, and none of their counts outlives its table.
+//! The baselines only count: they do not detect hot routes, and their counts do not survive a change of table.
 
 use std::collections::HashMap;
 use std::hint::black_box;
@@ -28,7 +28,7 @@ const ATOMIC: &str = "AtomicU64 of each route";
 
 const ROUTES: usize = 1_000;
 
-/// Accesses in a sample of each thread. Fewer of those that take longer, so that samples are short.
+/// The number of accesses per thread in a sample. Slower implementations use `EACH_SLOW`, to keep samples short.
 const EACH: usize = 20_000;
 const EACH_SLOW: usize = 2_000;
 
@@ -41,7 +41,7 @@ pub(super) fn goals(goals: &mut Goals) {
     accesses(goals, "one route", &[0; EACH]);
 }
 
-/// What a thread holds of an engine.
+/// One thread's handle to the engine, and the routes that it looked up.
 type Held = (Accessor, Vec<(Found, Key)>);
 
 struct Ours {
@@ -88,7 +88,7 @@ impl Ours {
 
 fn accesses(goals: &mut Goals, how: &str, order: &[usize]) {
     let [counted, by_key] = [0; 2].map(Ours::new);
-    // More than is counted here: what is measured is that somebody would notice.
+    // The threshold is never reached, so only the cost of checking it is measured.
     let hot = Ours::new(u64::MAX / 2);
     let mutex: Mutex<HashMap<u64, u64>> = Mutex::default();
     let rw_lock: RwLock<HashMap<u64, AtomicU64>> = RwLock::new(

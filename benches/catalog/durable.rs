@@ -1,4 +1,4 @@
-//! Saves, and what a watcher asks for, on a store in memory.
+//! Benchmarks saves and a watcher's syncs on the in-memory store.
 
 use std::hint::black_box;
 
@@ -14,14 +14,14 @@ type Criterion = super::Criterion;
 
 const SETTINGS: Settings = Settings::strict(Level::Two);
 
-/// A store that holds this table as version 1.
+/// Returns a store that holds `table` as version 1.
 fn seeded(table: &[Route]) -> Memory {
     let mut store = Memory::default();
     save(&mut store, 0, table.to_vec());
     store
 }
 
-/// Replaces version `expected`.
+/// Saves `table` as the successor of version `expected`.
 fn save(store: &mut Memory, expected: u64, table: Vec<Route>) {
     let plan = SavePlan::prepare(store, &SETTINGS, expected, table)
         .expect("the table is sound, and the next");
@@ -31,7 +31,7 @@ fn save(store: &mut Memory, expected: u64, table: Vec<Route>) {
     assert_eq!(saved.version, expected + 1);
 }
 
-/// The table, one route of another group.
+/// Returns a copy of `table` whose first route belongs to `group`.
 fn changed(table: &[Route], group: u64) -> Vec<Route> {
     let mut table = table.to_vec();
     table[0].group = group;
@@ -54,7 +54,7 @@ pub(super) fn save_one(table: &[Route]) -> impl FnMut(&mut Bencher<'_, CpuTime>)
     }
 }
 
-/// A save that changes one route of many.
+/// Times a save that changes one route of a large table.
 pub(super) fn saved(criterion: &mut Criterion) {
     let mut group = group(criterion, "catalog/save");
     for count in [100, 10_000] {
@@ -66,7 +66,7 @@ pub(super) fn saved(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Deltas since a version, against a whole snapshot.
+/// Times syncing by deltas against syncing by a whole snapshot.
 pub(super) fn synced(criterion: &mut Criterion) {
     const VERSIONS: u64 = 128;
     let mut group = group(criterion, "catalog/changes");

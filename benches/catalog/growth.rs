@@ -1,4 +1,4 @@
-//! What lookups and changes cost as the table grows.
+//! Measures the cost of lookups and changes as the route table grows.
 
 use std::hint::black_box;
 

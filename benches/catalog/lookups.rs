@@ -1,8 +1,9 @@
-//! Looking up the owner of a key, in tables of every size and keys of both shapes. Answers are compared before
-//! anything is timed.
+//! Benchmarks looking up the route that owns a key, for several table sizes and both key shapes. Results are compared
+//! before anything is timed.
 //!
-//! Not quite like for like: `rangemap` and `blart` are not shared, so nobody could replace their tables; and `blart`
-//! demands keys of which none begins another, so here it has keys of one length, and a catalog could not use it.
+//! The baselines do less: `rangemap` and `blart` are not shared between threads, so their tables cannot be replaced
+//! concurrently. `blart` also requires that no key is a prefix of another, so it gets fixed-length keys here and could
+//! not serve a real catalog.
 
 use std::cell::RefCell;
 use std::hint::black_box;
@@ -31,7 +32,7 @@ const RANGEMAP: &str = "rangemap 1.8.0";
 const BLART: &str = "blart 0.6.0";
 const NUMBERS: &str = "limit: Eytzinger over u64";
 
-/// So many that going through them does not leave a table in the caches that is larger than these.
+/// The number of keys to look up: enough that a table larger than the CPU caches does not stay cached.
 const ASKED: usize = 1 << 18;
 pub(super) const AT_ONCE: usize = 1 << 10;
 
@@ -47,7 +48,7 @@ fn answers<K>(table: &impl Table<K>, asked: &[K]) -> Vec<Option<u64>> {
     asked.iter().map(|key| table.owner(key)).collect()
 }
 
-/// Looks up some of the keys, others each time, and returns something that depends on all answers.
+/// Returns a closure that looks up the next batch of keys on each call, and returns a checksum of the results.
 pub(super) fn look<'a, T>(
     asked: &'a [T],
     answer: impl Fn(&T) -> u64 + 'a,
@@ -123,7 +124,7 @@ fn lookups<K: Shape>(goals: &mut Goals, count: usize) {
     }
 }
 
-/// One list that is published, against one that nobody else has: what it costs that it may be replaced.
+/// Measures the cost of making a route list replaceable, by comparing a published list with an unshared one.
 fn published(goals: &mut Goals, count: usize) {
     const HELD: &str = "published Vec, binary search";
     const CACHED: &str = "published Vec, kept";
@@ -153,7 +154,7 @@ fn published(goals: &mut Goals, count: usize) {
     }
 }
 
-/// Tables from a snapshot, checked and installed: what readers then need not do.
+/// Times validating and installing a snapshot's table, which is the work that readers are spared.
 pub(super) fn built(criterion: &mut Criterion) {
     let mut group = group(criterion, "catalog/snapshot");
     for count in [1_000, 100_000] {

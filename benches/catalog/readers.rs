@@ -1,4 +1,4 @@
-//! Two threads look up while a third replaces the table every half millisecond.
+//! Benchmarks lookups from two threads while a third replaces the table every half millisecond.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
@@ -20,7 +20,7 @@ const PERIOD: Duration = Duration::from_micros(500);
 
 type Key = [u8; 16];
 
-/// Which table is looked at now, and therefore replaced.
+/// The index of concord's table. The writer replaces only the table that is being measured.
 const OURS: usize = 0;
 const THEIRS: usize = 1;
 
@@ -65,7 +65,7 @@ pub(super) fn goals(goals: &mut Goals) {
     goals.record("R6", &what, AtLeast(1.2), [CONCORD, LOCKED], &group);
 }
 
-/// Replaces the table that is looked at until it is over; returns how often, by table.
+/// Replaces the table that is being measured until `is_over` is set. Returns the number of replacements of each table.
 fn replace(
     current: &AtomicUsize,
     is_over: &AtomicBool,

@@ -1,5 +1,4 @@
-//! Tables of routes, and structures that find the owner of a key in them: ours, those of other crates, and what the
-//! original does.
+//! Generated route tables, and the lookup structures to compare: concord's, those of other crates, and upstream's.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,7 +13,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use rangemap::RangeMap;
 
-/// The two shapes of keys. Both have a length of their own, as some peers need it.
+/// A kind of generated key. Each kind has a fixed length, because some baselines require it.
 pub(super) trait Shape:
     blart::OrderedBytes + blart::NoPrefixesBytes + Copy + Ord + for<'a> TryFrom<&'a [u8]>
 {
@@ -26,7 +25,7 @@ pub(super) trait Shape:
     fn bytes(&self) -> &[u8];
 }
 
-/// Random bytes.
+/// Keys of random bytes.
 impl Shape for [u8; 16] {
     const NAME: &'static str = "16 random bytes";
     const SMALLEST: Self = [0; 16];
@@ -40,7 +39,7 @@ impl Shape for [u8; 16] {
     }
 }
 
-/// A long beginning that all keys share, two numbers and more that they share in between.
+/// Keys of the form `/tenant/N/user/M`, which share long prefixes.
 impl Shape for [u8; 28] {
     const NAME: &'static str = "tenants and users";
     const SMALLEST: Self = [0; 28];
@@ -59,7 +58,7 @@ impl Shape for [u8; 28] {
     }
 }
 
-/// So many routes without gaps; the first begins with the empty key.
+/// Returns `count` routes without gaps. The first starts at the empty key.
 pub(super) fn routes<K: Shape>(count: usize) -> Vec<Route> {
     let mut random = ChaCha8Rng::seed_from_u64(1);
     let mut starts: Vec<K> = Vec::new();
@@ -77,7 +76,7 @@ pub(super) fn routes<K: Shape>(count: usize) -> Vec<Route> {
         .collect()
 }
 
-/// Anywhere; one of sixteen where a route begins.
+/// Returns `count` random keys to look up. One in sixteen is the start of a route.
 pub(super) fn asked<K: Shape>(routes: &[Route], count: usize) -> Vec<K> {
     let mut random = ChaCha8Rng::seed_from_u64(2);
     let mut key = |at: usize| {
@@ -90,14 +89,14 @@ pub(super) fn asked<K: Shape>(routes: &[Route], count: usize) -> Vec<K> {
     (0..count).map(&mut key).collect()
 }
 
-/// What finds the id of the route that owns a key.
+/// A structure that finds the id of the route that owns a key.
 pub(super) trait Table<K> {
     fn of(routes: &[Route]) -> Self;
 
     fn owner(&self, key: &K) -> Option<u64>;
 }
 
-/// The engine that threads share.
+/// Looks up keys directly in concord's shared engine.
 impl<K: Shape> Table<K> for SharedEngine {
     fn of(routes: &[Route]) -> Self {
         let engine = Self::new(Settings::strict(Level::One), false, 0, 2);
@@ -110,7 +109,7 @@ impl<K: Shape> Table<K> for SharedEngine {
     }
 }
 
-/// What one of these threads holds.
+/// One thread's reader of concord's shared engine.
 pub(super) struct Ours(RefCell<Reader>);
 
 impl<K: Shape> Table<K> for Ours {
@@ -125,7 +124,7 @@ impl<K: Shape> Table<K> for Ours {
     }
 }
 
-/// One list under a lock, as the original has it.
+/// A route list under a lock, as in upstream.
 pub(super) struct Locked(pub(super) RwLock<Vec<EngineRoute>>);
 
 impl<K: Shape> Table<K> for Locked {
@@ -139,7 +138,7 @@ impl<K: Shape> Table<K> for Locked {
     }
 }
 
-/// An end and an id.
+/// A route's end key and id.
 type Owner = (Option<Bytes>, u64);
 
 fn reaches(owner: &Owner, key: &[u8]) -> Option<u64> {
@@ -166,7 +165,7 @@ impl<K: Shape> Table<K> for Tree {
     }
 }
 
-/// A map of ranges, with the keys of a catalog, which have any length.
+/// A `rangemap` with variable-length keys, like those of a catalog.
 pub(super) struct Ranges(RangeMap<Bytes, u64>);
 
 impl Table<Bytes> for Ranges {
@@ -201,10 +200,10 @@ impl<K: Shape> Table<K> for blart::TreeMap<K, Owner> {
     }
 }
 
-/// What no search over as many numbers can do much better: bare numbers in Eytzinger's order, and no keys.
+/// A practical lower bound for search time: plain integers in Eytzinger order instead of keys.
 pub(super) struct Limit(Vec<u64>);
 
-/// Random ones.
+/// Returns `count` seeded random numbers.
 pub(super) fn numbers(count: usize) -> Vec<u64> {
     let mut random = ChaCha8Rng::seed_from_u64(count as u64);
     (0..count).map(|_| random.random()).collect()

@@ -1,4 +1,4 @@
-//! What it costs to deliver a message as more are held back, and as the group grows.
+//! Measures the cost of delivering a message as more messages are buffered, and as the group grows.
 
 use std::hint::black_box;
 
@@ -8,13 +8,13 @@ use super::groups::{SIZES, group};
 use super::histories::{Arrivals, Order};
 use super::{Criterion, deliver};
 
-/// So many messages, delivered where the size is that of the group.
+/// The number of messages to deliver when the group size varies.
 const MESSAGES: usize = 1_000;
 
 pub(crate) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "causal/growth");
     for size in SIZES {
-        // All but the last to arrive wait for it.
+        // Every message is buffered until the last one arrives.
         let held = Arrivals::new(3, size, Order::Reversed);
         assert_eq!(deliver(&held).len(), size);
         group.throughput(Throughput::Elements(size as u64));

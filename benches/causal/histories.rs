@@ -1,4 +1,4 @@
-//! What a group sends, and in which order it arrives.
+//! Generates the messages that a group sends, and their arrival order.
 
 use concord::systems::causal::{Clock, Message, Node};
 use rand::seq::SliceRandom as _;
@@ -8,9 +8,9 @@ use rand_chacha::ChaCha8Rng;
 /// Messages of a group, and the order in which they arrive at a node that sends nothing.
 pub(crate) struct Arrivals {
     pub(crate) members: usize,
-    /// In the order in which they were sent.
+    /// The messages in send order.
     pub(crate) sent: Vec<Message>,
-    /// By place among those sent.
+    /// The arrival order, as indices into `sent`.
     pub(crate) order: Vec<usize>,
 }
 
@@ -18,18 +18,18 @@ const IN_FLIGHT: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Order {
-    /// Shuffled within windows of so many.
+    /// Messages are shuffled within windows of this size.
     Window(usize),
     Reversed,
 }
 
 impl Arrivals {
-    /// Anybody may send next. Who does has delivered all but the last few messages of the others, up to
-    /// [`IN_FLIGHT`].
+    /// Generates a history with random senders. Each sender has delivered all messages of the others, except at most
+    /// the last [`IN_FLIGHT`].
     pub(crate) fn new(members: usize, messages: usize, order: Order) -> Self {
         let mut random = ChaCha8Rng::seed_from_u64(1);
         let mut sent: Vec<Message> = Vec::with_capacity(messages);
-        // By sender: how many of all messages it has delivered, and its clock.
+        // For each sender: the number of messages that it has delivered, and its clock.
         let mut known = vec![(0, Clock::zero(members)); members];
         for number in 0..messages {
             let place = random.random_range(0..members);

@@ -1,11 +1,11 @@
-//! The scan of the receive log as the text defines it, on any clocks.
+//! The specification's naive delivery algorithm, which rescans the receive log, generic over the clock type.
 
 use concord::systems::causal::{Clock, Deliverability, Message, Node};
 use crdts::{CmRDT as _, Dot, VClock};
 
 use super::histories::Arrivals;
 
-/// A clock that can tell what to do with a message.
+/// A vector clock that decides whether a message is deliverable.
 pub(crate) trait Vector: Sized {
     fn zero(members: usize) -> Self;
     fn stamp(message: &Message) -> Self;
@@ -21,10 +21,10 @@ pub(crate) enum Verdict {
     Wait,
 }
 
-/// Received messages, of which all are looked at again after each action.
+/// A receive log that is rescanned in full after each action.
 pub(crate) struct Rescan<C: Vector> {
     members: usize,
-    /// By place among those sent.
+    /// The sender and clock of each message, in send order.
     sent: Vec<(Node, C)>,
     order: Vec<usize>,
 }
@@ -41,7 +41,7 @@ impl<C: Vector> Rescan<C> {
         }
     }
 
-    /// The places of the messages in the order of their delivery, each received alone.
+    /// Receives the messages one at a time, and returns their send indices in delivery order.
     pub(crate) fn deliver(&self) -> Vec<usize> {
         let mut clock = C::zero(self.members);
         let mut delivered = Vec::with_capacity(self.order.len());

@@ -27,9 +27,9 @@ pub(crate) struct Cost {
     pub(crate) states: usize,
     pub(crate) cpu: Duration,
     wall: Duration,
-    /// Processor time that the rest of the machine took meanwhile.
+    /// The CPU time that other processes used during the search.
     others: Duration,
-    /// By how much the search raised the peak of memory; not known of Spin.
+    /// The increase in peak memory that the search caused. Not measured for Spin.
     bytes: u64,
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum Quantity {
 }
 
 impl Quantity {
-    /// Wall time is invalid if other processes took cores away.
+    /// Returns whether the measurement is valid. Wall time is invalid if other processes competed for the cores.
     pub(crate) fn is_valid(self, cost: Cost) -> bool {
         let max_others = cost.wall.mul_f64(1.0 - TOGETHER);
         !matches!(self, Quantity::Wall) || cost.others <= max_others
@@ -140,28 +140,28 @@ fn measured(cpu: fn() -> Duration, search: impl FnOnce() -> usize) -> Cost {
     }
 }
 
-/// Of all threads, also those that have ended.
+/// Returns the CPU time of all threads of this process, including those that have ended.
 fn own_cpu() -> Duration {
     CpuTime(ClockId::ProcessCPUTime).now()
 }
 
-/// Of all processes that this one started and waited for.
+/// Returns the CPU time of all child processes that were waited for.
 fn cpu_of_children() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").expect("Linux tells");
-    // The name of the program may hold blanks; it ends with the last parenthesis.
+    // The program's name may contain spaces, and ends at the last parenthesis.
     let (_, fields) = stat.rsplit_once(") ").expect("a name in parentheses");
     ticks(fields, &[13, 14])
 }
 
-/// Of all that ran on this machine, and what its host took away.
+/// Returns the CPU time used on the whole machine, including time stolen by the hypervisor.
 fn cpu_of_machine() -> Duration {
     let stat = fs::read_to_string("/proc/stat").expect("Linux tells");
     let all = stat.lines().find_map(|line| line.strip_prefix("cpu  "));
-    // Between them stand the times of idling and of waiting for disks.
+    // Fields 3 and 4 are idle time and I/O wait.
     ticks(all.expect("the sum of all cores"), &[0, 1, 2, 5, 6, 7])
 }
 
-/// The sum of these fields, each a number of ticks of the kernel's accounts.
+/// Returns the sum of the selected fields, each of which counts kernel clock ticks.
 fn ticks(fields: &str, which: &[usize]) -> Duration {
     /// The length of a tick in `/proc` (`USER_HZ` is 100), independent of the kernel's timer frequency.
     const MILLISECONDS: u64 = 10;

@@ -1,4 +1,4 @@
-//! What a state costs the checker as there are more of them.
+//! Measures the checker's cost per state as the state space grows.
 
 use std::hint::black_box;
 
@@ -9,7 +9,7 @@ use criterion::{BenchmarkId, Throughput};
 use super::Criterion;
 use super::groups::group;
 
-/// Points along the side of a grid, and about how many there are.
+/// The side length of each grid, and its approximate number of states.
 const GRIDS: [(u32, usize); 4] = [
     (32, 1_000),
     (100, 10_000),

@@ -29,7 +29,7 @@ pub(crate) enum Engine {
     Disk,
     Bfs,
     Dfs,
-    /// Only for the hand-packed two-phase commit.
+    /// The Spin model checker. Only for the hand-packed two-phase commit.
     Spin,
 }
 

@@ -12,10 +12,10 @@ use super::search::Engine::{self, Bfs, Checkpoint, Concord, Declared, DepthFirst
 use super::search::Search;
 use super::spaces::{Class, SPACES, Space};
 
-/// Runs are merged by this name, so it does not say which search was faster.
+/// The baseline's label. Runs are merged by label, so it must not depend on which search was faster.
 const FASTER: &str = "stateright 0.31, faster of BFS and DFS";
 
-/// From this many states on, the states dominate the peak memory.
+/// The minimum number of states at which states dominate the peak memory.
 const MIN_STATES_FOR_MEMORY: usize = 1_000_000;
 
 /// The id, the spaces, concord's engine, and the minimum speedup of each space and of their median.
@@ -31,7 +31,7 @@ const SPEED_GOALS: [(&str, Class, Engine, f64, Option<f64>); 6] = [
 /// One run of the goals.
 struct Table<'a> {
     goals: &'a mut Goals,
-    /// Rows share searches, so that each is made once in a run.
+    /// The cached cost of each search, so that rows that share a search run it only once.
     costs: HashMap<(&'static str, Search), Cost>,
 }
 

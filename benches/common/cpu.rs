@@ -1,5 +1,4 @@
-//! Time that processors spent on this program. Other work on the machine lengthens it far less than
-//! it lengthens the time on the wall, which here is mostly spent waiting for a core.
+//! CPU time as a criterion measurement. Other load on the machine affects it far less than wall-clock time.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Groups of criterion, all measured alike.
+//! Criterion benchmark groups with common settings.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use criterion::{BenchmarkGroup, Criterion};
 
 use crate::common::cpu::CpuTime;
 
-/// What a growth begins with, and 10, 100 and 1000 times as much.
+/// The input sizes of the benchmarks that measure growth.
 pub(crate) const SIZES: [usize; 4] = [100, 1_000, 10_000, 100_000];
 
-/// A group of this name.
+/// Returns a benchmark group with the common settings.
 pub(crate) fn group<'a>(
     criterion: &'a mut Criterion<CpuTime>,
     name: &str,
@@ -18,12 +18,12 @@ pub(crate) fn group<'a>(
     group.sample_size(15);
     group.warm_up_time(Duration::from_millis(300));
     group.measurement_time(Duration::from_millis(1500));
-    // As many as criterion takes by itself are computed for three times as long as it measures here.
+    // Criterion's default number of resamples would take three times as long as the measurement.
     group.nresamples(10_000);
     group
 }
 
-/// Runs groups as criterion's own `main` does: with an index of all that was ever measured.
+/// Runs `groups` and then writes the summary of all results, as criterion's own `main` does.
 pub(crate) fn run(groups: fn()) {
     crate::common::enter_workspace();
     groups();

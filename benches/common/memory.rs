@@ -1,8 +1,8 @@
-//! Memory as a measurement.
+//! Measures memory use.
 
 use std::fs;
 
-/// The most memory that this process ever had.
+/// Returns the peak memory of this process in bytes.
 pub(crate) fn peak_bytes() -> u64 {
     let status = fs::read_to_string("/proc/self/status").expect("Linux tells");
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

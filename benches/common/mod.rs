@@ -1,8 +1,7 @@
-//! What benches share: processor time as a measurement, and how goals are measured.
+//! Support code for the benches: CPU time as a measurement, and the measurement of performance goals.
 //!
-//! Groups of criterion show how long things take. Goals are ratios, and are measured apart from
-//! them: by [`rounds`] for one thread, by [`pairs`] for two. All goals are measured once, then all
-//! once more, and so on, [`RUNS`] times; the median of these runs decides.
+//! Criterion groups report absolute times. Goals are ratios and are measured separately, by [`rounds`] for one thread
+//! and by [`pairs`] for two. The whole set of goals is measured [`RUNS`] times in sequence, and the median run decides.
 
 pub(crate) mod cpu;
 pub(crate) mod pairs;
@@ -20,14 +19,14 @@ use cpu::CpuTime;
 
 const RUNS: usize = 3;
 
-/// What was measured of each variant of a group, by name.
+/// The measurements of the implementations that a group compares, by name.
 pub(crate) type Group = BTreeMap<&'static str, Measured>;
 
-/// What was measured of a variant.
+/// The measurement of one implementation.
 pub(crate) struct Measured {
-    /// Nanoseconds of one operation; none if too few samples were valid.
+    /// The median nanoseconds per operation, or `None` if too few samples were valid.
     pub(crate) median: Option<f64>,
-    /// Where samples can be invalid.
+    /// The sample counts, for measurements whose samples can be invalid.
     pub(crate) samples: Option<Samples>,
 }
 
@@ -40,7 +39,7 @@ impl fmt::Display for Measured {
     }
 }
 
-/// The goals of one bench, as far as they are measured.
+/// The goals of one bench, with their measurements so far.
 pub(crate) struct Goals(Vec<Goal>);
 
 /// Changes to the workspace root. Cargo starts benches in `benches/`, but a relative `CRITERION_HOME` or
@@ -49,10 +48,10 @@ pub(crate) fn enter_workspace() {
     env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).expect("the workspace exists");
 }
 
-/// Runs `measure`, which records each goal once, as often as needed and leaves the results of the
-/// bench of this name where `concord report` finds them. Does nothing unless benches are run (not only
-/// tried out) and asked for everything, or for `goals`: with options of criterion somebody compares
-/// functions with what they were before, and goals would take minutes.
+/// Runs `measure`, which records each goal once, [`RUNS`] times, and saves the results of `bench` for `concord report`.
+///
+/// Does nothing unless this is a real bench run with no arguments or with `goals`. Criterion options mean that the user
+/// is comparing with a saved baseline, and the goals would add minutes.
 pub(crate) fn measure(bench: &str, measure: impl Fn(&mut Goals)) {
     if is_bench() && arguments().iter().all(|argument| argument == "goals") {
         let goals = repeat(bench, measure);
@@ -62,7 +61,7 @@ pub(crate) fn measure(bench: &str, measure: impl Fn(&mut Goals)) {
     }
 }
 
-/// Runs `measure` as often as needed and leaves nothing behind.
+/// Runs `measure` repeatedly, and returns the goals without saving them.
 pub(crate) fn repeat(bench: &str, measure: impl Fn(&mut Goals)) -> Goals {
     let mut goals = Goals(Vec::new());
     for run in 1..=RUNS {
@@ -72,15 +71,15 @@ pub(crate) fn repeat(bench: &str, measure: impl Fn(&mut Goals)) -> Goals {
     goals
 }
 
-/// Cargo says so to benches that are run, not only tried out.
+/// The argument that Cargo passes to a real bench run, but not to a test run.
 const BENCH: &str = "--bench";
 
-/// Whether benches are run, not only tried out.
+/// Returns whether this is a real bench run, as opposed to a test run.
 pub(crate) fn is_bench() -> bool {
     env::args().any(|argument| argument == BENCH)
 }
 
-/// What this program is asked for: nothing, names, or options of criterion.
+/// Returns the user's arguments: name filters or criterion options.
 pub(crate) fn arguments() -> Vec<String> {
     let arguments = env::args().skip(1);
     arguments.filter(|argument| argument != BENCH).collect()
@@ -91,7 +90,7 @@ fn thread_time() -> Duration {
 }
 
 impl Goals {
-    /// Records how the first of these variants of a group compares with the second.
+    /// Records a goal that compares the first named implementation of a group with the second.
     pub(crate) fn record(
         &mut self,
         id: &str,

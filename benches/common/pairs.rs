@@ -1,6 +1,5 @@
-//! What two threads do at once, timed on the wall. Only samples in which the threads really ran
-//! together count: on a machine with other work one of them often waits for a core, and the other
-//! then has everything to itself.
+//! Measures the wall-clock time of work that two threads do concurrently. A sample counts only if the threads really
+//! ran simultaneously: on a busy machine one often waits for a core, and the other then runs without contention.
 
 use std::hint;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,21 +16,21 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
 use super::{Group, Measured, thread_time};
 
-/// Valid samples that a variant needs, and with which it is done.
+/// The minimum number of valid samples for a result. Sampling stops at `ENOUGH`.
 const FEWEST: usize = 9;
 const ENOUGH: usize = 31;
 
 const MOST_ROUNDS: usize = 200;
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// Two threads that both have a core pass a meeting in less; they wait no longer to get there.
+/// The maximum time that two running threads need to pass a [`Meeting`]. They keep trying for at most `PATIENCE`.
 const PASSES: Duration = Duration::from_micros(20);
 const PATIENCE: Duration = Duration::from_millis(200);
 
-/// The part of its time in which a thread that ran undisturbed had a core.
+/// The minimum fraction of a sample that a thread must spend on a core to count as undisturbed.
 pub(crate) const TOGETHER: f64 = 0.9;
 
-/// Variants by name.
+/// The two-thread implementations to compare, by name.
 pub(crate) struct Pairs<'a> {
     together: f64,
     variants: Vec<Variant<'a>>,
@@ -40,9 +39,9 @@ pub(crate) struct Pairs<'a> {
 struct Variant<'a> {
     name: &'static str,
     threads: Threads,
-    /// Operations of all threads in one sample.
+    /// The total number of operations of all threads in one sample.
     operations: u64,
-    /// The part of the thread of this number.
+    /// The work of one thread, given its index.
     part: Box<dyn Fn(usize) + Sync + 'a>,
 }
 
@@ -52,15 +51,15 @@ pub(crate) enum Threads {
     Two,
 }
 
-/// What became of a variant so far.
+/// The samples of one implementation so far.
 #[derive(Default)]
 struct Paired {
-    /// Wall nanoseconds of one operation, by valid sample.
+    /// The wall-clock nanoseconds per operation of each valid sample.
     valid: Vec<f64>,
     tries: usize,
 }
 
-/// When a thread did its part, and for how long it had a core.
+/// The interval in which a thread did its work, and the CPU time that it got.
 struct Span {
     start: Instant,
     end: Instant,
@@ -68,7 +67,7 @@ struct Span {
 }
 
 impl<'a> Pairs<'a> {
-    /// Samples are valid if every thread had a core for this part of the time.
+    /// Returns an empty set, in which a sample is valid if every thread had a core for the fraction `together` of it.
     pub(crate) fn new(together: f64) -> Self {
         Self {
             together,
@@ -76,8 +75,8 @@ impl<'a> Pairs<'a> {
         }
     }
 
-    /// Adds what `threads` do: `part` of each by its number, `operations` in all. A sample should
-    /// take a fraction of a millisecond, so that it often fits between two turns of other programs.
+    /// Adds an implementation in which each of `threads` threads calls `part` with its index, for `operations`
+    /// operations in total. A sample should take well under a millisecond, so that it is rarely preempted.
     pub(crate) fn add(
         &mut self,
         name: &'static str,
@@ -93,7 +92,7 @@ impl<'a> Pairs<'a> {
         });
     }
 
-    /// Samples all variants in shuffled order, until each has enough or all tries are used up.
+    /// Samples all implementations in shuffled order, until each has enough samples or the attempts run out.
     pub(crate) fn measure(self) -> Group {
         let variants = &self.variants;
         let mut paired: Vec<Paired> = variants.iter().map(|_| Paired::default()).collect();
@@ -188,7 +187,7 @@ impl Span {
     }
 }
 
-/// Where two threads wait until both have a core.
+/// A spin barrier at which two threads wait until both have a core.
 #[derive(Default)]
 struct Meeting {
     arrived: AtomicUsize,
@@ -196,9 +195,9 @@ struct Meeting {
 }
 
 impl Meeting {
-    /// Lets both threads go on at the same time. They spin: one that sleeps or yields would not be
-    /// there when the other one gets its core. Passing twice without delay shows that both have one;
-    /// after some time without that they go on all the same.
+    /// Releases both threads at the same time. They spin, because a thread that sleeps or yields would be absent when
+    /// the other gets its core. Passing twice without delay shows that both are running. After `PATIENCE`, they
+    /// continue anyway.
     fn attend(&self, thread: usize) {
         let start = Instant::now();
         loop {
@@ -225,8 +224,8 @@ impl Meeting {
     }
 }
 
-/// Keeps the calling thread on one of the first two cores that it may use, if it may use two: a busy
-/// scheduler leaves two threads on one core for long.
+/// Pins the calling thread to one of the first two allowed cores, if there are two. A busy scheduler can otherwise
+/// leave both threads on one core for a long time.
 #[cfg(target_os = "linux")]
 fn stay(allowed: &CpuSet, thread: usize) {
     let mut cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));

@@ -1,7 +1,6 @@
-//! Ways to do the same, timed side by side: a round takes a sample of each, in shuffled order, so
-//! that what changes on the machine meanwhile meets all of them alike. Criterion measures one
-//! function for seconds before it turns to the next; a ratio between two functions then holds what
-//! happened in between.
+//! Times alternative implementations side by side. Each round samples all of them in shuffled order, so that changes in
+//! machine load affect them equally. Criterion measures one function for seconds before the next, so its ratios include
+//! such changes.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -15,10 +14,10 @@ use super::{Group, Measured, thread_time};
 
 const ROUNDS: usize = 31;
 
-/// A thousand times what it takes to read the clock.
+/// The target duration of a sample: a thousand times the cost of reading the clock.
 const SAMPLE: Duration = Duration::from_millis(1);
 
-/// Variants by name. Each is timed by the processor time of this thread.
+/// The implementations to compare, by name. Each is timed by this thread's CPU time.
 pub(crate) struct Rounds<'a> {
     variants: Vec<Variant<'a>>,
     count: usize,
@@ -26,11 +25,11 @@ pub(crate) struct Rounds<'a> {
 
 struct Variant<'a> {
     name: &'static str,
-    /// Calls in a sample.
+    /// The number of calls in a sample.
     calls: u64,
-    /// Times so many calls.
+    /// Times the given number of calls.
     time: Box<dyn FnMut(u64) -> Duration + 'a>,
-    /// Nanoseconds of a call.
+    /// The nanoseconds per call of each sample.
     samples: Vec<f64>,
 }
 
@@ -44,7 +43,7 @@ impl Default for Rounds<'_> {
 }
 
 impl<'a> Rounds<'a> {
-    /// Fewer of them, for variants that take half a second.
+    /// Returns a set with only five rounds, for implementations that take half a second.
     #[allow(dead_code, reason = "each bench takes what it needs")]
     pub(crate) fn few() -> Self {
         Self {
@@ -53,7 +52,7 @@ impl<'a> Rounds<'a> {
         }
     }
 
-    /// Adds a variant: one call of `call`.
+    /// Adds an implementation whose operation is one call of `call`.
     pub(crate) fn add<R>(&mut self, name: &'static str, mut call: impl FnMut() -> R + 'a) {
         self.add_timed(name, move |calls| {
             timed(|| {
@@ -64,7 +63,7 @@ impl<'a> Rounds<'a> {
         });
     }
 
-    /// Adds a variant that times so many calls itself, by [`timed`].
+    /// Adds an implementation that times a given number of calls itself, using [`timed`].
     pub(crate) fn add_timed(&mut self, name: &'static str, time: impl FnMut(u64) -> Duration + 'a) {
         self.variants.push(Variant {
             name,
@@ -74,7 +73,7 @@ impl<'a> Rounds<'a> {
         });
     }
 
-    /// Samples all variants in turn.
+    /// Samples all implementations in turn.
     pub(crate) fn measure(mut self) -> Group {
         for variant in &mut self.variants {
             while (variant.time)(variant.calls) < SAMPLE {
@@ -98,7 +97,7 @@ impl<'a> Rounds<'a> {
 }
 
 impl Variant<'_> {
-    /// The untimed call brings back what the variant before it drove out of the caches.
+    /// Takes one sample, after an untimed call that warms the caches.
     fn sample(&mut self) {
         (self.time)(1);
         let time = (self.time)(self.calls);
@@ -107,7 +106,7 @@ impl Variant<'_> {
     }
 }
 
-/// The time of this thread that the work takes.
+/// Returns this thread's CPU time for `work`.
 pub(crate) fn timed(work: impl FnOnce()) -> Duration {
     let start = thread_time();
     work();

@@ -1,8 +1,8 @@
-//! Goals for increments in memory: against other crates, the path of the original, and limits.
-//! Answers are compared before anything is timed.
+//! Performance goals for in-memory increments, against other crates, upstream's algorithm, and lower bounds. Results
+//! are compared before anything is timed.
 //!
-//! Peers do less: `crdt-kit` counts for one local actor, `crdts` has actors but no data keys, and
-//! neither has generations or can be shared by threads.
+//! The baselines do less: `crdt-kit` counts for one local actor, `crdts` has actors but no data keys, and neither has
+//! generations or can be shared by threads.
 
 use std::cell::Cell;
 use std::hint::black_box;
@@ -34,7 +34,7 @@ pub(crate) fn measure(goals: &mut Goals) {
     increments_of_eight_threads(goals);
 }
 
-/// One key, counted again and again.
+/// Times repeated increments of one key.
 fn increments(goals: &mut Goals) {
     const CRDTS_100: &str = "crdts 7.3.2 PNCounter, 100 actors";
     let key = &data_keys()[0];
@@ -83,7 +83,7 @@ fn increments(goals: &mut Goals) {
     }
 }
 
-/// A hundred keys in turn, given as strings.
+/// Times increments that cycle through a hundred string keys.
 fn increments_by_key(goals: &mut Goals) {
     let keys = data_keys();
     let live = Live::new();
@@ -108,7 +108,7 @@ fn increments_by_key(goals: &mut Goals) {
     goals.record("C4", what, AtLeast(12.0), [BY_KEY, FORMATTED], &group);
 }
 
-/// One key, counted by two threads at once, each with a handle of its own.
+/// Times two threads that increment one key concurrently, each through its own handle.
 fn increments_of_two_threads(goals: &mut Goals) {
     const EACH: u64 = 20_000;
     const ONE: &str = "concord, one thread";
@@ -146,8 +146,7 @@ fn increments_of_two_threads(goals: &mut Goals) {
     assert_eq!(atomic.into_inner(), 2 * tries(SHARED) * EACH);
 }
 
-/// One key, counted by more threads than there are cores, each with a handle of its own: the processor time that an
-/// increment takes.
+/// Measures the CPU time per increment when more threads than cores increment one key, each through its own handle.
 fn increments_of_eight_threads(goals: &mut Goals) {
     const EACH: u64 = 20_000;
     const TWO: &str = "concord, two threads";

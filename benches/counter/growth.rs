@@ -1,4 +1,4 @@
-//! What counting costs as the counter grows.
+//! Measures the cost of counting as the counter grows.
 
 use concord::systems::counter::shell::Live;
 use concord::systems::counter::transfer::{Entries, Version};

@@ -1,4 +1,4 @@
-//! The time to check the history of three counter nodes, by its length.
+//! Measures the time to check the history of three counter nodes as the history grows.
 
 use std::fmt::Write as _;
 use std::thread::sleep;

@@ -1,4 +1,4 @@
-//! Validation of chunks, against the libraries of hashes and signatures alone.
+//! Benchmarks chunk validation against the bare cost of the hash and signature libraries.
 
 use std::hint::black_box;
 
@@ -17,11 +17,11 @@ const WHOLE_TREE: &str = "sha3 0.12.0, all 128 hashes";
 const LIMIT: &str = "limit: as many hashes with sha3 0.12.0";
 const SOC_LIMIT: &str = "limit: sha3 0.12.0 and a recovery with k256 0.14.0";
 
-/// The hashes of a whole tree, and of one over 100 bytes and zeros.
+/// The number of hashes in the tree of a full chunk. `SHORT` is the number for a zero-padded 100-byte chunk.
 const WHOLE: usize = 128;
 const SHORT: usize = 9;
 
-/// A chunk under its address.
+/// A chunk with its address.
 struct Sample {
     name: &'static str,
     address: [u8; 32],
@@ -45,7 +45,7 @@ impl Sample {
     }
 }
 
-/// A single-owner chunk of 4096 bytes, and what is signed.
+/// A single-owner chunk of 4096 bytes, with its signed message and signature.
 struct Owned {
     sample: Sample,
     message: [u8; 32],
@@ -78,7 +78,8 @@ impl Owned {
         owned
     }
 
-    /// The recovery, the hashes of one tree, and those of id, message, key and address.
+    /// Does the minimum work of validation: key recovery, one hash tree, and the hashes of id, message, key and
+    /// address.
     fn limit(&self) -> VerifyingKey {
         hashes(&self.sample.data, WHOLE + 4);
         let signature = Signature::from_slice(black_box(&self.signature)).expect("two scalars");
@@ -95,7 +96,7 @@ fn keccak(bytes: &[u8]) -> [u8; 32] {
     Keccak256::digest(bytes).into()
 }
 
-/// So many hashes of 64 bytes each, as a tree takes them.
+/// Computes `count` hashes of 64-byte blocks, as a hash tree does.
 fn hashes(data: &[u8], count: usize) {
     let (blocks, _) = black_box(data).as_chunks::<64>();
     for block in blocks.iter().cycle().take(count) {

@@ -1,4 +1,4 @@
-//! Whole exchanges (7, 8) of framed messages over pipes in memory.
+//! Benchmarks complete exchanges (spec 7, 8) of framed messages over in-memory pipes.
 
 use std::collections::BTreeSet;
 use std::hint::black_box;
@@ -26,7 +26,7 @@ const HOW: Strategies = Strategies::CORRECT;
 const SERVER: Address = Address([0; 32]);
 const PULLER: Address = Address([0xff; 32]);
 
-/// The only bin in use: of addresses whose first bit is set.
+/// The only bin in use, which holds the addresses whose first bit is set.
 const BIN: i32 = 0;
 
 /// One direction of a stream.
@@ -51,7 +51,7 @@ impl Pipe {
     }
 }
 
-/// A server with one page of chunks, and who pulls them.
+/// A server with one page of chunks, and a client that pulls them.
 struct Pair {
     served: Disk<Real>,
     server: Server<Real>,
@@ -61,7 +61,7 @@ struct Pair {
 }
 
 impl Pair {
-    /// Chunks with payloads of so many bytes.
+    /// Returns a pair whose chunks have payloads of `length` bytes.
     fn new(length: usize) -> Self {
         let batch = [1; 32];
         let stamp = Bytes::from(vec![1; STAMP_SIZE]);
@@ -154,7 +154,7 @@ impl Pair {
         self.server.forget(self.stream);
     }
 
-    /// The part of the exchange that hashes.
+    /// Validates the page's chunks, which is the part of an exchange that hashes.
     fn validate(&self) {
         for (address, data) in black_box(&self.data) {
             black_box(chunk::kind(&address.0, data));

@@ -1,9 +1,8 @@
-//! Interval sets against sets of other crates, and against the linear scan of one vector, which is what
-//! the original does. Answers are compared before anything is timed.
+//! Benchmarks interval sets against sets of other crates, and against upstream's linear scan of a vector. Results are
+//! compared before anything is timed.
 //!
-//! Scattered ranges: so many starts anywhere below sixteen times as many numbers, lengths up to 16.
-//! Nearly in order, as synchronisation is assumed to add them: eight numbers each, one range behind the
-//! other but for groups of sixteen, which are shuffled.
+//! There are two inputs. Scattered: N ranges of length up to 16 that start anywhere below 16 N. Nearly in order, as
+//! synchronization is assumed to add them: consecutive ranges of length 8, shuffled within groups of sixteen.
 
 use std::hint::black_box;
 use std::ops::RangeInclusive;
@@ -55,11 +54,11 @@ fn nearly_in_order(count: usize) -> Vec<Range> {
     ranges
 }
 
-/// What every set here can do.
+/// The interface of a benchmarked interval set.
 trait Ranges: Default {
     fn add(&mut self, range: Range);
 
-    /// The first missing run from here on, which ends, if not at the largest number, before a range.
+    /// Returns the first missing range at or after `from`. It ends before the next range, or at the largest number.
     fn gap(&self, from: u64) -> Range;
 
     fn listed(&self) -> Vec<Range>;
@@ -71,7 +70,7 @@ trait Ranges: Default {
     }
 }
 
-/// Set of concord.
+/// Concord's interval set.
 struct Ours(IntervalSet);
 
 impl Default for Ours {
@@ -98,7 +97,7 @@ impl Ranges for Ours {
     }
 }
 
-/// One sorted vector, searched from its first range on.
+/// A sorted vector of ranges that is searched linearly.
 #[derive(Default)]
 struct Linear(Vec<Range>);
 
@@ -170,7 +169,7 @@ impl Ranges for RangeInclusiveSet<u64> {
     }
 }
 
-/// It has no ranges and no gaps of its own.
+/// A roaring bitmap has no operations for listing ranges or finding gaps, so they are emulated.
 impl Ranges for RoaringTreemap {
     fn add(&mut self, (from, to): Range) {
         self.insert_range(from..=to);
@@ -205,7 +204,7 @@ pub(super) fn goals(goals: &mut Goals) {
     }
 }
 
-/// A set from nothing.
+/// Adds a measurement that builds a set from the ranges in `added`.
 fn built<'a, S: Ranges + 'a>(rounds: &mut Rounds<'a>, name: &'static str, added: &'a [Range]) {
     rounds.add(name, || S::of(black_box(added)));
 }
@@ -271,7 +270,7 @@ fn additions_in_order(goals: &mut Goals, count: usize) {
     record(1.8, BLAZE);
 }
 
-/// From where gaps are looked for.
+/// The number of points from which a gap is searched.
 const POINTS: usize = 4_096;
 
 fn points(count: usize) -> Vec<u64> {
@@ -286,7 +285,7 @@ fn found<S: Ranges>(set: &S, points: &[u64]) -> Vec<Range> {
     points.iter().map(|point| set.gap(*point)).collect()
 }
 
-/// A gap from each point, and something that depends on all.
+/// Finds the gap from each point, and returns a checksum of the results.
 fn look<S: Ranges>(set: &S, points: &[u64]) -> u64 {
     let gaps = points.iter().map(|point| set.gap(*point));
     gaps.fold(0, |sum, (from, to)| sum ^ from ^ to)
@@ -320,10 +319,10 @@ fn gaps(goals: &mut Goals, count: usize) {
     }
 }
 
-/// How many sets are merged between two looks at the clock.
+/// The number of merges between two readings of the clock.
 const BATCH: u64 = 16;
 
-/// Merging into sets that were copied before, which is not timed: the others make new ones.
+/// Times merging into copies of `one`. Copying is not timed, because the baselines create new sets instead.
 fn merge(one: &IntervalSet, other: &IntervalSet, calls: u64) -> Duration {
     let mut time = Duration::ZERO;
     let mut left = calls;
@@ -340,7 +339,7 @@ fn merge(one: &IntervalSet, other: &IntervalSet, calls: u64) -> Duration {
     time
 }
 
-/// Sets of which a little more than half of the ranges are left.
+/// Times merging two sets of scattered ranges, of which a little more than half remain after coalescing.
 fn merges(goals: &mut Goals, count: usize) {
     let [one, other] = [4, 5].map(|seed| scattered(count, seed));
     let [ours, others] = [&one, &other].map(|added| Ours::of(added).0);
@@ -365,7 +364,7 @@ fn merges(goals: &mut Goals, count: usize) {
     }
 }
 
-/// Sets from nothing, by name of the shape.
+/// Times building sets from each kind of input.
 pub(super) fn added(criterion: &mut Criterion) {
     let mut group = group(criterion, "pullsync/intervals/add");
     for (shape, added) in [
@@ -385,7 +384,7 @@ pub(super) fn added(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// What a range and a gap cost as a set grows.
+/// Measures the cost of adding a range and of finding a gap as a set grows.
 pub(super) fn grown(criterion: &mut Criterion) {
     let mut group = group(criterion, "pullsync/growth");
     for size in SIZES {
@@ -404,7 +403,7 @@ pub(super) fn grown(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The form in which sets are stored.
+/// Times the storage encoding of interval sets.
 pub(super) fn coded(criterion: &mut Criterion) {
     let mut group = group(criterion, "pullsync/intervals/text");
     for count in [2, 1_000] {

@@ -1,4 +1,4 @@
-//! Tells the program which compiler made it: another one makes other instructions.
+//! Passes the compiler's version to the program, because instruction counts depend on it.
 
 use std::env;
 use std::process::Command;

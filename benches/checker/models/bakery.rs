@@ -4,7 +4,7 @@ use stateright::{Model, Property};
 
 pub(crate) struct Bakery {
     pub(crate) processes: usize,
-    /// Tickets grow without limit, so the model's boundary cuts them off.
+    /// The maximum ticket. Tickets grow without limit, so the model needs this bound.
     pub(crate) max_ticket: u32,
 }
 
@@ -22,7 +22,7 @@ enum Step {
 pub(crate) struct State {
     steps: Vec<Step>,
     choosing: Vec<bool>,
-    /// Zero for a process without a ticket.
+    /// The ticket of each process, or zero if it has none.
     tickets: Vec<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! The Paxos of the tests, with declared reads.
+//! The test suite's Paxos model, with properties that declare which parts of the state they read.
 
 use ::common::classics::paxos::{System, is_linearizable, is_value_read};
 pub(crate) use ::common::classics::paxos::{system, with_properties};

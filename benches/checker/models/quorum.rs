@@ -14,7 +14,7 @@ use stateright::actor::{Actor, ActorModel, Id, Network, Out, majority};
 use stateright::semantics::LinearizabilityTester;
 use stateright::semantics::register::Register;
 
-/// Ordered by counter, then by writer.
+/// A version of the register, ordered by counter and then by writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Version {
     counter: u32,
@@ -43,7 +43,7 @@ enum Phase {
 struct Operation {
     client: Id,
     request: u64,
-    /// `None` for a read.
+    /// The value to write, or `None` for a read.
     write: Option<char>,
     phase: Phase,
 }

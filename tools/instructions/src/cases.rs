@@ -1,5 +1,5 @@
-//! The functions that are counted. Each prepares its data and then does the same `calls` times. All of it
-//! is computed, never random.
+//! The functions whose instructions are counted. Each prepares deterministic data, then repeats one operation `calls`
+//! times.
 
 use std::hint::black_box;
 use std::num::NonZeroU64;
@@ -19,12 +19,12 @@ use concord_systems::merkle::{self, Disk};
 use concord_systems::pullsync::IntervalSet;
 use concord_systems::pullsync::chunk::{self, Kind};
 
-/// A function that is counted.
+/// A function whose instructions are counted.
 pub(crate) struct Case {
     pub(crate) name: &'static str,
-    /// How often it is called, as often as makes some million instructions.
+    /// The number of calls, chosen to give a few million instructions.
     pub(crate) calls: u64,
-    /// Operations of a call.
+    /// The number of operations per call.
     pub(crate) operations: u64,
     pub(crate) run: fn(u64),
 }
@@ -39,28 +39,28 @@ const fn case(name: &'static str, calls: u64, operations: u64, run: fn(u64)) -> 
 }
 
 pub(crate) const CASES: &[Case] = &[
-    // What a program does for each event that it counts, by the three ways there are.
+    // Runs for each counted event. There are three ways to increment.
     case("counter/local", 200_000, 1, count_alone),
     case("counter/handle", 200_000, 1, count_by_handle),
     case("counter/key", 20_000, 1, count_by_key),
-    // Every page that shows a number.
+    // Runs for each displayed count.
     case("counter/read", 20_000, 1, read),
-    // Every message that a node receives.
+    // Runs for each message that a node receives.
     case("counter/merge", 20, SUB_COUNTERS as u64, merge),
-    // A write of `Counter`, and each step of the block models.
+    // Runs for each write of `Counter`, and each step of the block models.
     case("counter/step", 1_000, 1, write),
-    // Every message that arrives.
+    // Runs for each received message.
     case("causal/delivery", 100, MESSAGES as u64, deliver),
-    // Every chunk that arrives: its place and its hashes.
+    // Run for each received chunk: recording its position, and checking its hashes.
     case("pullsync/addition", 50, RANGES, add_ranges),
     case("pullsync/validation", 100, 1, validate),
-    // Every request that is routed.
+    // Runs for each routed request.
     case("catalog/lookup", 200, ROUTES, look_up),
-    // Every message that is published.
+    // Runs for each published message.
     case("broadcast/message", 20_000, 1, pass_on),
 ];
 
-/// As good as random, and always the same.
+/// Returns a deterministic pseudo-random value for `number`.
 fn scattered(number: u64) -> u64 {
     let mixed = (number + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     (mixed ^ (mixed >> 32)).wrapping_mul(0xD6E8_FEB8_6659_FD93)
@@ -130,7 +130,7 @@ fn merge(calls: u64) {
     }
 }
 
-/// A durable increment of one key, its block and its publication.
+/// Performs a durable increment of one key, including its block and its publication.
 fn write(calls: u64) {
     let (key, generation) = (data_key(), Generation([0; 16]));
     let mut counter =
@@ -155,10 +155,10 @@ fn write(calls: u64) {
 const MEMBERS: usize = 10;
 const MESSAGES: usize = 1_000;
 
-/// Messages of ten members, shuffled within windows of ten, at a node that sends nothing.
+/// Delivers messages of ten members, shuffled within windows of ten, at a node that sends nothing.
 fn deliver(calls: u64) {
     const ARRIVE: [usize; 10] = [3, 7, 0, 9, 4, 1, 8, 2, 6, 5];
-    /// How many messages of others the sender of one may lack.
+    /// The maximum number of other members' messages that a sender has not delivered yet.
     const IN_FLIGHT: usize = 5;
     let mut sent: Vec<Message> = Vec::new();
     let mut clocks = vec![Clock::zero(MEMBERS); MEMBERS];
@@ -214,7 +214,7 @@ impl AsRef<Message> for Borrowed<'_> {
 
 const RANGES: u64 = 1_000;
 
-/// A set from nothing, of ranges that often touch each other.
+/// Builds an interval set from ranges that often touch each other.
 fn add_ranges(calls: u64) {
     let range = |number| {
         let from = scattered(number) % (16 * RANGES) + 1;
@@ -263,7 +263,7 @@ fn look_up(calls: u64) {
     }
 }
 
-/// Into a channel, and out of it.
+/// Sends a message to a channel and takes it out again.
 fn pass_on(calls: u64) {
     let inbox = Inbox::with_capacity(const { NonZeroU64::new(128).expect("it is not 0") });
     for message in 0..calls {

@@ -1,16 +1,15 @@
-//! Instructions of an operation, by function, as a file keeps them.
+//! Reads, writes and compares the stored instruction counts per operation.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use anyhow::{Context, Result};
 
-/// Per cent by which a figure may differ. The same sources, compiler and kind of processor give the same
-/// figures to the last digit, so this is only for what nobody would look into: another function in the
-/// crate can change what the compiler puts where.
+/// The percentage by which a count may change. The same sources, compiler and processor type give identical counts, so
+/// this only absorbs small changes in code layout that unrelated functions cause.
 pub(crate) const TOLERANCE: f64 = 2.0;
 
-/// What was counted, and on what.
+/// The instruction counts of all functions, and the platform on which they were measured.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Figures {
     /// Compiler and processor.
@@ -18,11 +17,11 @@ pub(crate) struct Figures {
     pub(crate) counts: BTreeMap<String, f64>,
 }
 
-/// A function that takes more or fewer instructions than before.
+/// A function whose instruction count changed.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Change {
     name: String,
-    /// None if it was not counted before.
+    /// The previous count, or `None` for a new function.
     before: Option<f64>,
     now: f64,
 }
@@ -35,7 +34,7 @@ impl Figures {
         }
     }
 
-    /// The platform, then a line for each function.
+    /// Parses the figures file: the platform, then one line per function.
     pub(crate) fn parse(text: &str) -> Result<Self> {
         let mut lines = text.lines();
         let mut figures = Self::new(lines.next().unwrap_or_default().to_owned());
@@ -51,13 +50,13 @@ impl Figures {
         Ok(figures)
     }
 
-    /// Takes over what was counted.
+    /// Updates the stored counts with those in `now`.
     pub(crate) fn accept(&mut self, now: Self) {
         self.platform = now.platform;
         self.counts.extend(now.counts);
     }
 
-    /// What differs by more than the tolerance.
+    /// Returns the counts in `now` that differ by more than the tolerance.
     pub(crate) fn changes(&self, now: &Self) -> Vec<Change> {
         let changes = now.counts.iter().map(|(name, now)| Change {
             name: name.clone(),

@@ -1,5 +1,5 @@
-//! Counts the instructions that hot functions take, with valgrind, and compares them with the figures
-//! in `figures.txt`. Other work on the machine changes no count, so a small change shows.
+//! Counts the instructions of hot functions with valgrind, and compares them with `figures.txt`. Counts do not depend
+//! on machine load, so small changes are visible.
 
 mod cases;
 mod figures;
@@ -21,7 +21,7 @@ Counts the functions whose name contains NAME, or all. --accept writes the figur
 
 const FIGURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/figures.txt");
 
-/// What this program runs under valgrind, instead of what it is asked for otherwise.
+/// The argument with which this program runs itself under valgrind to execute one case.
 const RUN: &str = "--run";
 
 struct Options {
@@ -68,7 +68,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether all is as before, or was accepted, or cannot be compared.
+/// Compares the counts with the stored ones. Returns true if they match, were accepted, or cannot be compared.
 fn compare(arguments: &[String]) -> Result<bool> {
     let options = Options::parse(arguments)?;
     let selected: Vec<&Case> = CASES

@@ -1,4 +1,4 @@
-//! Instructions that valgrind counts in a process of its own.
+//! Counts instructions by running a case under valgrind in a child process.
 
 use std::env;
 use std::env::consts::ARCH;
@@ -16,8 +16,8 @@ use crate::cases::Case;
 const INSTALL: &str = "`valgrind` is not in PATH: install the package of this name, as with \
                        `apt-get install valgrind`";
 
-/// Compiler and processor. Functions choose wide vectors when they run; valgrind offers them where the
-/// processor has them, up to AVX2.
+/// Returns the compiler and the processor type. Functions select SIMD instructions at run time, and valgrind offers
+/// those that the processor has, up to AVX2.
 pub(crate) fn platform() -> String {
     #[cfg(target_arch = "x86_64")]
     let vectors = if is_x86_feature_detected!("avx2") {
@@ -30,14 +30,14 @@ pub(crate) fn platform() -> String {
     format!("{}, {ARCH}{vectors}", env!("RUSTC_VERSION"))
 }
 
-/// Where the profiles of the last run are.
+/// Returns the directory with the profiles of the last run.
 pub(crate) fn profiles() -> Result<PathBuf> {
     let program = env::current_exe()?;
     Ok(program.with_file_name("instructions-profiles"))
 }
 
-/// Instructions of one operation: the difference between runs with so many and with twice as many, so
-/// that what both do before and after does not count.
+/// Returns the instructions per operation. Subtracts a run from one with twice the calls, to exclude setup and
+/// teardown.
 pub(crate) fn count(case: &Case) -> Result<f64> {
     let once = run(case, case.calls)?;
     let twice = run(case, 2 * case.calls)?;
@@ -78,8 +78,7 @@ fn run(case: &Case, calls: u64) -> Result<u64> {
     }
 }
 
-/// Instructions of the program itself. Those of the C library depend on its version: how it compares and
-/// copies memory, and how it allocates.
+/// Returns the instructions of the program itself, without the C library, whose memory functions vary by version.
 fn own(profile: &str, program: Option<&OsStr>) -> Option<u64> {
     let mut lines = profile.lines();
     let mut is_own = false;
@@ -88,7 +87,7 @@ fn own(profile: &str, program: Option<&OsStr>) -> Option<u64> {
         if let Some(object) = line.strip_prefix("ob=") {
             is_own = Path::new(object).file_name() == program;
         } else if line.starts_with("calls=") {
-            // What the called function took is told there, too.
+            // Skip the callee's inclusive cost, which is also listed under the callee.
             lines.next()?;
         } else if is_own && line.starts_with(|first: char| first.is_ascii_digit()) {
             let (_, count) = line.split_once(' ')?;

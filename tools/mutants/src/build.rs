@@ -1,4 +1,4 @@
-//! Builds the workspace with all mutants in it, without those that do not compile.
+//! Builds the workspace with all mutants compiled in, leaving out those that do not compile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -21,23 +21,23 @@ const LINTS: &str = "#![allow(warnings, arithmetic_overflow, unconditional_panic
 /// The key in [`Built::tests`] of the cores' unit tests.
 pub(crate) const UNIT_TESTS: &str = "concord_systems";
 
-/// Where things are.
+/// The directories of a mutation run.
 #[derive(Debug)]
 pub(crate) struct Folders {
-    /// The workspace.
+    /// The workspace root.
     pub(crate) root: PathBuf,
-    /// Below its target.
+    /// The working directory, inside the workspace's target directory.
     pub(crate) work: PathBuf,
 }
 
 impl Folders {
-    /// The workspace with the mutants in it.
+    /// Returns the directory of the workspace copy that contains the mutants.
     pub(crate) fn copy(&self) -> PathBuf {
         self.work.join("source")
     }
 }
 
-/// What was built.
+/// The results of the build.
 #[derive(Debug)]
 pub(crate) struct Built {
     pub(crate) command: PathBuf,
@@ -47,7 +47,7 @@ pub(crate) struct Built {
     pub(crate) unviable: BTreeSet<usize>,
 }
 
-/// A line that cargo writes.
+/// A line of cargo's JSON output.
 #[derive(Deserialize)]
 struct Line {
     message: Option<Message>,
@@ -76,7 +76,7 @@ struct Span {
     is_primary: bool,
 }
 
-/// Builds the command and the tests of `judges`. The number of a mutant is its place in `mutants`.
+/// Builds the command and the tests of `judges`. A mutant's number is its index in `mutants`.
 pub(crate) fn build(
     folders: &Folders,
     mutants: &[Mutant],
@@ -115,7 +115,7 @@ pub(crate) fn build(
     }
 }
 
-/// Writes the copy of the workspace, and gives the files with mutants.
+/// Writes the copy of the workspace, and returns the files that contain mutants.
 fn write_copy(
     folders: &Folders,
     mutants: &[Mutant],
@@ -146,8 +146,8 @@ fn write_copy(
     Ok(written)
 }
 
-/// The mutant that an error is about: the innermost around its first span that has one, or else the last
-/// before it, such as an assignment that is missed below.
+/// Returns the mutant that caused a compile error: the innermost one around the first span that is inside a mutant, or
+/// else the last one before a span, such as a removed assignment.
 fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize> {
     let mut spans: Vec<_> = error.spans.iter().collect();
     spans.sort_by_key(|span| !span.is_primary);
@@ -170,7 +170,7 @@ fn blame(error: &Message, written: &BTreeMap<PathBuf, Written>) -> Option<usize>
     around.or_else(before).map(|(number, _)| *number)
 }
 
-/// The programs that cargo made, by the name of the target.
+/// Returns the executables that cargo built, by target name.
 fn programs(lines: Vec<Line>) -> BTreeMap<String, PathBuf> {
     let programs = lines.into_iter().filter_map(|line| {
         let Target { name, kind } = line.target?;
@@ -186,7 +186,7 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
         .args(arguments)
         .current_dir(folders.copy())
         .env("CARGO_TARGET_DIR", folders.work.join("build"))
-        // Nobody steps through it.
+        // Debug information is not needed.
         .env("CARGO_PROFILE_DEV_DEBUG", "false")
         .stderr(Stdio::inherit())
         .output()
@@ -198,7 +198,7 @@ fn cargo(folders: &Folders, arguments: &[&str]) -> Result<(bool, Vec<Line>)> {
     Ok((output.status.success(), lines))
 }
 
-/// The folder of the workspace that `from` is in.
+/// Returns the root of the workspace that contains `from`.
 pub(crate) fn workspace(from: &Path) -> Result<PathBuf> {
     let mut folders = from.ancestors();
     let root = folders.find(|folder| folder.join("src/systems").is_dir());
@@ -210,7 +210,7 @@ pub(crate) fn workspace(from: &Path) -> Result<PathBuf> {
 mod tests {
     use super::*;
 
-    /// The mutant that is blamed for an error at these bytes, the first of which are the primary ones.
+    /// Returns the mutant that is blamed for an error at these byte ranges. The first range is the primary span.
     fn blamed(spans: &[(usize, usize)]) -> Option<usize> {
         let written = Written {
             text: String::new(),

@@ -1,4 +1,4 @@
-//! The copy of the workspace that is built.
+//! Maintains the copy of the workspace in which mutants are built.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// Makes `copy` hold what `root` holds, with `changed` files in place of its own. What is equal is not
-/// touched, so that it is not built again.
+/// Mirrors `root` into `copy`, substituting the `changed` files. Unchanged files are not touched, to avoid rebuilds.
 pub(crate) fn copy(root: &Path, copy: &Path, changed: &BTreeMap<PathBuf, String>) -> Result<()> {
     let mut files = BTreeSet::new();
     list(root, Path::new(""), &mut files)?;
@@ -39,7 +38,7 @@ fn read(file: &Path) -> Result<Vec<u8>> {
     fs::read(file).with_context(|| format!("cannot read {}", file.display()))
 }
 
-/// The files below `folder`, without what is hidden and what was built.
+/// Adds the files under `folder` to `files`, except hidden files and build output.
 fn list(root: &Path, folder: &Path, files: &mut BTreeSet<PathBuf>) -> Result<()> {
     let entries = fs::read_dir(root.join(folder));
     let entries =

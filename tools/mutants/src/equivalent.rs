@@ -1,4 +1,4 @@
-//! Mutants that are known to change nothing that matters.
+//! The list of equivalent mutants, which are known not to change behavior.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,10 +6,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-/// Where they are noted, in the workspace.
+/// The path of the list, relative to the workspace root.
 pub(crate) const FILE: &str = "tools/mutants/equivalent.txt";
 
-/// The reason for each, by id.
+/// Returns the reason why each listed mutant is equivalent, by mutant id.
 pub(crate) fn read(root: &Path) -> Result<BTreeMap<String, String>> {
     let text = fs::read_to_string(root.join(FILE));
     parse(&text.with_context(|| format!("cannot read {FILE}"))?)

@@ -1,4 +1,4 @@
-//! Judges mutants: by models until a property is violated, and else by tests and variants.
+//! Evaluates mutants: first with the models, until a property is violated, and otherwise with tests and variants.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -14,17 +14,17 @@ use crate::parallel;
 use crate::test::{self, Test};
 use crate::variants::Variants;
 
-/// What became of a mutant.
+/// The outcome of evaluating a mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Outcome {
-    /// A model found it.
+    /// A model caught the mutant.
     CaughtByModels,
-    /// A test found it, and no model.
+    /// A test caught the mutant, but no model did.
     CaughtByTests,
-    /// Nothing did.
+    /// No model or test caught the mutant.
     Missed,
-    /// It does not compile.
+    /// The mutant does not compile.
     Unviable,
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Evidence {
 /// The result of a model or test that caught a mutant.
 #[derive(Debug)]
 pub(crate) struct Finding {
-    /// The model or the test.
+    /// The name of the model or test.
     pub(crate) by: String,
     pub(crate) what: String,
     pub(crate) evidence: Evidence,
@@ -62,7 +62,7 @@ pub(crate) struct Finding {
 pub(crate) struct Judgement {
     pub(crate) outcome: Outcome,
     pub(crate) finding: Option<Finding>,
-    /// Whether any model or test came by the place.
+    /// Whether any model or test executed the mutated code.
     pub(crate) is_reached: bool,
     pub(crate) seconds: f64,
 }
@@ -89,17 +89,17 @@ impl Display for Judgement {
     }
 }
 
-/// All judges, with what they do without mutants.
+/// The models, tests and variants that evaluate mutants, with their results on unmutated code.
 #[derive(Debug)]
 pub(crate) struct Judges<'a> {
     built: &'a Built,
     folders: &'a Folders,
-    /// The quickest first.
+    /// The correct models, fastest first.
     models: Vec<Model>,
     tests: Vec<Test>,
-    /// The quickest first.
+    /// The variants of each model, fastest first.
     variants: Vec<Variants>,
-    /// Tests that are left out.
+    /// The tests that are skipped because they are slow.
     pub(crate) slow: Vec<String>,
 }
 
@@ -139,7 +139,7 @@ impl<'a> Judges<'a> {
         })
     }
 
-    /// Judges the mutant with this number.
+    /// Evaluates the mutant with this number.
     pub(crate) fn judge(&self, mutant: usize) -> Result<Judgement> {
         let started = Instant::now();
         let (outcome, finding) = self.find(mutant)?;
@@ -152,7 +152,7 @@ impl<'a> Judges<'a> {
         })
     }
 
-    /// Returns the numbers of models and of tests that execute the mutant's place.
+    /// Returns the numbers of models and of tests that execute the mutated code.
     pub(crate) fn coverage(&self, mutant: usize) -> (usize, usize) {
         let tests = self.tests.iter();
         let tests = tests.filter(|test| test.reached.contains(&mutant));

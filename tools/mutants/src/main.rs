@@ -1,7 +1,7 @@
-//! Runs the models and the fast tests against small faults in the cores.
+//! Mutation testing: runs the models and the fast tests against small code changes in the cores.
 //!
-//! All faults are in one build, each behind a switch that an environment variable turns on, so that a fault
-//! takes seconds rather than a compilation. Words and names are those of `cargo-mutants`.
+//! All mutants are compiled into one build, each behind a switch that an environment variable enables, so that a mutant
+//! takes seconds instead of a compilation. The terminology follows `cargo-mutants`.
 
 mod build;
 mod copy;
@@ -43,18 +43,18 @@ Exit codes:
   1  too many are missed
   2  wrong usage, or the unmutated code fails";
 
-/// Runs models and tests against small faults in the cores.
+/// Runs the models and tests against mutants of the cores.
 ///
-/// Draws mutants, builds them all at once, and judges each by the correct models until a property is
-/// violated. If no model finds anything, the fast tests run, and then the variants.
+/// Samples mutants, builds them all at once, and checks the correct models on each until a property is violated. If no
+/// model catches a mutant, runs the fast tests and then the variants.
 #[derive(Parser)]
 #[command(name = "mutants", after_long_help = EXIT_CODES)]
 struct Arguments {
-    /// Draws from this core only; may be repeated.
+    /// Sample mutants from this core only; may be repeated.
     #[arg(long, value_name = "SYSTEM", value_parser = parse_system)]
     system: Vec<&'static System>,
 
-    /// Mutants of each core.
+    /// Number of mutants per core.
     #[arg(long, default_value_t = 40)]
     count: usize,
 
@@ -62,33 +62,33 @@ struct Arguments {
     #[arg(long, default_values_t = [1])]
     seed: Vec<u64>,
 
-    /// Builds every mutant, drawn or not, and writes target/mutants/coverage.txt.
+    /// Build every mutant, sampled or not, and write target/mutants/coverage.txt.
     #[arg(long)]
     coverage: bool,
 
-    /// Judges this mutant alone; may be repeated.
+    /// Evaluate only this mutant; may be repeated.
     #[arg(long, value_name = "ID")]
     only: Vec<String>,
 
-    /// Prints the mutants that are drawn, and runs nothing.
+    /// List the sampled mutants without running anything.
     #[arg(long)]
     list: bool,
 
-    /// Mutants at a time; as many as there are cores if not given.
+    /// Number of mutants to evaluate in parallel; defaults to the number of CPU cores.
     #[arg(long)]
     jobs: Option<NonZeroUsize>,
 
-    /// How results are printed.
+    /// Output format.
     #[arg(long, value_enum, default_value_t)]
     format: Format,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, ValueEnum)]
 enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Human,
-    /// For programs: a document `concord.mutants/1`.
+    /// A JSON document with the schema `concord.mutants/1`.
     Json,
 }
 
@@ -111,7 +111,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whether the goal is met.
+/// Runs the tool, and returns whether the goal is met.
 fn run(arguments: &Arguments) -> Result<bool> {
     let started = Instant::now();
     let root = build::workspace(&env::current_dir()?)?;
@@ -135,7 +135,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
     Ok(report.is_goal_met())
 }
 
-/// The mutants that are built. One that is asked for is among them, drawn or not.
+/// Returns the mutants to build. A mutant that was requested by id is included even if it was not sampled.
 fn draw(arguments: &Arguments, folders: &Folders) -> Result<Vec<Mutant>> {
     let equivalent = equivalent::read(&folders.root)?;
     let mut unknown: BTreeSet<&str> = arguments.only.iter().map(String::as_str).collect();

@@ -1,4 +1,4 @@
-//! Models as judges of mutants.
+//! Checks mutants with the correct models.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -15,7 +15,7 @@ use crate::process::{End, Ended, Program};
 /// The property under which the checker reports a panic.
 const NO_PANIC: &str = "every step can be computed";
 
-/// How large the space of a model is.
+/// The size of a model's state space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Space {
     states: usize,
@@ -23,7 +23,7 @@ pub(crate) struct Space {
     depth: usize,
 }
 
-/// A correct model, and what it does without mutants.
+/// A correct model, with its results on unmutated code.
 #[derive(Debug)]
 pub(crate) struct Model {
     pub(crate) name: String,
@@ -32,7 +32,7 @@ pub(crate) struct Model {
     pub(crate) reached: BTreeSet<usize>,
 }
 
-/// What is read of `concord.check/1`.
+/// The fields of a `concord.check/1` document that this tool reads.
 #[derive(Deserialize)]
 struct Report {
     runs: [Run; 1],
@@ -51,7 +51,7 @@ struct Property {
     verdict: String,
 }
 
-/// The models of these systems, with the spaces that are recorded in `reports/state-space.json`.
+/// Returns the models of these systems, with their state space sizes from `reports/state-space.json`.
 pub(crate) fn recorded(root: &Path, judges: &BTreeSet<&str>) -> Result<Vec<(String, Space)>> {
     #[derive(Deserialize)]
     struct Recorded {
@@ -95,7 +95,7 @@ impl Model {
         Ok(model)
     }
 
-    /// What the model finds of a mutant, if anything.
+    /// Checks the model with a mutant enabled, and returns the finding if it catches the mutant.
     pub(crate) fn find(
         &self,
         mutant: usize,
@@ -181,7 +181,7 @@ impl Model {
     }
 }
 
-/// The message of the first panic, or else the last line.
+/// Returns the message of the first panic, or else the last line.
 pub(crate) fn failure(errors: &str) -> &str {
     let mut lines = errors.lines();
     let panic = lines.find(|line| line.contains("panicked at"));

@@ -1,4 +1,4 @@
-//! Mutants: places with a name that stays when the code around them changes.
+//! Lists and samples mutants, with ids that stay stable when the surrounding code changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
@@ -12,13 +12,13 @@ use sha2::{Digest, Sha256};
 use crate::places::{self, Place};
 use crate::systems::{self, System};
 
-/// A change to one place of a core.
+/// One small change to the source of a core.
 #[derive(Clone, Debug)]
 pub(crate) struct Mutant {
-    /// Follows from file, function and change, and not from the line.
+    /// An id derived from the file, function and change, but not from the line number.
     pub(crate) id: String,
     pub(crate) system: &'static System,
-    /// Relative to the workspace.
+    /// The source file, relative to the workspace root.
     pub(crate) file: PathBuf,
     pub(crate) place: Place,
     /// The seeds that drew this mutant.
@@ -41,7 +41,7 @@ impl Display for Mutant {
     }
 }
 
-/// Every mutant of a core.
+/// Returns every mutant of a core.
 pub(crate) fn all(root: &Path, system: &'static System) -> Result<Vec<Mutant>> {
     let mut sources = Vec::new();
     let mut constants = BTreeSet::new();
@@ -55,7 +55,7 @@ pub(crate) fn all(root: &Path, system: &'static System) -> Result<Vec<Mutant>> {
     }
     let mut mutants = Vec::new();
     for (file, source, parsed) in sources {
-        // Equal changes in one function are told apart by their order.
+        // Identical changes in one function are distinguished by their order.
         let mut equals: BTreeMap<String, usize> = BTreeMap::new();
         for place in places::find(&source, &parsed, &constants) {
             let code = &source[place.range.clone()];
@@ -89,7 +89,7 @@ pub(crate) fn draw(mutants: &mut [Mutant], seed: u64, count: usize) {
     }
 }
 
-/// Eight digits are enough for the few thousand places there are.
+/// Returns a digest of eight digits, which is enough for a few thousand mutants.
 fn digest(text: &str) -> String {
     HEXLOWER.encode(&Sha256::digest(text.as_bytes())[..4])
 }

@@ -1,4 +1,4 @@
-//! Several jobs at a time.
+//! Runs jobs in parallel.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -6,7 +6,7 @@ use std::thread;
 
 use anyhow::Result;
 
-/// Does `job` for each of `items`, `jobs` at a time, and gives the results in their order.
+/// Runs `job` on each item, `jobs` at a time, and returns the results in item order.
 pub(crate) fn each<T: Sync, R: Send>(
     jobs: NonZeroUsize,
     items: &[T],
@@ -22,7 +22,7 @@ pub(crate) fn each<T: Sync, R: Send>(
             };
             let result = job(item);
             if result.is_err() {
-                // Nobody waits for the others.
+                // Skip the remaining items.
                 begun.store(items.len(), Ordering::Relaxed);
             }
             done.push((at, result));

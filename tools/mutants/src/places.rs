@@ -1,4 +1,4 @@
-//! Finds where a source can be changed.
+//! Finds the possible mutations in a source file.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -8,33 +8,33 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{Attribute, BinOp, Expr, Item, Lit, Pat, Stmt, Type, UnOp};
 
-/// A change that can be made, and where.
+/// A possible mutation and its location.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
-    /// `State::grant`.
+    /// The enclosing function, such as `State::grant`.
     pub(crate) function: String,
-    /// `replace < with <=`.
+    /// A description of the change, such as `replace < with <=`.
     pub(crate) change: String,
-    /// From 1.
+    /// The line number, counted from 1.
     pub(crate) line: usize,
-    /// From 1.
+    /// The column number, counted from 1.
     pub(crate) column: usize,
-    /// The bytes that `form` stands for.
+    /// The byte range of the source that `form` replaces.
     pub(crate) range: Range<usize>,
     pub(crate) form: Vec<Piece>,
 }
 
-/// A part of what is written instead.
+/// A piece of a mutation's replacement code.
 #[derive(Clone, Debug)]
 pub(crate) enum Piece {
     Text(String),
-    /// An expression that is true while the mutant is on.
+    /// An expression that is true while the mutant is enabled.
     Switch,
-    /// These bytes of the source, with the mutants inside.
+    /// This byte range of the original source, including any nested mutants.
     Source(Range<usize>),
 }
 
-/// The names of integer constants, whose uses can be changed though they themselves cannot.
+/// Returns the names of integer constants. Their uses can be mutated, but their definitions cannot.
 pub(crate) fn constants(file: &syn::File) -> BTreeSet<String> {
     struct Constants(BTreeSet<String>);
     impl Constants {
@@ -62,7 +62,7 @@ pub(crate) fn constants(file: &syn::File) -> BTreeSet<String> {
     constants.0
 }
 
-/// Every place in `file`, which `source` is the text of.
+/// Returns every possible mutation of `file`, whose text is `source`.
 pub(crate) fn find(source: &str, file: &syn::File, constants: &BTreeSet<String>) -> Vec<Place> {
     let mut finder = Finder {
         source,
@@ -80,7 +80,7 @@ struct Finder<'a> {
     constants: &'a BTreeSet<String>,
     /// The type whose methods are visited.
     owner: Option<String>,
-    /// None outside functions, and where the compiler evaluates.
+    /// The current function, or `None` outside functions and in const contexts.
     function: Option<String>,
     places: Vec<Place>,
 }
@@ -100,7 +100,7 @@ impl Finder<'_> {
         });
     }
 
-    /// Code as it is shown: on one line, and not too much of it.
+    /// Returns a range of the source for display, on one line and truncated.
     fn shown(&self, range: Range<usize>) -> String {
         const MOST: usize = 60;
         let words: Vec<_> = self.source[range].split_whitespace().collect();
@@ -111,7 +111,7 @@ impl Finder<'_> {
         }
     }
 
-    /// `if switch { changed } else { as it is }`.
+    /// Adds a mutation of the form `if switch { changed } else { original }`.
     fn replace(&mut self, at: Span, whole: Span, change: String, changed: Vec<Piece>) {
         let range = whole.byte_range();
         let mut form = vec![text("(if "), Piece::Switch, text(" { ")];
@@ -122,8 +122,8 @@ impl Finder<'_> {
         self.add(at.start(), range, change, form);
     }
 
-    /// A condition with an operator between the switch and itself: ` && ` after a negated switch makes it
-    /// false, ` || ` makes it true, ` != ` negates it.
+    /// Adds a mutation that joins the switch and a condition with `operator`: ` && ` after a negated switch makes the
+    /// condition false, ` || ` makes it true, and ` != ` negates it.
     fn condition(&mut self, condition: &Expr, change: String, before: &str, operator: &str) {
         let range = condition.span().byte_range();
         let form = vec![
@@ -136,13 +136,13 @@ impl Finder<'_> {
         self.add(condition.span().start(), range, change, form);
     }
 
-    /// Writes `before`, the negated switch and `after` in front of a byte.
+    /// Adds a mutation that inserts `before`, the negated switch and `after` at a byte offset.
     fn insert(&mut self, at: LineColumn, byte: usize, change: String, before: &str, after: &str) {
         let form = vec![text(before), Piece::Switch, text(after)];
         self.add(at, byte..byte, change, form);
     }
 
-    /// What an `if` or `while` leaves out.
+    /// Adds the mutations of an `if` or `while` condition.
     fn branch(&mut self, condition: &Expr) {
         let shown = self.shown(condition.span().byte_range());
         let change = format!("replace condition {shown} with false");
@@ -151,7 +151,7 @@ impl Finder<'_> {
             return self.insert(span.start(), span.byte_range().start, change, "!", " && ");
         }
         self.condition(condition, change, "!", " && ");
-        // Operators are changed on their own.
+        // Operators have their own mutations.
         if !matches!(condition, Expr::Binary(_) | Expr::Unary(_)) {
             let change = format!("replace condition {shown} with !({shown})");
             self.condition(condition, change, "", " != ");
@@ -246,7 +246,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                 self.owner = outer;
             }
             Item::Mod(item) if !is_test(&item.attrs) => visit::visit_item_mod(self, item),
-            // Constants, types and macros: nothing that runs.
+            // Constants, types and macros have no run-time code to mutate.
             _ => {}
         }
     }
@@ -265,7 +265,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
         }
     }
 
-    // The compiler evaluates what stands in patterns and types.
+    // Expressions in patterns and types are evaluated at compile time.
     fn visit_pat(&mut self, _: &'ast Pat) {}
     fn visit_type(&mut self, _: &'ast Type) {}
     fn visit_path(&mut self, _: &'ast syn::Path) {}
@@ -329,7 +329,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                 let Ok(value) = int.base10_parse::<u128>() else {
                     return;
                 };
-                // Downwards, so that it fits the type.
+                // Decrement, so that the value still fits its type.
                 let new = if value == 0 { 1 } else { value - 1 };
                 (int.to_string(), format!("{new}{}", int.suffix()))
             }
@@ -396,7 +396,7 @@ fn text(text: &str) -> Piece {
     Piece::Text(text.to_owned())
 }
 
-/// An operator, and the one that is most easily taken for it.
+/// Returns an operator's text and its replacement, which is the operator most easily confused with it.
 fn operators(operator: &BinOp) -> Option<(&'static str, &'static str)> {
     Some(match operator {
         BinOp::Eq(_) => ("==", "!="),
@@ -432,7 +432,7 @@ fn is_assignment(operator: &BinOp) -> bool {
         .is_some_and(|(old, _)| old.ends_with('=') && !matches!(old, "==" | "!=" | "<=" | ">="))
 }
 
-/// Whether a condition binds names, so that it can stand in no parentheses.
+/// Returns whether a condition contains `let`, and therefore cannot be parenthesized.
 fn has_let(condition: &Expr) -> bool {
     match condition {
         Expr::Let(_) => true,
@@ -468,7 +468,7 @@ fn is_test(attributes: &[Attribute]) -> bool {
     })
 }
 
-/// Texts are no part of what a core does.
+/// Returns whether `item` implements `Debug` or `Display`, which are not part of a core's behavior.
 fn is_for_people(item: &syn::ItemImpl) -> bool {
     let name = item
         .trait_

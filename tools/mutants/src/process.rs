@@ -1,4 +1,4 @@
-//! Runs a program that may loop, eat memory or leave processes behind.
+//! Runs a program that may loop forever, exhaust memory or leave child processes behind.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -15,9 +15,9 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, wa
 
 use crate::build::Folders;
 
-/// Most memory of one process, in KiB.
+/// The maximum memory of one process, in KiB.
 const MEMORY: u64 = 6 << 20;
-/// Longest file that it may write, in blocks of 512 bytes.
+/// The maximum size of a file that a process may write, in blocks of 512 bytes.
 const FILE: u64 = 2 << 20;
 
 /// How a program ended.
@@ -25,20 +25,20 @@ const FILE: u64 = 2 << 20;
 pub(crate) enum End {
     Code(i32),
     Signal(i32),
-    /// It took too long.
+    /// The program exceeded its timeout.
     Timeout,
-    /// Its output was enough.
+    /// The program was stopped because its output contained [`Program::stop`].
     Stopped,
 }
 
-/// What a program did.
+/// The result of running a program.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub(crate) end: End,
     pub(crate) seconds: f64,
     pub(crate) output: String,
     pub(crate) errors: String,
-    /// The numbers of the mutants that it came by.
+    /// The numbers of the mutants whose code the program executed.
     pub(crate) reached: BTreeSet<usize>,
 }
 
@@ -48,20 +48,20 @@ pub(crate) struct Program<'a> {
     pub(crate) file: &'a Path,
     pub(crate) arguments: Vec<String>,
     pub(crate) folders: &'a Folders,
-    /// The number of the mutant that is on.
+    /// The number of the enabled mutant, if any.
     pub(crate) mutant: Option<usize>,
     pub(crate) timeout: Duration,
-    /// It is ended once its output contains this.
+    /// The program is killed once its output contains this text.
     pub(crate) stop: Option<&'static str>,
 }
 
 impl Program<'_> {
-    /// Runs it in a folder of its own. Nothing that it started outlives it.
+    /// Runs the program in its own temporary directory, and afterwards kills any processes that it left behind.
     pub(crate) fn run(&self) -> Result<Ended> {
         static RUNS: AtomicUsize = AtomicUsize::new(0);
         let number = RUNS.fetch_add(1, Ordering::Relaxed);
         let name = format!("concord-mutant-{}-{number}", process::id());
-        // Tests note their failures beside their sources, which they look for in every folder above.
+        // Tests record failures next to their sources, which they search for in all parent directories.
         let folder = &env::temp_dir().join(name);
         let scratch = folder.join("scratch");
         fs::create_dir_all(&scratch)
@@ -74,12 +74,12 @@ impl Program<'_> {
     }
 
     fn run_in(&self, folder: &Path, scratch: &Path) -> Result<Ended> {
-        // Files rather than pipes: whoever is left behind may hold them open.
+        // Use files instead of pipes, because leftover processes could keep a pipe open.
         let [output, errors, reached] =
             ["output", "errors", "reached"].map(|name| folder.join(name));
         File::create(&reached)?;
         let started = Instant::now();
-        // If this program is interrupted, what it started goes on; but not for ever.
+        // A CPU time limit ends the child even if this tool is interrupted.
         let processor = 10 * self.timeout.as_secs();
         let limits = format!("ulimit -v {MEMORY} && ulimit -f {FILE} && ulimit -t {processor}");
         let mut command = Command::new("sh");
@@ -106,7 +106,7 @@ impl Program<'_> {
             .spawn()?;
         let pid = Pid::from_child(&child);
         let stopped = self.wait(pid, started, &output)?;
-        // Its group is ended before it is waited for, while its number cannot be another's.
+        // Kill the process group before reaping the child, while its id cannot be reused.
         let _ = kill_process_group(pid, Signal::KILL);
         let status = child.wait()?;
         let end = match (stopped, status.code(), status.signal()) {
@@ -123,7 +123,7 @@ impl Program<'_> {
         })
     }
 
-    /// Waits until it ends, or tells why it must.
+    /// Waits for the program to exit. Returns the reason if it must be killed instead.
     fn wait(&self, pid: Pid, started: Instant, output: &Path) -> Result<Option<End>> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
         while waitid(WaitId::Pid(pid), options)?.is_none() {
@@ -149,7 +149,7 @@ fn text(file: &Path) -> Result<String> {
 mod tests {
     use super::*;
 
-    /// Runs a script of the shell, for a second at most.
+    /// Runs a shell script for at most one second.
     fn ended(script: &str) -> Ended {
         let folder = tempfile::tempdir().expect("a folder is created");
         let folders = Folders {
@@ -188,7 +188,7 @@ mod tests {
         assert_eq!(ended.end, End::Code(0));
         let left = Pid::from_raw(ended.output.trim().parse().expect("it is a number"));
         let left = left.expect("it is no group");
-        // It may take a moment until its parent has heard of it.
+        // The parent may take a moment to reap the process.
         let gone = (0..100).any(|_| {
             thread::sleep(Duration::from_millis(10));
             let state = fs::read_to_string(format!("/proc/{left}/stat"));

@@ -1,4 +1,4 @@
-//! What a run found, for people and for programs.
+//! The report of a mutation run, as text and as JSON.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -7,12 +7,12 @@ use serde::Serialize;
 use crate::judge::{Evidence, Judgement, Outcome};
 use crate::mutants::Mutant;
 
-/// Per cent of the mutants that must be caught.
+/// The percentage of mutants that must be caught.
 const CAUGHT: f64 = 95.0;
-/// Per cent that must violate a property.
+/// The percentage of mutants that must violate a property.
 const CAUGHT_BY_PROPERTIES: f64 = 60.0;
 
-/// `concord.mutants/1`.
+/// The report, with the JSON schema `concord.mutants/1`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     schema: &'static str,
@@ -20,7 +20,7 @@ pub(crate) struct Report {
     seed: u64,
     seconds: f64,
     goal_met: bool,
-    /// A mutant counts once here, even if several seeds drew it.
+    /// The totals of each system. A mutant counts once, even if several seeds sampled it.
     systems: Vec<Row>,
     seeds: Vec<Sample>,
     mutants: Vec<Entry>,
@@ -34,11 +34,11 @@ struct Sample {
     total: Row,
 }
 
-/// How many mutants became what.
+/// The number of mutants with each outcome.
 #[derive(Debug, Default, Serialize)]
 struct Row {
     system: &'static str,
-    /// Those that compile.
+    /// The number of mutants that compile.
     mutants: usize,
     caught_by_models: usize,
     caught_by_tests: usize,
@@ -69,7 +69,7 @@ struct Entry {
     outcome: Outcome,
     evidence: Option<Evidence>,
     equivalent: bool,
-    /// Whether a model or a test came by.
+    /// Whether any model or test executed the mutated code.
     reached: bool,
     found_by: Option<String>,
     found: Option<String>,

@@ -1,4 +1,4 @@
-//! Mutants, of which an environment variable switches one on.
+//! The run-time switches of the mutants. An environment variable enables one of them.
 
 use std::env;
 use std::fs::OpenOptions;
@@ -11,7 +11,7 @@ const ON: u8 = 2;
 
 static SWITCHES: [AtomicU8; MUTANTS] = [const { AtomicU8::new(UNKNOWN) }; MUTANTS];
 
-/// Whether this mutant is on.
+/// Returns whether this mutant is enabled.
 #[inline]
 pub fn is(number: usize) -> bool {
     match SWITCHES[number].load(Ordering::Relaxed) {
@@ -21,7 +21,7 @@ pub fn is(number: usize) -> bool {
     }
 }
 
-/// Looks at the environment, and notes that the mutant was reached.
+/// Initializes a mutant's switch from the environment, and records that the mutant was reached.
 #[cold]
 fn first(number: usize) -> bool {
     let is_on = env::var("CONCORD_MUTANT").is_ok_and(|on| on == number.to_string());

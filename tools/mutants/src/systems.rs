@@ -1,16 +1,16 @@
-//! The cores, and who judges them.
+//! The cores to mutate, and the systems whose models and tests check each.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// A core.
+/// A core to mutate.
 #[derive(Debug)]
 pub(crate) struct System {
     /// The name of its module in `src/systems`.
     pub(crate) name: &'static str,
-    /// The systems whose models and tests run it.
+    /// The systems whose models and tests execute this core.
     pub(crate) judges: &'static [&'static str],
 }
 
@@ -49,16 +49,14 @@ pub(crate) const SYSTEMS: &[System] = &[
     },
 ];
 
-/// Files and folders beside a core that are no part of it.
+/// The files and directories in a system's module that are not part of its core.
 const BESIDE: &[&str] = &[
-    // Explored by loom, which no mutant is run against; `index` and `dense` serve shells alone.
-    "shell", "index", "dense", // Interpreters of traces.
-    "trace", // Choices, and the known defects behind them: models have a variant for each.
-    "strategy", "faulty", // Unit tests.
-    "tests",
+    // Shells and their helpers `index` and `dense` are tested by loom, which does not run on mutants.
+    // `strategy` and `faulty` select known defects, for which the models have variants.
+    "shell", "index", "dense", "trace", "strategy", "faulty", "tests",
 ];
 
-/// The files of a core, relative to `root`, in the order of their names.
+/// Returns the source files of a core, relative to `root` and sorted by name.
 pub(crate) fn files(root: &Path, system: &System) -> Result<Vec<PathBuf>> {
     let module = Path::new("src/systems").join(system.name);
     if !root.join(&module).is_dir() {

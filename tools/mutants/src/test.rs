@@ -1,4 +1,4 @@
-//! Tests as judges of mutants.
+//! Checks mutants with the tests.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,17 +11,17 @@ use crate::judge::{Evidence, Finding};
 use crate::model::failure;
 use crate::process::{End, Ended, Program};
 
-/// Seconds up to which a test is among those that run first.
+/// The maximum duration in seconds of the quick tests, which run first.
 const QUICK: f64 = 0.2;
-/// Seconds from which it is left out.
+/// The duration in seconds from which a test is skipped.
 const SLOW: f64 = 10.0;
-/// What is written of a test that fails.
+/// The text that the test harness prints for a failed test.
 const FAILED: &str = " ... FAILED";
 
-/// A test.
+/// A test that is run against mutants.
 #[derive(Debug)]
 pub(crate) struct Test {
-    /// The system that it is a test of.
+    /// The system that the test belongs to.
     pub(crate) judge: String,
     program: PathBuf,
     pub(crate) name: String,
@@ -30,7 +30,7 @@ pub(crate) struct Test {
 }
 
 impl Test {
-    /// The tests of a system.
+    /// Returns the tests of a system.
     pub(crate) fn list(judge: &str, built: &Built, folders: &Folders) -> Result<Vec<Self>> {
         let program = &built.tests[judge];
         let arguments = ["--list", "--format", "terse"].map(str::to_owned);
@@ -47,7 +47,7 @@ impl Test {
         Ok(tests.collect())
     }
 
-    /// The test with what it does without mutants.
+    /// Runs the test without mutants, and returns it with those results.
     pub(crate) fn baseline(&self, folders: &Folders) -> Result<Self> {
         let arguments = vec!["--exact".to_owned(), self.name.clone()];
         let ended = run(&self.program, arguments, None, 300.0, folders)?;
@@ -73,7 +73,7 @@ impl Test {
     }
 }
 
-/// What `tests` find of a mutant, if anything. The quick ones run first.
+/// Runs `tests` with a mutant enabled, quick ones first. Returns the finding if one catches the mutant.
 pub(crate) fn find(tests: &[Test], mutant: usize, folders: &Folders) -> Result<Option<Finding>> {
     let reaching = tests.iter().filter(|test| test.reached.contains(&mutant));
     let (quick, others): (Vec<&Test>, Vec<_>) = reaching.partition(|test| test.seconds <= QUICK);

@@ -1,4 +1,4 @@
-//! A model's variants as a judge. Only they execute the code that seeds a known defect.
+//! Checks mutants with a model's variants. Only variants execute the code that seeds a known defect.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

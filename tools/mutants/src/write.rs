@@ -1,22 +1,22 @@
-//! Writes a source with a switch for each of its mutants.
+//! Rewrites a source file with a run-time switch for each of its mutants.
 
 use std::ops::Range;
 
 use crate::places::{Piece, Place};
 
-/// A source with switches.
+/// A source file with its mutants inserted.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     pub(crate) text: String,
-    /// Where in `text` each mutant stands, by its number. One in a part that another mutant repeats
-    /// stands at several places.
+    /// The number and byte range in `text` of each mutant. A mutant has several ranges if another one duplicates its
+    /// code.
     pub(crate) regions: Vec<(usize, Range<usize>)>,
 }
 
-/// Writes `source` with `mutants`, each under its number.
+/// Returns `source` with the numbered `mutants` inserted.
 pub(crate) fn write(source: &str, mutants: &[(usize, &Place)]) -> Written {
     let mut mutants = mutants.to_vec();
-    // From the outside to the inside; what is inserted stands before what begins there.
+    // Sort outer mutants before inner ones, and insertions before replacements at the same offset.
     mutants.sort_by_key(|(number, place)| {
         let Range { start, end } = place.range;
         (start, start != end, usize::MAX - end, *number)

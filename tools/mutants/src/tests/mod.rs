@@ -1,4 +1,4 @@
-//! The sample is changed in every way, compiled once, and behaves differently with each mutant.
+//! Mutates a sample program in every way, compiles it once, and checks that each mutant changes its behavior.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -16,7 +16,7 @@ fn places_of(source: &str) -> Vec<Place> {
     places::find(source, &file, &places::constants(&file))
 }
 
-/// What the program writes with this mutant on.
+/// Returns the program's output with this mutant enabled.
 fn output(program: &Path, mutant: Option<usize>) -> String {
     let mut command = Command::new(program);
     command.env_remove("CONCORD_MUTANT");

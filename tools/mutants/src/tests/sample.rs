@@ -1,4 +1,4 @@
-//! One place for each kind of change.
+//! A sample program with one site for each kind of mutation.
 
 const LIMIT: u32 = 3;
 
